@@ -18,6 +18,7 @@ import {
 } from './core/leader.ts';
 import { flawOfChange } from './core/member-change.ts';
 import { judgeProposal, publishedBy } from './core/proposal.ts';
+import { Refusals } from './core/refusals.ts';
 import { rewritten } from './core/rewrite.ts';
 import { leadershipOf } from './core/terms.ts';
 import type { Seeder } from './seeding/seeder.ts';
@@ -69,7 +70,7 @@ export interface StandbyNodeOptions {
   /** The newest revision that a member of the standby has. */
   readonly highestRevision: () => Promise<number>;
   readonly logger: Logger;
-  /** Proposes a client's write to the source; undefined = clients of the standby write nothing. */
+  /** Proposes a client's write to the source; undefined = it is refused. */
   readonly forward: ((data: Uint8Array) => void) | undefined;
   /** A new one for each request of ours. */
   readonly requestId: () => bigint;
@@ -93,6 +94,7 @@ export class StandbyNode {
   readonly #options: StandbyNodeOptions;
   readonly #members: ReadonlyMap<bigint, Member>;
   readonly #pumping = new Set<bigint>();
+  readonly #refusals = new Refusals();
   #questions: { readonly member: bigint; readonly context: Uint8Array }[] = [];
   #isAsking = false;
   #isSeeding = false;
@@ -236,8 +238,13 @@ export class StandbyNode {
 
   #tick(): void {
     const nowMs = performance.now();
-    if (this.#handOver === undefined) this.#take(this.leader.tick(nowMs));
-    else this.#send(this.#handOver.tick(nowMs));
+    if (this.#handOver !== undefined) {
+      this.#send(this.#handOver.tick(nowMs));
+      return;
+    }
+    this.#take(this.leader.tick(nowMs));
+    const refusals = this.#refusals.take(nowMs);
+    if (refusals.length > 0) this.#take(this.leader.add(refusals));
   }
 
   #send(messages: readonly Message[]): void {
@@ -346,7 +353,8 @@ export class StandbyNode {
     if (this.#held !== undefined) this.#held.push(entry);
     else if (this.#handOver !== undefined) this.#handOver.hold([entry]);
     else if (this.leader.hasEnded) this.#take(this.leader.add([entry.data]));
-    else this.#options.forward?.(entry.data);
+    else if (this.#options.forward !== undefined) this.#options.forward(entry.data);
+    else this.#refusals.add(entry.data);
   }
 
   /** Questions that come while one is under way have to be asked again: writes may have been acknowledged meanwhile. */

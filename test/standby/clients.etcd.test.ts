@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { binariesFor } from '../kit/binaries.ts';
+import { availableReleases, binariesFor } from '../kit/binaries.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 
@@ -15,12 +15,51 @@ test('clients of the standby read what was written at the source before they ask
     await pair.source.etcdctl(['put', 'a', String(i)]);
     expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe(`${i}\n`);
   }
-  await expect(pair.ctl(['put', 'a', 'other'])).rejects.toThrow();
+  await expect(pair.ctl(['put', 'a', 'other'])).rejects.toThrow('permission not given');
   await expect(pair.ctl(['member', 'remove', '1234'])).rejects.toThrow();
   expect(await pair.ctl(['endpoint', 'health'])).toContain('is healthy');
   expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('19\n');
   await pair.equal();
 });
+
+const releases = (await availableReleases()).filter(({ version }) => !version.startsWith('3.4.'));
+
+test.concurrent.each(releases)(
+  '$version refuses each kind of write with an error, and survives it',
+  async release => {
+    await using pair = await ReplicaPair.start({ programs: release });
+    const { source, syncer } = pair;
+    await source.etcdctl(['put', 'a', '1']);
+    syncer.start();
+    await until(async () => (await pair.ctl(['get', 'a'])) !== '', 'the standby to answer');
+    for (const write of [
+      'put a 2',
+      'del a',
+      'lease grant 60',
+      'compact 2 --physical',
+      'user add u:p',
+    ]) {
+      await expect(pair.ctl(write.split(' '))).rejects.toThrow('permission not given');
+    }
+    for (const change of [
+      'user add u:p',
+      'user add root:p',
+      'user grant-role root root',
+      'auth enable',
+    ]) {
+      await source.etcdctl(change.split(' '));
+    }
+    source.ctlFlags = ['--user=u:p'];
+    await expect(pair.ctl(['put', 'a', '2'])).rejects.toThrow('permission denied');
+    source.ctlFlags = ['--user=root:p'];
+    await expect(pair.ctl(['put', 'a', '2'])).rejects.toThrow('permission not given');
+    const [member] = pair.members;
+    await member?.stop('SIGKILL');
+    member?.start();
+    await source.etcdctl(['put', 'a', '3']);
+    await pair.equal();
+  },
+);
 
 test('users log in at the standby as at the source', async () => {
   await using pair = await ReplicaPair.start({ programs });
