@@ -11,11 +11,11 @@ import { isWildcard } from './values.ts';
 /** Errors: CONFIG_INVALID when the client URLs of a cluster are missing. */
 export function requireEndpoints<S extends Side>(
   side: S,
-  config: Pick<Config, `${S}Endpoints`> & Partial<Pick<Config, 'ensemble'>>,
+  config: Pick<Config, `${S}Endpoints`> & Partial<Pick<Config, 'source'>>,
 ): void {
   const urls: readonly string[] = config[`${side}Endpoints`];
   if (urls.length > 0) return;
-  if (side === 'source' && (config.ensemble?.length ?? 0) > 0) {
+  if (side === 'source' && config.source === 'zookeeper') {
     const text = 'this needs an etcd as the source, and --source=zookeeper names none';
     throw new SyncerError('CONFIG_INVALID', text);
   }
@@ -87,21 +87,35 @@ function isGiven(value: unknown): boolean {
 }
 
 function flawOf(config: Config): string | undefined {
-  const { initialAdvertisePeerUrls, listenPeerUrls, source, sourceEndpoints, ensemble } = config;
+  const { initialAdvertisePeerUrls, listenPeerUrls, source, sourceEndpoints } = config;
   const wildcard = listenPeerUrls.find(isWildcard);
   if (wildcard !== undefined && initialAdvertisePeerUrls.length === 0) {
     return `members cannot dial ${wildcard}: name our address with --initial-advertise-peer-urls`;
   }
-  if (source !== 'raft' && sourceEndpoints.length + ensemble.length === 0) {
-    return `--source=${source} needs --source-endpoints`;
+  if (source === 'watch' && sourceEndpoints.length === 0) {
+    return '--source=watch needs --source-endpoints';
   }
-  if (source === 'zookeeper' && config.checkInterval > 0) {
-    return '--check-interval is not needed with --source=zookeeper, where every transaction is compared';
-  }
+  const ofEnsemble = source === 'zookeeper' ? flawOfEnsemble(config) : undefined;
+  if (ofEnsemble !== undefined) return ofEnsemble;
   if (config.checkInterval > 0 && sourceEndpoints.length === 0) {
     return '--check-interval needs --source-endpoints';
   }
   return flawOfAllowed(config) ?? (config.ha ? flawOfReplica(config) : undefined);
+}
+
+function flawOfEnsemble(config: Config): string | undefined {
+  const { ensemble, sourceClientEndpoints, checkInterval, ha, prefix } = config;
+  if (ensemble.length + sourceClientEndpoints.length === 0) {
+    return '--source=zookeeper needs --source-endpoints (quorum ports), or --source-client-endpoints where only those are open';
+  }
+  if (checkInterval > 0) {
+    return '--check-interval needs an etcd as the source: an observer compares every transaction, and `etcd-syncer check` all nodes';
+  }
+  if (ha && ensemble.length === 0) {
+    return '--ha needs the quorum ports in --source-endpoints: two clients of ZooKeeper do not see the same steps';
+  }
+  const relative = prefix.find(path => path !== '' && !path.startsWith('/'));
+  return relative && `--prefix=${relative} matches no node: paths of ZooKeeper begin with a slash`;
 }
 
 function flawOfAllowed(config: SeatConfig): string | undefined {

@@ -34,6 +34,7 @@ const NAMES = {
   standby: 'standby.json',
   standbyDiverged: 'standby-diverged',
   standbyPromoted: 'standby-promoted',
+  ensembleScope: 'ensemble-scope.json',
   sourceVersions: 'source-versions.json',
   settledReadings: 'settled-readings.json',
   sourceHeard: 'source-heard',
@@ -174,6 +175,11 @@ export class DataDir {
   /** With --mode=replica: the standby leads itself. */
   get standbyPromoted(): Slot<string> {
     return this.#slot('standbyPromoted', LINE);
+  }
+
+  /** With --source=zookeeper: the nodes that the state was read from; no file = all. */
+  get ensembleScope(): string {
+    return this.#at('ensembleScope');
   }
 
   /** Which versions the members ran last: an entry did what theirs do. */

@@ -59,7 +59,7 @@ const { latin1Slice } = Buffer.prototype as unknown as {
 };
 
 /** Byte string to freshly allocated bytes. */
-export function fromByteString(text: ByteString): Uint8Array {
+export function fromByteString(text: ByteString): Buffer {
   return Buffer.from(text, 'latin1');
 }
 

@@ -52,10 +52,11 @@ export class WriteTxn {
     return written === undefined ? this.state.getKey(key) : written.record;
   }
 
-  put(key: ByteString, value: Uint8Array, lease: bigint): void {
+  /** @param revision that the key says it was written at; the transaction's unless given */
+  put(key: ByteString, value: Uint8Array, lease: bigint, revision = this.#revision): void {
     const before = this.#head(key);
     const previousLease = this.#attached(key, before);
-    const record = putRecord(before, this.#revision, lease, value);
+    const record = putRecord(before, revision, lease, value);
     this.#changes.push({ kind: 'put', key, record, previousLease });
     this.#written.set(key, { record, attached: lease });
   }

@@ -146,6 +146,8 @@ export interface WatchStatus {
 
 /** How our copy of a ZooKeeper ensemble is. */
 export interface ZooKeeperStatus {
+  /** A client sees no digests and no ACLs, and counts only the nodes that are replicated. */
+  readonly way: 'observer' | 'client';
   readonly nodes: number;
   readonly sessions: number;
   /** Nodes that not everybody may read and write: who may do what is not replicated. */

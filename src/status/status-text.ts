@@ -174,7 +174,10 @@ function describeWatch({ comparisons, all_leases, auth }: WatchStatus): string {
 }
 
 function describeZooKeeper(ensemble: ZooKeeperStatus): string {
-  const { nodes, sessions, closed_nodes, digests_equal, without_digest } = ensemble;
+  const { way, nodes, sessions, closed_nodes, digests_equal, without_digest } = ensemble;
+  if (way === 'client') {
+    return `${nodes} nodes, ${sessions} sessions, followed as a client: NO digest proves the copy`;
+  }
   const unproven = without_digest === 0 ? '' : `, ${without_digest} came without one`;
   const closed = closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, NOT replicated`;
   return `${nodes} nodes, ${sessions} sessions, digest equal after ${digests_equal} transactions${unproven}${closed}`;

@@ -1,7 +1,16 @@
 import type { Applied, Change, StateReader } from '../model/changes.ts';
 import { successor } from '../model/ranges.ts';
 import { WriteTxn } from '../model/write-txn.ts';
-import { isSystem, keyOf, leaseOf, REVISION, secondsOf } from './keys.ts';
+import type { Reading } from './history.ts';
+import {
+  ASSUMED_TIMEOUT_MS,
+  isEmptyRoot,
+  isSystem,
+  keyOf,
+  leaseOf,
+  REVISION,
+  secondsOf,
+} from './keys.ts';
 import type { Operation, Transaction } from './transaction.ts';
 
 /**
@@ -28,6 +37,39 @@ export function changesOf(transaction: Transaction, before: StateReader): Applie
   return applied([...finished(keys), { kind: 'lease-revoke', id }]);
 }
 
+/**
+ * Says what a client's reading does to the keys. Clients see no sessions, only the owners of nodes: a lease begins with its
+ * first key and ends with its last.
+ */
+export function changesOfReading({ zxid, nodes }: Reading, before: StateReader): Applied {
+  const keys = new WriteTxn(before, zxid);
+  const [bound, unbound] = [new Set<bigint>(), new Set<bigint>()];
+  for (const [key, node] of nodes) {
+    const had = before.getKeyHead(key);
+    unbound.add(had?.lease ?? 0n);
+    if (node === undefined || isEmptyRoot(key, node.data)) {
+      keys.deleteRange(key, successor(key));
+      continue;
+    }
+    const lease = leaseOf(node.owner);
+    bound.add(lease);
+    if (had?.modRevision !== node.modified) keys.put(key, node.data, lease, node.modified);
+  }
+  const isKnown = (id: bigint): boolean => before.getLease(id) !== undefined;
+  const keepsKeys = (id: bigint): boolean => {
+    for (const key of before.scanAttachments(id)) if (!nodes.has(key)) return true;
+    return bound.has(id);
+  };
+  const ttl = secondsOf(ASSUMED_TIMEOUT_MS);
+  const begun = [...bound].filter(id => id !== 0n && !isKnown(id));
+  const ended = [...unbound].filter(id => isKnown(id) && !keepsKeys(id));
+  return applied([
+    ...begun.map(id => ({ kind: 'lease-grant', id, ttl }) as const),
+    ...finished(keys),
+    ...ended.map(id => ({ kind: 'lease-revoke', id }) as const),
+  ]);
+}
+
 /** The changes, the last of which says that there were some. */
 function finished(keys: WriteTxn): Change[] {
   const changes = keys.finish();
@@ -38,9 +80,8 @@ function finished(keys: WriteTxn): Change[] {
 function change(keys: WriteTxn, operation: Operation): void {
   const key = keyOf(operation.path);
   if (isSystem(key) || operation.kind === 'acl') return;
-  // The root is there from the beginning, and is a key as long as it has a value.
-  const isEmptyRoot = key === '/' && operation.kind === 'set' && operation.data.length === 0;
-  if (operation.kind === 'delete' || isEmptyRoot) keys.deleteRange(key, successor(key));
+  if (operation.kind === 'delete' || isEmptyRoot(key, operation.data))
+    keys.deleteRange(key, successor(key));
   else if (operation.kind === 'set') keys.put(key, operation.data, keys.get(key)?.lease ?? 0n);
   else {
     // A node that outlives its session by a fault of a server is there for good, and so is its key.

@@ -2,6 +2,8 @@ import { type ByteString, toByteString } from '../model/bytes.ts';
 import { errorText, SyncerError, toSyncerError } from '../ops/errors.ts';
 import { type Address, Connection, explain } from './connection.ts';
 import { CutOff, JuteError, JuteReader, JuteWriter } from './jute.ts';
+import { ROOT } from './keys.ts';
+import type { SeenNode } from './tree.ts';
 
 /** How long a server keeps our session without a word of ours; it may grant less. */
 const SESSION_MS = 30_000;
@@ -18,15 +20,24 @@ const Op = {
   Ping: 11,
   CreateContainer: 19,
   Auth: 100,
+  AddWatch: 106,
   CloseSession: -11,
 } as const;
 
 /** Numbers of answers that belong to no request in the queue. */
+const EVENT = -1;
 const PING = -2;
 const AUTH = -4;
 
 /** KeeperException.Code, those that say more than that it did not work. */
-const Code = { Ok: 0, NoNode: -101, NoAuth: -102, AuthFailed: -115 } as const;
+const Code = {
+  Ok: 0,
+  Marshalling: -5,
+  Unimplemented: -6,
+  NoNode: -101,
+  NoAuth: -102,
+  AuthFailed: -115,
+} as const;
 
 /** Flags of a new node (CreateMode.java). */
 const EPHEMERAL = 1;
@@ -35,7 +46,10 @@ const CONTAINER = 4;
 const ALL = 31;
 
 const ANY_VERSION = -1;
-const ROOT = '/' as ByteString;
+/** AddWatchMode: a watch that stays, for a node and all below it. */
+const RECURSIVE = 1;
+/** Questions are numbered by a positive int, which begins anew behind this. */
+const LAST_NUMBER = 2 ** 31 - 1;
 
 /** What is asked about a node. */
 interface Request {
@@ -48,13 +62,7 @@ interface Request {
 }
 
 /** A node as its server shows it to a client. */
-export interface ClientNode {
-  readonly data: Buffer;
-  /** zxids of its creation and of its value. */
-  readonly created: number;
-  readonly modified: number;
-  /** ephemeralOwner, unsigned. */
-  readonly owner: bigint;
+export interface ClientNode extends SeenNode {
   readonly children: number;
 }
 
@@ -89,6 +97,7 @@ export class ZooKeeperClient {
   readonly #signal: AbortSignal;
   readonly #abort = (): void => this.#connection.close();
   #pinging: NodeJS.Timeout | undefined;
+  #onChange: ((path: ByteString) => void) | undefined;
   #asked = 0;
   #zxid = 0;
   #failure: SyncerError | undefined;
@@ -143,6 +152,22 @@ export class ZooKeeperClient {
     return this.#zxid;
   }
 
+  get connection(): Pick<Connection, 'name' | 'heardMs' | 'received'> {
+    return this.#connection;
+  }
+
+  /**
+   * Has `onChange` told of each node at or below the roots that is created, set or deleted from now on; an error of it ends the
+   * session. Errors: ZOOKEEPER_NO_WATCH.
+   */
+  async watch(roots: readonly ByteString[], onChange: (path: ByteString) => void): Promise<void> {
+    this.#onChange = onChange;
+    const write = (body: JuteWriter): JuteWriter => body.int(RECURSIVE);
+    for (const path of roots) {
+      await this.#ask({ type: Op.AddWatch, what: 'watch', path, write }, () => true);
+    }
+  }
+
   /** Waits until the server has applied all that was committed before: it may be behind its leader. */
   async sync(): Promise<void> {
     await this.#ask({ type: Op.Sync, what: 'wait for', path: ROOT }, () => true);
@@ -157,7 +182,8 @@ export class ZooKeeperClient {
       reader.skip(8 + 8 + 4 + 4 + 4); // ctime, mtime, versions
       const owner = BigInt.asUintN(64, reader.long());
       reader.skip(4); // Length of the data.
-      return { data, created, modified, owner, children: reader.int() };
+      const [children, childrenChanged] = [reader.int(), reader.safe()];
+      return { data, created, modified, childrenChanged, owner, children };
     });
   }
 
@@ -219,7 +245,7 @@ export class ZooKeeperClient {
     if (timeoutMs <= 0) throw notForClients(connection, 'it grants no session');
     this.#pinging = setInterval(() => {
       connection.send(framed(new JuteWriter().int(PING).int(Op.Ping).finish()));
-    }, timeoutMs / 3);
+    }, Math.min(timeoutMs, SESSION_MS) / 3);
     void this.#listen();
   }
 
@@ -247,6 +273,10 @@ export class ZooKeeperClient {
     const { code, reader } = await this.#send(type, body => write(body.buffer(bytes)));
     if (code === Code.Ok) return readSafely(this.#connection, reader, read);
     if (code === Code.NoNode) return undefined;
+    if (type === Op.AddWatch && (code === Code.Unimplemented || code === Code.Marshalling)) {
+      const text = `${this.#connection.name} has no recursive watches`;
+      throw new SyncerError('ZOOKEEPER_NO_WATCH', text);
+    }
     const name = JSON.stringify(bytes.toString());
     if (code === Code.NoAuth) {
       const text = `ZooKeeper does not let us ${what} ${name}: its ACL names others than --source-user`;
@@ -258,7 +288,7 @@ export class ZooKeeperClient {
   async #send(
     type: number,
     write: (body: JuteWriter) => JuteWriter,
-    number = ++this.#asked,
+    number = (this.#asked++ % LAST_NUMBER) + 1,
   ): Promise<Answer> {
     if (this.#failure !== undefined) throw this.#failure;
     return await new Promise((resolve, reject) => {
@@ -290,8 +320,13 @@ export class ZooKeeperClient {
       reader.int(),
     ];
     const [number, zxid, code] = readSafely(this.#connection, reader, head);
-    this.#zxid = Math.max(this.#zxid, zxid);
     if (number === PING) return;
+    if (number === EVENT && this.#onChange !== undefined) {
+      this.#onChange(readSafely(this.#connection, reader, readEvent));
+      return;
+    }
+    // Answers alone count: an event names a transaction whose other events may be still to come.
+    this.#zxid = Math.max(this.#zxid, zxid);
     const [question] = this.#questions;
     if (question?.number !== number) throw new JuteError(`an answer to question ${number}`);
     this.#questions.shift();
@@ -314,6 +349,12 @@ function framed(bytes: Uint8Array): Buffer {
 
 function readFrame(reader: JuteReader): Buffer {
   return reader.buffer();
+}
+
+/** WatcherEvent: type, state, path. The path is read anew whatever has happened to it. */
+function readEvent(reader: JuteReader): ByteString {
+  reader.skip(4 + 4);
+  return toByteString(reader.buffer());
 }
 
 /** We ask for what is there now, and for nothing that comes later. */

@@ -24,6 +24,7 @@ export class Connection {
   readonly address: Address;
   readonly #socket: Socket;
   readonly #feed = new ByteFeed();
+  readonly #silence: NodeJS.Timeout;
   #unread = 0;
   #received = 0;
   #heardMs = performance.now();
@@ -34,9 +35,11 @@ export class Connection {
     this.address = address;
     this.#socket = socket;
     socket.setNoDelay(true);
-    socket.setTimeout(SILENT_MS, () => {
+    // The socket's own timeout begins anew with each write, so our pings would hide a server that hangs.
+    socket.setTimeout(0);
+    this.#silence = setTimeout(() => {
       this.#fail(`said nothing for ${SILENT_MS / 1_000} seconds`);
-    });
+    }, SILENT_MS);
     socket.on('data', chunk => this.#take(chunk));
     socket.on('error', error => this.#fail(`broke the connection: ${errorText(error)}`));
     socket.on('close', () => this.#fail('closed the connection'));
@@ -126,6 +129,7 @@ export class Connection {
 
   #take(chunk: Buffer): void {
     this.#heardMs = performance.now();
+    this.#silence.refresh();
     this.#received += chunk.length;
     this.#unread += chunk.length;
     this.#feed.push(chunk);
@@ -135,6 +139,7 @@ export class Connection {
 
   #fail(what: string): void {
     this.#failure ??= new SyncerError('SOURCE_UNREACHABLE', `${this.name} ${what}`);
+    clearTimeout(this.#silence);
     this.#wake();
     this.#socket.destroy();
   }

@@ -1,31 +1,29 @@
-import { ERROR_CODES, isRetried } from '../ops/error-codes.ts';
+import { isRetried } from '../ops/error-codes.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
 import { retry } from '../ops/retry.ts';
-import { type Address, Connection, explain } from './connection.ts';
 import { BrokenHistory, History } from './history.ts';
-import { Observer } from './observer.ts';
 import { PictureIntake, type PictureIntakeOptions } from './picture-intake.ts';
-import type { Transaction } from './transaction.ts';
+import { ReadingStep, TransactionStep, type ZooKeeperStep } from './steps.ts';
+import type { Port, Visit } from './visit.ts';
 
 /** A leader reads its whole tree for a snapshot: it is not asked for one after the other. */
 const BETWEEN_SNAPSHOTS_MS = 10_000;
-/** What waits for the destination. Beyond it we leave the ensemble, and come back when there is room. */
+/** Bytes that may wait for the destination. Beyond them we leave the ensemble, and come back when there is room. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 const LOOK_MS = 500;
 const MAX_DELAY_MS = 2_000;
 
 export interface EnsembleLinkOptions extends Omit<PictureIntakeOptions, 'history'> {
-  readonly addresses: readonly Address[];
-  readonly serverId: bigint;
+  readonly port: Port;
   /** Bytes that wait for the destination. */
   readonly waitingBytes: () => number;
   readonly errors: ErrorLog;
   readonly logger: Logger;
-  /** The next transaction. While `isPictureComing` it is one behind the picture. */
-  readonly onTransaction: (transaction: Transaction) => void;
+  /** The next step. While `isPictureComing` it is one behind the picture. */
+  readonly onStep: (step: ZooKeeperStep) => void;
   /** A snapshot begins: transactions behind `history.committed` are not the ensemble's. */
   readonly onSnapshot: () => void;
   /** The ensemble follows the leader whom we have met. */
@@ -35,16 +33,14 @@ export interface EnsembleLinkOptions extends Omit<PictureIntakeOptions, 'history
 }
 
 /**
- * Follows an ensemble through its changes of leaders. What comes is the transaction behind those that we have or, where the
- * ensemble has not kept what lies between, a picture of the whole.
+ * Follows an ensemble through its changes of leaders. It yields the steps behind those that we have or, where the
+ * ensemble does not tell what lies between, a picture of the whole.
  */
 export class EnsembleLink {
   readonly history = new History();
   readonly #options: EnsembleLinkOptions;
   readonly #picture: PictureIntake;
-  /** Where somebody has taken our connection who is no leader, such as a proxy: the others are tried first. */
-  readonly #idle = new Set<Address>();
-  #connection: Connection | undefined;
+  #visit: Visit | undefined;
   #epoch = 0;
   #heardMs: number | undefined;
   #receivedBefore = 0;
@@ -62,22 +58,22 @@ export class EnsembleLink {
 
   /** Who serves us; undefined = nobody. */
   get server(): string | undefined {
-    return this.#connection?.name;
+    return this.#visit?.connection.name;
   }
 
-  /** Of the leader that was followed last; 0 = none yet. */
+  /** The epoch of the leader that was followed last; 0 = none yet. */
   get epoch(): number {
     return this.#epoch;
   }
 
   /** Milliseconds since anything was heard; undefined = nothing yet. */
   get silentMs(): number | undefined {
-    const heardMs = this.#connection?.heardMs ?? this.#heardMs;
+    const heardMs = this.#visit?.connection.heardMs ?? this.#heardMs;
     return heardMs === undefined ? undefined : performance.now() - heardMs;
   }
 
   get receivedBytes(): number {
-    return this.#receivedBefore + (this.#connection?.received ?? 0);
+    return this.#receivedBefore + (this.#visit?.connection.received ?? 0);
   }
 
   /** How many snapshots have come. */
@@ -91,14 +87,14 @@ export class EnsembleLink {
     try {
       for (;;) {
         await this.#mayJoin();
-        const observer = await retry(() => this.#join(), {
+        const visit = await retry(() => this.#join(), {
           logger,
           signal,
           what: 'join the ZooKeeper ensemble',
           maxDelayMs: MAX_DELAY_MS,
           onRetry: error => errors.note(error),
         });
-        await this.#follow(observer);
+        await this.#follow(visit);
       }
     } finally {
       await this.#leave();
@@ -116,51 +112,53 @@ export class EnsembleLink {
     await pause(this.#snapshotMs + BETWEEN_SNAPSHOTS_MS - performance.now(), signal);
   }
 
-  /** Errors: SOURCE_UNREACHABLE, TLS_*, those of Observer.join. */
-  async #join(): Promise<Observer> {
-    const { signal, serverId, onPing } = this.#options;
-    const connection = await this.#dial();
-    this.#connection = connection;
-    const observer = new Observer({
-      connection,
-      history: this.history,
-      serverId,
-      onSnapshot: async () => {
-        this.#snapshotMs = performance.now();
-        this.#snapshots += 1;
-        this.#options.onSnapshot();
-        await this.#picture.begin();
-      },
-      onNodes: nodes => this.#picture.take(nodes),
-      onTransaction: (transaction, isNew) => this.#take(transaction, isNew),
-      onSettled: () => {
-        this.#picture.settle();
-        this.#options.onSettled();
-      },
-      onPing,
-    });
-    const end = (): void => connection.close();
-    signal.addEventListener('abort', end, { once: true });
+  /** Errors: those of the port. */
+  async #join(): Promise<Visit> {
+    const { port, signal, onPing } = this.#options;
+    const picture = this.#picture;
     try {
-      await observer.join();
-      this.#epoch = observer.epoch;
-      this.#idle.clear();
-      return observer;
+      this.#visit = await port.visit({
+        history: this.history,
+        signal,
+        meetDestination: () => picture.meetDestination(),
+        onSnapshot: async () => {
+          this.#snapshotMs = performance.now();
+          this.#snapshots += 1;
+          this.#options.onSnapshot();
+          await picture.begin();
+        },
+        onNodes: nodes => picture.take(nodes),
+        onTransaction: (transaction, isNew) => {
+          if (picture.isGathering) picture.follow(transaction);
+          else if (isNew) this.#pass(new TransactionStep(transaction));
+        },
+        onReading: reading => {
+          if (picture.isGathering) picture.see(reading);
+          else this.#pass(new ReadingStep(reading));
+        },
+        onSettled: () => {
+          picture.settle();
+          this.#options.onSettled();
+        },
+        onPing,
+      });
     } catch (error) {
-      if (error instanceof BrokenHistory) this.history.forget();
-      else this.#idle.add(connection.address);
       await this.#leave();
-      // Whoever refuses our certificate says so after the handshake.
-      throw (await explain(connection.address, error)) ?? error;
+      throw error;
     }
+    this.#epoch = this.#visit.epoch;
+    return this.#visit;
   }
 
-  async #follow(observer: Observer): Promise<void> {
+  async #follow(visit: Visit): Promise<void> {
     const { signal, errors, logger } = this.#options;
     const { server } = this;
-    logger.info({ server, epoch: this.#epoch }, 'follows the ZooKeeper ensemble');
+    logger.info(
+      { server, epoch: this.#epoch, as: this.#options.port.way },
+      'follows the ZooKeeper ensemble',
+    );
     try {
-      await observer.follow();
+      await visit.follow();
     } catch (cause) {
       signal.throwIfAborted();
       const error = toSyncerError(cause);
@@ -173,59 +171,20 @@ export class EnsembleLink {
     }
   }
 
-  #take(transaction: Transaction, isNew: boolean): void {
-    const { onTransaction, waitingBytes } = this.#options;
-    if (this.#picture.isGathering) {
-      this.#picture.follow(transaction);
-      return;
-    }
-    if (isNew) onTransaction(transaction);
+  #pass(step: ZooKeeperStep): void {
+    const { onStep, waitingBytes } = this.#options;
+    onStep(step);
     if (waitingBytes() <= MAX_WAITING_BYTES) return;
     throw new SyncerError('ZOOKEEPER_LEFT', 'too much waits for the destination');
   }
 
   async #leave(): Promise<void> {
-    this.#receivedBefore += this.#connection?.received ?? 0;
-    if (this.#epoch > 0) this.#heardMs = this.#connection?.heardMs ?? this.#heardMs;
-    this.#connection?.close();
-    this.#connection = undefined;
+    const visit = this.#visit;
+    this.#visit = undefined;
+    this.#receivedBefore += visit?.connection.received ?? 0;
+    this.#heardMs = visit?.connection.heardMs ?? this.#heardMs;
+    await visit?.leave();
     if (!this.history.isSettled) this.history.forget();
     await this.#picture.abandon();
-  }
-
-  /** The first server that answers: only the leader listens there, or a follower with `observerMasterPort`. */
-  async #dial(): Promise<Connection> {
-    const { signal } = this.#options;
-    if (this.#idle.size === this.#options.addresses.length) this.#idle.clear();
-    const addresses = this.#options.addresses.filter(address => !this.#idle.has(address));
-    const others = new AbortController();
-    const dialing = addresses.map(address =>
-      Connection.open(address, AbortSignal.any([signal, others.signal])),
-    );
-    let first: Connection | undefined;
-    try {
-      first = await Promise.any(dialing);
-      return first;
-    } catch (cause) {
-      signal.throwIfAborted();
-      this.#idle.clear();
-      const errors = (cause as AggregateError).errors.map(toSyncerError);
-      const ofTls = errors.find(({ code }) => ERROR_CODES[code].about === 'connection');
-      if (ofTls !== undefined) throw ofTls;
-      const texts = errors.map(({ message }) => message).join('; ');
-      const text = `no server of the ensemble answers as its leader: ${texts}`;
-      throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
-    } finally {
-      others.abort();
-      // One that answered a moment later.
-      for (const dialed of dialing) {
-        dialed.then(
-          connection => {
-            if (connection !== first) connection.close();
-          },
-          () => undefined,
-        );
-      }
-    }
   }
 }

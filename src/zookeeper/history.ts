@@ -1,7 +1,15 @@
+import { type ByteString, fromByteString } from '../model/bytes.ts';
 import { SyncerError } from '../ops/errors.ts';
 import { epochOf, hex } from './packets.ts';
 import type { Transaction } from './transaction.ts';
-import { DataTree, STAT_BYTES } from './tree.ts';
+import { DataTree, type SeenNode, STAT_BYTES } from './tree.ts';
+
+/** Nodes that a client has read because they had changed: all changes up to `zxid` are in them. */
+export interface Reading {
+  readonly zxid: number;
+  /** undefined = the server has said that there is no such node. */
+  readonly nodes: ReadonlyMap<ByteString, SeenNode | undefined>;
+}
 
 /** What has come can't be all, or is of another history: only a snapshot helps. */
 export class BrokenHistory extends SyncerError {
@@ -88,6 +96,21 @@ export class History {
     this.#isSettled = true;
     this.#isLed = true;
     this.#committed = Math.max(this.#committed, this.#zxid);
+  }
+
+  /** Takes a client's reading in place of the transactions that it stands for. Errors: BrokenHistory. */
+  see({ zxid, nodes }: Reading): void {
+    if (this.#isSettled && zxid <= this.#zxid) {
+      throw new BrokenHistory(`nodes have changed, and the server still stands at ${hex(zxid)}`);
+    }
+    // Deletions come last: a parent that was read before them lacks their mark.
+    for (const isGone of [false, true]) {
+      for (const [path, node] of nodes) {
+        if ((node === undefined) === isGone) this.#tree.see(fromByteString(path), node, zxid);
+      }
+    }
+    this.#zxid = zxid;
+    if (this.#isSettled) this.#committed = Math.max(this.#committed, zxid);
   }
 
   /**

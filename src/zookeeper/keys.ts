@@ -1,12 +1,36 @@
 import { type ByteString, toByteString } from '../model/bytes.ts';
 
 /** ZooKeeper's own nodes: configuration and quotas. */
-const SYSTEM = '/zookeeper';
+const SYSTEM = '/zookeeper' as ByteString;
 /** Snapshots call the root nothing, which is no key. */
-const ROOT = '/' as ByteString;
+export const ROOT = '/' as ByteString;
 
 /** Stands for the revision of an ensemble, which has none that clients would know: zxids are no revisions of an etcd. */
 export const REVISION = 1;
+
+/** The timeout that is assumed for a session whose own no client can see: Dubbo's, and above the most that servers grant by default. */
+export const ASSUMED_TIMEOUT_MS = 60_000;
+
+/** The path that a prefix stands for: each is one whole path. */
+export function pathOf(prefix: ByteString): ByteString {
+  return (prefix.replace(/\/+$/, '') || ROOT) as ByteString;
+}
+
+/** Whether a path is `root` or lies below it. */
+export function isBelow(path: ByteString, root: ByteString): boolean {
+  if (!path.startsWith(root)) return false;
+  return root.endsWith('/') || path.length === root.length || path[root.length] === '/';
+}
+
+/** The parents of a node, from the root down. */
+export function pathsAbove(path: ByteString): ByteString[] {
+  return [...path.matchAll(/\//g)].map(({ index }) => pathOf(path.slice(0, index) as ByteString));
+}
+
+/** The root is there from the beginning, and is a key only as long as it has a value. */
+export function isEmptyRoot(key: ByteString, value: Uint8Array): boolean {
+  return key === ROOT && value.length === 0;
+}
 
 /** A path is a key, byte for byte. */
 export function keyOf(path: Buffer): ByteString {
@@ -15,7 +39,7 @@ export function keyOf(path: Buffer): ByteString {
 
 /** Whether a key is ZooKeeper's own, and not for others. */
 export function isSystem(key: ByteString): boolean {
-  return key.startsWith(SYSTEM) && (key.length === SYSTEM.length || key[SYSTEM.length] === '/');
+  return isBelow(key, SYSTEM);
 }
 
 /**

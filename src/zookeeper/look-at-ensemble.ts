@@ -1,13 +1,15 @@
-import { tlsFilesOf } from '../config/load.ts';
+import { loadLogin, tlsFilesOf } from '../config/load.ts';
 import type { SourceIdentity } from '../destination/refuse-source.ts';
 import { toSyncerError } from '../ops/errors.ts';
 import { type Finding, failed, look, ok } from '../ops/finding.ts';
 import { TlsSource } from '../ops/tls.ts';
 import type { LookAtSourceOptions } from '../source/source.ts';
+import { ZooKeeperClient, type ZooKeeperClientOptions } from './client.ts';
 import { type Address, Connection } from './connection.ts';
 import { addressesOf, nameEnsemble } from './open-zookeeper.ts';
+import { type Scope, scopeOf } from './scope.ts';
 
-/** Whether somebody listens at the quorum ports. Errors: TLS_FILES; all others are findings. */
+/** Whether the ensemble can be followed at the ports that are named. Errors: TLS_FILES; all others are findings. */
 export async function* lookAtEnsemble({
   config,
   environment,
@@ -16,11 +18,30 @@ export async function* lookAtEnsemble({
 }: LookAtSourceOptions): AsyncGenerator<Finding, SourceIdentity> {
   const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
   try {
-    yield* await look('source', () => lookAtAddresses(addressesOf(config.ensemble, tls), signal));
+    yield* await look('source', async () => {
+      if (config.ensemble.length > 0)
+        return await lookAtAddresses(addressesOf(config.ensemble, tls), signal);
+      const addresses = addressesOf(config.sourceClientEndpoints, tls);
+      const login = loadLogin('source', config, environment);
+      return await lookAsClient({ addresses, login, signal }, scopeOf(config));
+    });
   } finally {
     tls.close();
   }
   return await nameEnsemble(config, environment, logger);
+}
+
+/** Whether a client may watch and read the roots. Errors: those of ZooKeeperClient. */
+async function lookAsClient(access: ZooKeeperClientOptions, { roots }: Scope): Promise<Finding> {
+  const client = await ZooKeeperClient.open(access);
+  try {
+    await client.watch(roots, () => undefined);
+    for (const root of roots) await client.read(root);
+    const lacks = 'no digest, no timeouts of sessions; the quorum ports give both';
+    return ok('source', `${client.connection.name} lets us watch as a client: ${lacks}`);
+  } finally {
+    await client.close();
+  }
 }
 
 /**

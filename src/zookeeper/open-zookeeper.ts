@@ -1,12 +1,15 @@
 import { createHash } from 'node:crypto';
-import { tlsFilesOf } from '../config/load.ts';
+import { loadLogin, tlsFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import type { KeptState } from '../data/storage.ts';
 import { SyncerError } from '../ops/errors.ts';
 import { TlsSource } from '../ops/tls.ts';
 import type { MeetSource, OpenedSource, OpenSourceOptions } from '../source/source.ts';
+import { ClientPort } from './client-port.ts';
 import type { Address } from './connection.ts';
+import { QuorumPort } from './quorum-port.ts';
 import { findForeign } from './same-as-destination.ts';
+import { StateScope, scopeOf, WHOLE_TREE } from './scope.ts';
 import { ZooKeeperSource, type ZooKeeperSourceOptions } from './zookeeper-source.ts';
 
 /** Which ensemble it is by the name that it was given: ZooKeeper has no cluster ID. */
@@ -40,11 +43,21 @@ export async function openZooKeeper(
     memberId: serverId,
     peerUrls: [],
   });
+  const isObserver = config.ensemble.length > 0;
+  const nodes = isObserver ? WHOLE_TREE : scopeOf(config);
+  const scope = await StateScope.open(
+    config.dataDir.ensembleScope,
+    nodes,
+    () => state.durable.index,
+  );
+  const login = loadLogin('source', config, environment);
   const tls = await TlsSource.open(tlsFilesOf('source', config), logger, error => {
     errors.note(error);
   });
-  const addresses = addressesOf(config.ensemble, tls);
-  const options = { id, serverId, addresses, state, snapshots, errors, logger };
+  const port = isObserver
+    ? new QuorumPort(addressesOf(config.ensemble, tls), serverId)
+    : new ClientPort({ addresses: addressesOf(config.sourceClientEndpoints, tls), login }, nodes);
+  const options = { id, serverId, port, scope, state, snapshots, errors, logger };
   return {
     open: context => {
       const look = { config, environment, logger, signal: context.signal };

@@ -7,10 +7,11 @@ import { pause } from '../ops/pause.ts';
 import type { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import { PictureFile } from '../snapshot/picture-file.ts';
 import type { Picture } from '../snapshot/snapshot-file.ts';
-import type { History } from './history.ts';
+import type { History, Reading } from './history.ts';
 import { hex } from './packets.ts';
 import { EnsemblePicture } from './picture.ts';
 import { findDivergence, type KnownState } from './same-history.ts';
+import type { StateScope } from './scope.ts';
 import type { Transaction } from './transaction.ts';
 import type { DataTree, SentNode } from './tree.ts';
 
@@ -23,6 +24,7 @@ export interface PictureIntakeOptions {
   readonly history: History;
   /** What the state holds, which the ensemble has to have had. */
   readonly known: KnownState;
+  readonly scope: Pick<StateScope, 'hasChanged' | 'common' | 'pictured'>;
   readonly snapshots: PendingSnapshots;
   /** The destination's checkpoint, once it was met. */
   readonly checkpoint: () => Promise<Checkpoint>;
@@ -48,19 +50,29 @@ export class PictureIntake {
   /** Aborted when a picture that is being finished is of no use any more. */
   #superseded = new AbortController();
   #behind: NodeJS.Timeout | undefined;
+  /** The last transaction that the destination has; 0 unless it was waited for. */
+  #destinationIndex = 0;
+  #hasFailed = false;
 
   constructor(options: PictureIntakeOptions) {
     this.#options = options;
   }
 
-  /** A picture is on its way: no transaction behind it may be read before. */
+  /** A picture is on its way: no transaction behind it may be read before. One that has failed never arrives. */
   get isComing(): boolean {
-    return this.#gathering !== undefined || this.#finishing !== undefined;
+    return this.#gathering !== undefined || this.#finishing !== undefined || this.#hasFailed;
   }
 
   /** Nodes gathered so far are part of it. */
   get isGathering(): boolean {
     return this.#gathering !== undefined;
+  }
+
+  /** Waits for the destination's checkpoint; no picture is older than that afterwards. Errors: the signal's reason. */
+  async meetDestination(): Promise<void> {
+    const { checkpoint, signal } = this.#options;
+    const { index, seeding } = await orAborted(checkpoint(), signal);
+    this.#destinationIndex = Math.max(index, seeding?.index ?? 0);
   }
 
   /** Takes the place of a picture that waits for the destination. Errors: those of the file system. */
@@ -82,22 +94,29 @@ export class PictureIntake {
     this.settle();
   }
 
+  /** Takes a client's reading while the picture is gathered, after it is in the tree. */
+  see(reading: Reading): void {
+    this.#gathering?.see(reading);
+    this.settle();
+  }
+
   /** Closes the picture when the tree is settled, and not behind what we have. */
   settle(): void {
-    const { history } = this.#options;
+    const { history, known, scope } = this.#options;
     if (this.#gathering === undefined || !history.isSettled) return;
     if (history.zxid < this.#had) {
       this.#behind ??= setTimeout(() => this.#failBehind(), BEHIND_MS);
       return;
     }
     clearTimeout(this.#behind);
+    // A state of other nodes has to be replaced, and only a newer picture does that.
+    if (scope.hasChanged && history.zxid === known.resolved.index) return;
     const picture = this.#gathering;
     this.#gathering = undefined;
     const { signal } = this.#superseded;
     this.#finishing = this.#finish(picture, history.zxid, signal)
       .catch((error: unknown) => {
-        if (!signal.aborted && !this.#options.signal.aborted)
-          this.#options.onFailed(toSyncerError(error));
+        if (!signal.aborted && !this.#options.signal.aborted) this.#fail(toSyncerError(error));
       })
       .finally(() => {
         this.#finishing = undefined;
@@ -107,7 +126,7 @@ export class PictureIntake {
   /** What the ensemble has had by its own word, or we have of it. */
   get #had(): number {
     const { history, known } = this.#options;
-    return Math.max(known.resolved.index, history.committed);
+    return Math.max(known.resolved.index, history.committed, this.#destinationIndex);
   }
 
   /** The connection has ended. A picture that is whole stays one, unless its history is not believed any more. */
@@ -127,7 +146,7 @@ export class PictureIntake {
 
   /** @param superseded aborted when the picture is of no use any more */
   async #finish(picture: EnsemblePicture, index: number, superseded: AbortSignal): Promise<void> {
-    const { history, known, snapshots, onPicture } = this.#options;
+    const { history, known, scope, snapshots, onPicture } = this.#options;
     const { tree } = history;
     const rows = await picture.end();
     const signal = AbortSignal.any([this.#options.signal, superseded]);
@@ -136,6 +155,7 @@ export class PictureIntake {
     if (reason !== undefined) throw otherHistory(reason);
     // What we have is the same: there is nothing to bring.
     if (index > known.resolved.index) {
+      await scope.pictured(index);
       await snapshots.add(picture.path, { index, term: 0 }, undefined, rows);
     } else await rm(picture.path, { force: true });
     onPicture(index);
@@ -147,9 +167,10 @@ export class PictureIntake {
     tree: DataTree,
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    const { history, known, checkpoint } = this.#options;
+    const { history, known, scope, checkpoint } = this.#options;
     await using snapshot = await PictureFile.open(path);
-    if (known.resolved.index > 0) return await findDivergence(snapshot, tree, known);
+    if (known.resolved.index > 0)
+      return await findDivergence(snapshot, tree, known, scope.common());
     const met = await orAborted(checkpoint(), signal);
     if (met.index === 0) return undefined;
     const untilMs = performance.now() + BEHIND_MS;
@@ -161,9 +182,14 @@ export class PictureIntake {
   }
 
   #failBehind(): void {
-    const { history, onFailed } = this.#options;
+    const { history } = this.#options;
     const text = `it stands at transaction ${hex(history.zxid)}, and we have had ${hex(this.#had)} from it`;
-    onFailed(otherHistory(text));
+    this.#fail(otherHistory(text));
+  }
+
+  #fail(error: SyncerError): void {
+    this.#hasFailed = true;
+    this.#options.onFailed(error);
   }
 }
 

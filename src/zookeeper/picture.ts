@@ -1,9 +1,10 @@
 import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { NEW_AUTH_STATE } from '../model/auth.ts';
-import type { ByteString } from '../model/bytes.ts';
+import { type ByteString, fromByteString } from '../model/bytes.ts';
 import { PictureFile, PictureWriter } from '../snapshot/picture-file.ts';
 import { encodeKeyValue } from '../wire/backend-encode.ts';
-import { isSystem, keyOf, leaseOf, REVISION, secondsOf } from './keys.ts';
+import type { Reading } from './history.ts';
+import { isEmptyRoot, isSystem, keyOf, leaseOf, REVISION, secondsOf } from './keys.ts';
 import { isTtl, type Transaction } from './transaction.ts';
 import type { DataTree, SentNode } from './tree.ts';
 
@@ -64,6 +65,13 @@ export class EnsemblePicture {
     if (closes !== undefined) this.#ended.add(leaseOf(session));
   }
 
+  /** Takes nodes that a client has read again, after they are in the tree. */
+  see({ nodes }: Reading): void {
+    for (const [key, node] of nodes) {
+      this.#changed.set(key, node && this.#rowOf(fromByteString(key), node.data));
+    }
+  }
+
   /** Ends it with the sessions that there are, and returns how many rows it has. Errors: those of the file system. */
   async end(): Promise<number> {
     // As they are by now: one that ends while this is written still has its nodes here.
@@ -109,9 +117,7 @@ export class EnsemblePicture {
   #rowOf(path: Buffer, value: Buffer): Row | undefined {
     const node = this.#tree.find(path);
     const key = keyOf(path);
-    // The root is there from the beginning, and is a key as long as it has a value.
-    const isEmptyRoot = key === '/' && value.length === 0;
-    if (node === undefined || isSystem(key) || isEmptyRoot) return undefined;
+    if (node === undefined || isSystem(key) || isEmptyRoot(key, value)) return undefined;
     const { created, modified, owner } = node;
     // A session may be in the tree before it is among the sessions: it came while the snapshot was taken.
     const isTimed = isTtl(owner) && !this.#tree.sessions.has(owner);

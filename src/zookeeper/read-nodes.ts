@@ -1,33 +1,39 @@
 import type { ByteString } from '../model/bytes.ts';
-import { inParallel } from '../ops/in-parallel.ts';
 import type { ClientNode, ZooKeeperClient } from './client.ts';
-import { isSystem } from './keys.ts';
+import { ROOT } from './keys.ts';
+import { covers, type Scope } from './scope.ts';
 
-/** Questions that are under way at a time: a server answers some thousands a second, one after the other some hundreds. */
-const WIDTH = 200;
+/** Reads under way at a time: a server answers some thousands a second, one after the other some hundreds. */
+export const READS = 200;
+/** Lists of children under way at a time: one of Dubbo's can have megabytes. */
+const LISTS = 8;
 
 /**
- * Reads nodes and all below them as a client does, one after the other, while others write: what it finds was never there at one
- * moment. ZooKeeper's own nodes are left out. Ends with an error unless it has come to the end.
+ * Reads the nodes of a scope as a client does, parents first, while others write: what it finds was never there at one moment.
+ * Ends with an error unless it has come to the end.
  *
- * @param paths none of them below another
+ * @param onNode told of one node at a time
  */
 export async function readNodes(
   client: Pick<ZooKeeperClient, 'read' | 'children'>,
-  paths: readonly ByteString[],
+  scope: Scope,
   onNode: (path: ByteString, node: ClientNode) => Promise<void> | void,
 ): Promise<void> {
-  let level = paths;
-  while (level.length > 0) {
-    const below: ByteString[] = [];
-    await inParallel(level, WIDTH, async path => {
-      const node = isSystem(path) ? undefined : await client.read(path);
-      if (node === undefined) return;
+  const unread = [...scope.roots];
+  const unlisted: ByteString[] = [];
+  const list = async (parent: ByteString): Promise<void> => {
+    const prefix = parent === ROOT ? ROOT : `${parent}/`;
+    for (const name of await client.children(parent)) unread.push((prefix + name) as ByteString);
+  };
+  while (unread.length + unlisted.length > 0) {
+    if (unread.length < READS) await Promise.all(unlisted.splice(-LISTS).map(list));
+    const paths = unread.splice(-READS).filter(path => covers(scope, path));
+    const nodes = await Promise.all(paths.map(path => client.read(path)));
+    for (const [i, path] of paths.entries()) {
+      const node = nodes[i];
+      if (node === undefined) continue;
       await onNode(path, node);
-      if (node.children === 0) return;
-      const parent = path === '/' ? '' : path;
-      for (const name of await client.children(path)) below.push(`${parent}/${name}` as ByteString);
-    });
-    level = below;
+      if (node.children > 0) unlisted.push(path);
+    }
   }
 }

@@ -22,15 +22,17 @@ export type KnownState = Pick<StateReader, 'getKeyHead' | 'scanKeys'> & {
  * backup, or another one, shows itself, and whatever does not show makes no difference.
  *
  * @param tree of the snapshot, or later
+ * @param isCommon whether a path was read for both the snapshot and the state
  */
 export async function findDivergence(
   snapshot: Picture,
   tree: DataTree,
   known: KnownState,
+  isCommon: (path: ByteString) => boolean,
 ): Promise<string | undefined> {
   for await (const rows of snapshot.rows()) {
     for (const { key, record } of rows) {
-      if (record === undefined) continue;
+      if (record === undefined || !isCommon(key)) continue;
       const { index } = known.resolved;
       // Written since, or deleted: it says nothing.
       if (record.modRevision > index || !isCurrent(tree, key, record)) continue;
@@ -40,17 +42,21 @@ export async function findDivergence(
       return `${JSON.stringify(key)} is of transaction ${hex(record.modRevision)}, and at ${hex(index)} it was of ${had}`;
     }
   }
-  return await findLost(tree, known);
+  return await findLost(tree, known, isCommon);
 }
 
 /** A key that was there, and went without a deletion. */
-async function findLost(tree: DataTree, known: KnownState): Promise<string | undefined> {
+async function findLost(
+  tree: DataTree,
+  known: KnownState,
+  isCommon: (path: ByteString) => boolean,
+): Promise<string | undefined> {
   let from: ByteString | undefined = '' as ByteString;
   while (from !== undefined) {
     let [last, count]: [ByteString | undefined, number] = [undefined, 0];
     const { index } = known.resolved;
     for (const [key] of known.scanKeys(from, undefined)) {
-      if (!isAccountedFor(Buffer.from(key, 'latin1'), tree, index)) {
+      if (isCommon(key) && !isAccountedFor(Buffer.from(key, 'latin1'), tree, index)) {
         return `${JSON.stringify(key)}, which was there at ${hex(index)}, has gone without a deletion`;
       }
       last = key;

@@ -1,37 +1,6 @@
-import type { Step } from '../model/position.ts';
-import { entryOfId } from '../wire/entry-id.ts';
-import type { Transaction } from './transaction.ts';
+import type { ZooKeeperStep } from './steps.ts';
 
-/** What a transaction takes beside its bytes, about. */
-const OVERHEAD_BYTES = 400;
-
-/** A transaction as a step: its index is its zxid, and what tells it from others is the digest of the tree after it. */
-export class ZooKeeperStep implements Step {
-  readonly index: number;
-  readonly term = 0;
-  readonly type = 0;
-  readonly transaction: Transaction;
-  readonly bytes: number;
-
-  constructor(transaction: Transaction) {
-    this.index = transaction.zxid;
-    this.transaction = transaction;
-    let bytes = OVERHEAD_BYTES;
-    for (const { path } of transaction.operations) bytes += path.length;
-    for (const operation of transaction.operations) {
-      if ('data' in operation) bytes += operation.data.length;
-    }
-    for (const path of transaction.closes?.paths ?? []) bytes += path.length;
-    this.bytes = bytes;
-  }
-
-  /** Asked for once for each batch. */
-  get data(): Uint8Array {
-    return entryOfId(this.index, this.transaction.digest ?? 0n).data;
-  }
-}
-
-/** Transactions that have come and are not at the destination yet. */
+/** Steps that have come and are not at the destination yet. */
 export class StepQueue {
   #steps: ZooKeeperStep[] = [];
   /** Bytes of all that ever came, up to each step and with it. */
@@ -80,8 +49,8 @@ export class StepQueue {
     return this.#end(this.#steps.length) - this.#end(this.#placeOf(index + 1));
   }
 
-  countAfter(index: number, isCounted: (step: ZooKeeperStep) => boolean): number {
-    return this.#steps.slice(this.#placeOf(index + 1)).filter(isCounted).length;
+  writesAfter(index: number): number {
+    return this.#steps.slice(this.#placeOf(index + 1)).filter(({ isWrite }) => isWrite).length;
   }
 
   /** Bytes before a place. */

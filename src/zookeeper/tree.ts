@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { ASSUMED_TIMEOUT_MS } from './keys.ts';
 import type { Operation, Transaction } from './transaction.ts';
 
 /*
@@ -46,6 +47,17 @@ export interface LoadedNode extends SentNode {
   /** STAT_BYTES in the digest's order. */
   readonly stat: Buffer;
   readonly isOpen: boolean;
+}
+
+/** The parts of a node that a client reads and the tree keeps. */
+export interface SeenNode {
+  readonly data: Buffer;
+  /** zxids of its creation, of its value, and of the last child that came or went. */
+  readonly created: number;
+  readonly modified: number;
+  readonly childrenChanged: number;
+  /** ephemeralOwner, unsigned. */
+  readonly owner: bigint;
 }
 
 /** What the tree knows of a node. */
@@ -130,6 +142,28 @@ export class DataTree {
     const node = this.#node(place);
     stat.copy(node, 0);
     this.#fill(place, node, path, data, isOpen);
+  }
+
+  /**
+   * Takes a node as a client has read it at `zxid`; undefined = it has gone. Such a tree has no digest to compare, and its
+   * sessions are the owners of its nodes.
+   */
+  see(path: Buffer, seen: SeenNode | undefined, zxid: number): void {
+    const before = this.find(path);
+    if (seen === undefined) this.#delete(path, zxid);
+    else {
+      if (before !== undefined) this.#remove(before.place);
+      const stat = Buffer.alloc(STAT_BYTES);
+      writeLong(stat, seen.created, CZXID);
+      writeLong(stat, seen.modified, MZXID);
+      writeLong(stat, seen.childrenChanged, PZXID);
+      stat.writeBigUInt64BE(seen.owner, OWNER);
+      this.load({ path, data: seen.data, stat, isOpen: true });
+      if (seen.owner !== 0n) this.sessions.set(seen.owner, ASSUMED_TIMEOUT_MS);
+    }
+    if (before === undefined || this.#owned.get(before.owner)?.size !== 0) return;
+    this.#owned.delete(before.owner);
+    this.sessions.delete(before.owner);
   }
 
   /**

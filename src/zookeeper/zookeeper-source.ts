@@ -4,6 +4,7 @@ import type { Position } from '../model/position.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
 import { toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
+import { pause } from '../ops/pause.ts';
 import type { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import type {
   Backlog,
@@ -19,25 +20,27 @@ import type {
 } from '../source/source.ts';
 import { ManyKeys } from '../state/live-ahead.ts';
 import type { State } from '../state/state.ts';
-import { changesOf } from './changes.ts';
-import type { Address } from './connection.ts';
 import { EnsembleLink } from './ensemble-link.ts';
 import { NO_PLACE } from './left-over.ts';
 import type { PictureIntakeOptions } from './picture-intake.ts';
 import { Stand } from './stand.ts';
-import { StepQueue, ZooKeeperStep } from './step-queue.ts';
+import { StepQueue } from './step-queue.ts';
+import type { ZooKeeperStep } from './steps.ts';
+import type { Port } from './visit.ts';
 
 /** Steps that the apply loop takes at a time. */
 const READ_AT_ONCE = 1_000;
 /** How long the leader is given to say what it has. */
 const TELL_MS = 5_000;
+const LOOK_MS = 50;
 
 export interface ZooKeeperSourceOptions {
   /** Stands for the ensemble, which has no ID: see sourceId. */
   readonly id: bigint;
   /** As which we observe. */
   readonly serverId: bigint;
-  readonly addresses: readonly Address[];
+  readonly port: Port;
+  readonly scope: PictureIntakeOptions['scope'];
   readonly state: State;
   readonly snapshots: PendingSnapshots;
   readonly errors: ErrorLog;
@@ -46,7 +49,7 @@ export interface ZooKeeperSourceOptions {
 }
 
 /**
- * A ZooKeeper ensemble that is followed as an observer. Read EnsembleLink for how transactions come, changesOf for what becomes
+ * A ZooKeeper ensemble that is followed as an observer or a client. Read EnsembleLink for how transactions come, changesOf for what becomes
  * of them, DataTree for how they are proven.
  *
  * Nothing is kept on disk but the state: whoever starts again is sent the tree, of which only what differs is written.
@@ -79,8 +82,8 @@ export class ZooKeeperSource implements SourceStream {
       checkpoint: () => this.#met,
       signal: context.signal,
       waitingBytes: () => this.#queue.bytes,
-      onTransaction: transaction => {
-        this.#queue.push(new ZooKeeperStep(transaction));
+      onStep: step => {
+        this.#queue.push(step);
         this.#commit();
       },
       onSnapshot: () => this.#queue.cut(this.#link.history.committed),
@@ -153,6 +156,7 @@ export class ZooKeeperSource implements SourceStream {
     const { tree, proven, unproven } = history;
     return {
       zookeeper: {
+        way: this.#options.port.way,
         nodes: tree.size,
         sessions: tree.sessions.size,
         closed_nodes: tree.closed,
@@ -190,6 +194,10 @@ export class ZooKeeperSource implements SourceStream {
 
   async meet(checkpoint: Checkpoint): Promise<void> {
     this.#meet(checkpoint);
+    const { seeding, keepsForeign = false } = checkpoint;
+    if (seeding === undefined || keepsForeign || !this.#options.scope.hasChanged) return;
+    // A comparison with the state would delete the keys of nodes that were never read: it waits for the first picture.
+    while (this.#committed === 0) await pause(LOOK_MS, this.#context.signal);
   }
 
   async confirmed(): Promise<void> {
@@ -204,16 +212,12 @@ export class ZooKeeperSource implements SourceStream {
 
   async giveUp({ index }: End, signal: AbortSignal): Promise<GivenUp> {
     const told = await this.barrier(TELL_MS, signal);
-    const missed = told === undefined ? undefined : this.#writesAfter(index);
+    const missed = told === undefined ? undefined : this.#queue.writesAfter(index);
     return { text: NO_PLACE, missed };
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
-    return this.#writesAfter(index);
-  }
-
-  #writesAfter(index: number): number {
-    return this.#queue.countAfter(index, ({ transaction }) => transaction.operations.length > 0);
+    return this.#queue.writesAfter(index);
   }
 
   /** Transactions behind a picture wait until it can be read. */
@@ -249,7 +253,7 @@ function servedBy(server: string, secondsSinceHeard: number): SourcePeer {
 /** At once, unless a session has so many nodes that to read them would hold up the event loop. */
 function decide(step: ZooKeeperStep, state: State): Applied | Promise<Applied> {
   try {
-    return changesOf(step.transaction, state);
+    return step.changes(state);
   } catch (error) {
     if (!(error instanceof ManyKeys)) throw error;
     return state.readAhead(error).then(() => decide(step, state));

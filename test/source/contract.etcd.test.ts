@@ -21,7 +21,11 @@ const KINDS: Readonly<
 > = {
   raft: [() => EtcdRegistry.start(release, 'raft')],
   watch: [() => EtcdRegistry.start(release, 'watch')],
-  zookeeper: [() => ZooKeeperRegistry.start(), whyNoZooKeeper(NEWEST_ZOOKEEPER)],
+  zookeeper: [() => ZooKeeperRegistry.start('observer'), whyNoZooKeeper(NEWEST_ZOOKEEPER)],
+  'zookeeper, as a client': [
+    () => ZooKeeperRegistry.start('client'),
+    whyNoZooKeeper(NEWEST_ZOOKEEPER),
+  ],
 };
 
 /** A source, the program that follows it, and its destination. */
@@ -152,10 +156,7 @@ function contract(open: () => Promise<Registry>): void {
     expect(await followed.keys()).toEqual({ '/kept': '1' });
     await registry.start();
     await registry.set('/new', '2');
-    await followed.holds({ '/kept': '1', '/new': '2' }).catch(e => {
-      console.log(syncer.output.slice(-6000));
-      throw e;
-    });
+    await followed.holds({ '/kept': '1', '/new': '2' });
   });
 
   test('is not followed into another history', async () => {

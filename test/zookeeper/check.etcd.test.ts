@@ -7,6 +7,7 @@ import type { CheckReport } from '../../src/verify/report.ts';
 import { EnsembleCheck } from '../../src/verify/zookeeper/ensemble-check.ts';
 import { ZooKeeperClient } from '../../src/zookeeper/client.ts';
 import { nameEnsemble } from '../../src/zookeeper/open-zookeeper.ts';
+import { scopeOf } from '../../src/zookeeper/scope.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 import { OperatorToken } from '../verify/operator-token.ts';
@@ -57,6 +58,7 @@ async function checkAtRest({ args, ensemble, destination }: RegistryPair): Promi
       ...checkOptionsOf(config),
       ...(await nameEnsemble(config, {}, logger)),
       destination: client,
+      scope: scopeOf(config),
       connect: () => ZooKeeperClient.open({ addresses, login, signal }),
       confirmedIndex: async () => Number.MAX_SAFE_INTEGER,
       limit: 100,

@@ -1,5 +1,5 @@
 import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ByteString } from '../../src/model/bytes.ts';
 import { ZooKeeperClient } from '../../src/zookeeper/client.ts';
 import type { Address } from '../../src/zookeeper/connection.ts';
@@ -99,4 +99,14 @@ test('an ACL that keeps us out is no missing node', async () => {
     await serve(answering(GRANTED, frame('000000010000000000000005ffffff9a'))),
   );
   await expect(client.read(PATH)).rejects.toMatchObject({ code: 'SOURCE_PERMISSION' });
+});
+
+test('a server that hangs is given up, though it takes our pings', async () => {
+  const address = await serve(socket => socket.once('data', () => socket.write(GRANTED)));
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const client = await open(address);
+  const asked = expect(client.sync()).rejects.toThrow('said nothing');
+  await vi.advanceTimersByTimeAsync(30_000);
+  await asked;
 });

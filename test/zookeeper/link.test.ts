@@ -10,6 +10,8 @@ import { Metrics } from '../../src/ops/metrics.ts';
 import { PendingSnapshots } from '../../src/snapshot/pending-snapshots.ts';
 import type { Address } from '../../src/zookeeper/connection.ts';
 import { EnsembleLink } from '../../src/zookeeper/ensemble-link.ts';
+import { QuorumPort } from '../../src/zookeeper/quorum-port.ts';
+import { StateScope, WHOLE_TREE } from '../../src/zookeeper/scope.ts';
 import { until } from '../kit/until.ts';
 import { FakeLeader, recorded } from './kit/fake-leader.ts';
 
@@ -34,8 +36,8 @@ async function follow(
   const ending = new AbortController();
   const errors = new ErrorLog(logger, new Metrics());
   const link = new EnsembleLink({
-    addresses: [...others, addressOf(leader)],
-    serverId: 0x4000_0001n,
+    port: new QuorumPort([...others, addressOf(leader)], 0x4000_0001n),
+    scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
     waitingBytes,
     known: { resolved: { index: 0 }, getKeyHead: () => undefined, scanKeys: () => [] },
     snapshots: await PendingSnapshots.open(join(dir, 'snapshot')),
@@ -44,7 +46,7 @@ async function follow(
     signal: ending.signal,
     errors,
     logger,
-    onTransaction: () => undefined,
+    onStep: () => undefined,
     onSnapshot: () => undefined,
     onSettled: () => undefined,
     onPing: () => undefined,

@@ -6,6 +6,7 @@ import type { Checkpoint } from '../../src/destination/types.ts';
 import { PendingSnapshots } from '../../src/snapshot/pending-snapshots.ts';
 import { History } from '../../src/zookeeper/history.ts';
 import { PictureIntake } from '../../src/zookeeper/picture-intake.ts';
+import { StateScope, WHOLE_TREE } from '../../src/zookeeper/scope.ts';
 
 const AT_FIVE = { clusterId: 1n, index: 5, term: 0, revision: 1, writer: '', partsDone: 0 };
 
@@ -16,6 +17,7 @@ async function whileAway(
     history: History,
     comes: (checkpoint: Checkpoint) => void,
   ) => Promise<void>,
+  foreign?: string,
 ): Promise<{ readonly pictures: readonly number[]; readonly failed: readonly string[] }> {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-intake-'));
   const pictures: number[] = [];
@@ -29,9 +31,10 @@ async function whileAway(
     const intake = new PictureIntake({
       history,
       known: { resolved: { index: 0 }, getKeyHead: () => undefined, scanKeys: () => [] },
+      scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
       snapshots: await PendingSnapshots.open(dir),
       checkpoint: () => met,
-      findForeign: async () => undefined,
+      findForeign: async () => foreign,
       signal: new AbortController().signal,
       onPicture: index => pictures.push(index),
       onFailed: ({ message }) => failed.push(message),
@@ -68,4 +71,14 @@ test('what is not believed any more proves no other history', async () => {
     comes(AT_FIVE);
   });
   expect([pictures, failed]).toEqual([[], []]);
+});
+
+test('nothing behind a picture of another history may be read', async () => {
+  const { failed } = await whileAway(async (intake, history, comes) => {
+    comes(AT_FIVE);
+    await take(intake, history, 7);
+    await intake.idle();
+    expect(intake.isComing).toBe(true);
+  }, 'a key was never so');
+  expect(failed).toHaveLength(1);
 });

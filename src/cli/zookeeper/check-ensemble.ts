@@ -3,6 +3,7 @@ import type { CheckOptions } from '../../verify/check.ts';
 import type { CheckReport } from '../../verify/report.ts';
 import { EnsembleCheck } from '../../verify/zookeeper/ensemble-check.ts';
 import { nameEnsemble } from '../../zookeeper/open-zookeeper.ts';
+import { scopeOf } from '../../zookeeper/scope.ts';
 import { openEnsembleAccess } from './ensemble-access.ts';
 
 const LOG_EVERY_MS = 10_000;
@@ -15,7 +16,12 @@ export async function checkWithEnsemble(
   const { logger, signal } = options;
   const { clusterId } = await nameEnsemble(config, process.env, logger);
   using access = await openEnsembleAccess(config, logger, signal);
-  const check = new EnsembleCheck({ ...options, clusterId, connect: access.connect });
+  const check = new EnsembleCheck({
+    ...options,
+    clusterId,
+    scope: scopeOf(config),
+    connect: access.connect,
+  });
   const lines = setInterval(() => {
     const { done, seconds } = check.progress;
     logger.info({ done, seconds: Math.round(seconds) }, 'checking');

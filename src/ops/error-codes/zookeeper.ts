@@ -16,6 +16,13 @@ export const ZOOKEEPER_ERRORS = {
       'Name the ports that clients use: `clientPort` of each server, mostly 2181. For `secureClientPort` write `https://host:2281`.',
     effect: 'retried',
   },
+  ZOOKEEPER_NO_WATCH: {
+    what: 'The ZooKeeper server has no recursive watches, so it can not be followed at the port of its clients.',
+    why: 'It runs a release before 3.6, or `zookeeper.watchManagerName` names WatchManagerOptimized.',
+    action:
+      'Follow it as an observer: name the quorum ports of all servers with --source-endpoints.',
+    effect: 'stops',
+  },
   ZOOKEEPER_COPY: {
     what: 'Our copy of the ZooKeeper tree is not that of the ensemble any more.',
     why: 'The digest that the leader sends with a transaction differs from ours, a transaction is missing, or the ensemble does not know the last one that we had: it was restored from a backup, is another one, or there is a fault in etcd-syncer.',
@@ -25,7 +32,7 @@ export const ZOOKEEPER_ERRORS = {
   },
   ZOOKEEPER_LEFT: {
     what: 'Too much waits for the destination, so the ZooKeeper ensemble was left until there is room.',
-    why: 'The destination is away or slow, and 64 MB of transactions are in memory. A leader keeps what an observer does not read, so we go.',
+    why: 'The destination is away or slow, and 64 MB of transactions are in memory. A leader keeps what an observer does not read, so we go. At the port of clients also: more than 32 MB have changed before they could be read.',
     action:
       'Bring the destination back. What came meanwhile is sent then, or a snapshot, of which only what differs is written.',
     effect: 'retried',

@@ -8,8 +8,9 @@ import { SyncerError } from '../../ops/errors.ts';
 import { inParallel } from '../../ops/in-parallel.ts';
 import { pause } from '../../ops/pause.ts';
 import type { ClientNode, ZooKeeperClient } from '../../zookeeper/client.ts';
-import { leaseOf } from '../../zookeeper/keys.ts';
+import { isBelow, isEmptyRoot, leaseOf, pathOf } from '../../zookeeper/keys.ts';
 import { readNodes } from '../../zookeeper/read-nodes.ts';
+import type { Scope } from '../../zookeeper/scope.ts';
 import { isTtl } from '../../zookeeper/transaction.ts';
 import { type CheckOptions, type CompareOptions, PATIENCE_MS } from '../check.ts';
 import { bindingOf, contentOf, contentText, presence } from '../key-check.ts';
@@ -25,7 +26,6 @@ import type { Difference } from '../types.ts';
 const LOOKS = 5;
 const LOOK_MS = 200;
 const WIDTH = 16;
-const ROOT = '/' as ByteString;
 const NO_VALUE = '' as ByteString;
 
 export interface EnsembleCheckOptions
@@ -33,6 +33,8 @@ export interface EnsembleCheckOptions
     Pick<CheckOptions, 'share' | 'seed' | 'waitMs' | 'confirmedIndex'> {
   /** Stands for the ensemble. */
   readonly clusterId: bigint;
+  /** The nodes that are replicated. */
+  readonly scope: Scope;
   readonly connect: () => Promise<ZooKeeperClient>;
 }
 
@@ -159,7 +161,7 @@ export class EnsembleCheck {
       this.#read = 0;
       this.#sessions.clear();
       await client.sync();
-      await readNodes(client, this.#roots, async (path, node) => {
+      await readNodes(client, this.#scope, async (path, node) => {
         this.#read += 1;
         const key = filter.map(path);
         const wanted = this.#wantedOf(path, node);
@@ -172,24 +174,22 @@ export class EnsembleCheck {
     });
   }
 
-  /** Paths to begin at. */
-  get #roots(): readonly ByteString[] {
-    const { filter, onlyPrefix } = this.#options;
-    const roots = filter.sourcePrefixes.map(rootOf);
-    const only = rootOf(onlyPrefix);
-    const narrowed = roots.flatMap(root =>
+  /** The nodes that are replicated and asked for. */
+  get #scope(): Scope {
+    const { scope, onlyPrefix } = this.#options;
+    const only = pathOf(onlyPrefix);
+    const narrowed = scope.roots.flatMap(root =>
       isBelow(only, root) ? only : isBelow(root, only) ? root : [],
     );
-    return [...new Set(narrowed)];
+    return { ...scope, roots: [...new Set(narrowed)] };
   }
 
   #isAskedFor(path: ByteString): boolean {
-    return isBelow(path, rootOf(this.#options.onlyPrefix));
+    return isBelow(path, pathOf(this.#options.onlyPrefix));
   }
 
-  /** The root is there from the beginning, and is a key as long as it has a value. */
   #wantedOf(path: ByteString, { data, owner }: ClientNode): Wanted | undefined {
-    if (path === ROOT && data.length === 0) return undefined;
+    if (isEmptyRoot(path, data)) return undefined;
     const lease = isTtl(owner) ? 0n : leaseOf(owner);
     if (lease !== 0n) this.#sessions.add(lease);
     return { lease, content: this.#isCompared(path) ? contentText(data) : NO_VALUE };
@@ -373,15 +373,6 @@ export class EnsembleCheck {
       }
     });
   }
-}
-
-/** The path that a prefix stands for: each is one whole path. */
-function rootOf(prefix: ByteString): ByteString {
-  return (prefix.replace(/\/+$/, '') || ROOT) as ByteString;
-}
-
-function isBelow(path: ByteString, root: ByteString): boolean {
-  return root === ROOT || path === root || path.startsWith(`${root}/`);
 }
 
 /** Whether two looks have met the node as it was all the time between them. */

@@ -67,7 +67,7 @@ public class Client {
     }
   }
 
-  /** open NAME MS; create NAME MODE PATH VALUE; set NAME PATH VALUE; delete NAME PATH; multi NAME with `create:` and so on; close NAME. */
+  /** open NAME MS; create NAME MODE PATH VALUE; set NAME PATH VALUE; delete NAME PATH; hide NAME PATH; multi NAME with `create:` and so on; close NAME. */
   static String answer(String servers, Map<String, ZooKeeper> sessions, String[] words) throws Exception {
     ZooKeeper client = sessions.get(words[1]);
     switch (words[0]) {
@@ -83,6 +83,7 @@ public class Client {
       }
       case "set" -> client.setData(words[2], words[3].getBytes(StandardCharsets.UTF_8), -1);
       case "delete" -> client.delete(words[2], -1);
+      case "hide" -> client.setACL(words[2], new ArrayList<>(List.of(new ACL(ZooDefs.Perms.ADMIN, ZooDefs.Ids.ANYONE_ID_UNSAFE))), -1);
       case "multi" -> {
         List<Op> operations = new ArrayList<>();
         for (String word : Arrays.asList(words).subList(2, words.length)) {

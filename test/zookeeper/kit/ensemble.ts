@@ -20,6 +20,8 @@ import { freePort } from '../../kit/ports.ts';
 import { until } from '../../kit/until.ts';
 import { JAVA, NEWEST_ZOOKEEPER, zooKeeperJars } from './jars.ts';
 
+export type Way = 'observer' | 'client';
+
 export interface EnsembleOptions {
   readonly version?: string;
   /** One member leads, too. */
@@ -181,6 +183,15 @@ export class Ensemble {
   /** host:port of every server, for us. */
   get quorum(): string {
     return this.servers.map(({ quorumPort }) => `127.0.0.1:${quorumPort}`).join(',');
+  }
+
+  /** The options with which we follow it. */
+  flags(way: Way = 'observer'): string[] {
+    const ports =
+      way === 'client'
+        ? `--source-client-endpoints=${this.clients}`
+        : `--source-endpoints=${this.quorum}`;
+    return ['--source=zookeeper', ports];
   }
 
   /** Waits until all that run serve clients. */

@@ -1,10 +1,11 @@
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { Syncer, type SyncerOptions } from '../../kit/syncer.ts';
-import { Ensemble, type EnsembleOptions } from './ensemble.ts';
+import { Ensemble, type EnsembleOptions, type Way } from './ensemble.ts';
 import { type ClientNode, readNodes } from './java-client.ts';
 
 export interface RegistryPairOptions extends EnsembleOptions {
+  readonly way?: Way;
   readonly args?: readonly string[];
   readonly syncerOptions?: SyncerOptions;
   readonly destinationFlags?: readonly string[];
@@ -49,8 +50,7 @@ export class RegistryPair {
       });
       started.push(destination);
       const args = [
-        '--source=zookeeper',
-        `--source-endpoints=${ensemble.quorum}`,
+        ...ensemble.flags(options.way),
         `--dest-endpoints=${destination.endpoints.join(',')}`,
         ...(options.args ?? []),
       ];

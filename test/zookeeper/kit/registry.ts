@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { Owner, Registry } from '../../source/registries.ts';
-import { Ensemble } from './ensemble.ts';
+import { Ensemble, type Way } from './ensemble.ts';
 import { Shell } from './java-client.ts';
 
 /** An ensemble as its own clients write to it. */
@@ -10,15 +10,15 @@ export class ZooKeeperRegistry implements Registry {
   #shell: Shell;
   #sessions = 0;
 
-  private constructor(ensemble: Ensemble, shell: Shell) {
+  private constructor(ensemble: Ensemble, shell: Shell, way: Way) {
     this.#ensemble = ensemble;
     this.#shell = shell;
-    this.flags = ['--source=zookeeper', `--source-endpoints=${ensemble.quorum}`];
+    this.flags = ensemble.flags(way);
   }
 
-  static async start(): Promise<ZooKeeperRegistry> {
+  static async start(way: Way): Promise<ZooKeeperRegistry> {
     const ensemble = await Ensemble.start({ tickTime: 500 });
-    const registry = new ZooKeeperRegistry(ensemble, new Shell(ensemble));
+    const registry = new ZooKeeperRegistry(ensemble, new Shell(ensemble), way);
     await registry.#open();
     return registry;
   }
