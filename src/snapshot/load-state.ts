@@ -10,7 +10,7 @@ import type { Store } from '../state/store.ts';
 import type { Picture, SnapshotFile, SnapshotRow } from './snapshot-file.ts';
 
 /**
- * A transaction of the store takes this many rows, or bytes of values, and what it goes beyond them by. Each one reads
+ * A transaction of the store takes this many rows, or bytes of keys and values, and what it goes beyond them by. Each one reads
  * the pages next to those it adds, and what lmdb reads stays mapped and counts as our memory; each one takes its
  * pages' memory until it is there.
  */
@@ -113,7 +113,8 @@ async function* steps(
   for await (const batch of batches) {
     for (const row of batch) {
       rows.push(row);
-      bytes += row.record?.value.length ?? 0;
+      // A key with a lease stands in two tables.
+      bytes += (row.record?.lease ? 2 : 1) * row.key.length + (row.record?.value.length ?? 0);
     }
     if (rows.length < STEP_ROWS && bytes < STEP_BYTES) continue;
     yield rows;

@@ -170,7 +170,7 @@ export class SnapshotFile implements Picture {
         const index = direction === 'ascending' ? i : leaf.count - 1 - i;
         const row = decodeRow(this.path, leaf, index);
         if (row === undefined) continue;
-        bytes += row.record?.value.length ?? 0;
+        bytes += row.key.length + (row.record?.value.length ?? 0);
         batch.push(row);
       }
       if (batch.length < BATCH_ROWS && bytes < BATCH_BYTES) continue;

@@ -11,7 +11,7 @@ import { RegistryPair } from './kit/registry-pair.ts';
 const SESSIONS = 2_000;
 const NODES_OF_EACH = 100;
 /** Beside the state, which is a mapped file. */
-const MEMORY_BYTES = 400 * 1024 * 1024;
+const MEMORY_BYTES = 300 * 1000 * 1000;
 const SAMPLES = 300;
 
 /** As Dubbo names its providers: some 650 bytes. */
