@@ -16,3 +16,15 @@ export async function repeat(
     await sleep(delayMs, undefined, { signal }).catch(() => undefined);
   }
 }
+
+/**
+ * A signal that is aborted with `signal`, or after so many milliseconds. AbortSignal.timeout will not do: within
+ * AbortSignal.any Node.js 20 collects it as garbage, and it never fires.
+ */
+export function withTimeout(signal: AbortSignal, timeoutMs: number): AbortSignal {
+  const late = new AbortController();
+  const both = AbortSignal.any([signal, late.signal]);
+  const timer = setTimeout(() => late.abort(), timeoutMs).unref();
+  both.addEventListener('abort', () => clearTimeout(timer), { once: true });
+  return both;
+}

@@ -9,6 +9,7 @@ import { errorText, SyncerError } from '../../ops/errors.ts';
 import { lackOfRoom } from '../../ops/files.ts';
 import type { Route } from '../../ops/http/routes.ts';
 import type { Logger } from '../../ops/logger.ts';
+import { withTimeout } from '../../ops/pause.ts';
 import type { State } from '../../state/state.ts';
 import {
   endFrame,
@@ -225,7 +226,7 @@ export class LogFeed {
     if (response.destroyed) throw new Error('it has gone');
     if (response.write(frame)) return;
     const abort = new AbortController();
-    const signal = AbortSignal.any([abort.signal, AbortSignal.timeout(STUCK_MS)]);
+    const signal = withTimeout(abort.signal, STUCK_MS);
     try {
       await Promise.race([
         once(response, 'drain', { signal }),
