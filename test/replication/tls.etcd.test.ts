@@ -76,9 +76,12 @@ describe('mutual TLS on all ports', () => {
 
     // The port shows the new certificate, and takes nobody of the old authority.
     const old = await before.issue({ name: 'old' });
-    await expect(getVersion(pair.syncer.peerUrl, { ca: after.pem, ...old })).rejects.toThrow(
-      /alert|ECONNRESET|hang up/,
-    );
+    // Each user of the files looks at them at a time of its own.
+    await until(async () => {
+      const asked = getVersion(pair.syncer.peerUrl, { ca: after.pem, ...old });
+      await expect(asked).rejects.toThrow(/alert|ECONNRESET|hang up/);
+      return true;
+    }, 'the peer port to refuse the old authority');
     const young = await after.issue({ name: 'young' });
     expect(await getVersion(pair.syncer.peerUrl, { ca: after.pem, ...young })).toBe(200);
     expect(pair.syncer.pid).toBe(pid);
