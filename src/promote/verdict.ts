@@ -57,7 +57,7 @@ function hindrancesOf(standing: Standing, request: PromotionRequest): Remark[] {
   if (isSourceAnswering && missing(standing) > 0 && !request.acceptLoss) {
     found.push({
       code: 'PROMOTE_BEHIND',
-      text: `${missing(standing)} entries that the source has committed have not come: only its snapshot can bring them`,
+      text: `${missing(standing)} entries that the source has committed have not come: the last errors in \`etcd-syncer status\` say why`,
     });
   }
   if (lateWrites > 0 && !request.acceptLoss) {

@@ -5,6 +5,7 @@ import { pause } from '../ops/pause.ts';
 import type { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import type { PictureProgress } from '../source/source.ts';
 import type { State } from '../state/state.ts';
+import { copyKeys } from './copy-keys.ts';
 import type { LeaseBook } from './lease-book.ts';
 import { type MadePicture, makePicture } from './picture.ts';
 import type { Questions } from './questions.ts';
@@ -25,6 +26,8 @@ export interface ComparisonOptions {
   readonly questions: Questions;
   /** What the destination has; 0 = nothing that is known. */
   readonly reached: () => number;
+  /** The source rests at this revision and the state differs from it, which only a later revision can mend. */
+  readonly onDifferent: (revision: number) => void;
 }
 
 /** A look at all keys of the source, which brings what is missing here while the watches tell what goes on. */
@@ -45,25 +48,62 @@ export class Comparison {
   /**
    * Chooses the revision that keys are read at. What was read takes the place of a state that is older: so it has to lie behind
    * all that our log tells, if need be behind the source's next write. The watches have to begin where the log ends then.
-   * Errors: the signal's reason, permanent ones of the client.
+   * undefined = nothing is missing after all. Errors: the signal's reason, permanent ones of the client.
    */
-  static async begin(options: ComparisonOptions, signal: AbortSignal): Promise<Comparison> {
+  static async begin(
+    options: ComparisonOptions,
+    signal: AbortSignal,
+  ): Promise<Comparison | undefined> {
     const comparison = new Comparison(options, signal);
+    if (!(comparison.#isBlank || (await comparison.#untilNewer()))) return undefined;
     await comparison.#begin();
     return comparison;
   }
 
-  async #begin(): Promise<void> {
-    const { client, readable, log, reached } = this.#options;
-    const isBlank = this.#isBlank;
-    const ask = (reader: RangeReader): Promise<number> =>
-      this.#retry('ask the source where it stands', () => reader.begin(readable));
-    while (!isBlank) {
-      const revision = await ask(new RangeReader(client.many));
-      if (revision > Math.max(log.last, reached())) break;
-      await pause(NEXT_WRITE_MS, this.#signal);
+  /** Waits until the source has a newer revision than we have. False = it rests, and the state is equal to it. */
+  async #untilNewer(): Promise<boolean> {
+    const { client, log, state, reached, onDifferent } = this.#options;
+    for (let isCompared = false; ; await pause(NEXT_WRITE_MS, this.#signal)) {
+      const reader = new RangeReader(client.many);
+      const revision = await this.#ask(reader);
+      if (revision > Math.max(log.last, reached())) return true;
+      if (isCompared || state.confirmed.index !== revision) continue;
+      if (await this.#isStateEqual(reader)) return false;
+      isCompared = true;
+      onDifferent(revision);
     }
-    await ask(this.#reader);
+  }
+
+  async #isStateEqual(reader: RangeReader): Promise<boolean> {
+    const { ranges, state } = this.#options;
+    let keys = 0;
+    const { fetched } = await copyKeys({
+      ranges,
+      reader,
+      held: state.confirmedReader,
+      picture: { add: async () => undefined },
+      onProgress: done => {
+        keys = done;
+      },
+      retry: this.#retry,
+      signal: this.#signal,
+    });
+    return fetched === 0 && keys === state.keyCount && reader.last === reader.first;
+  }
+
+  async #ask(reader: RangeReader): Promise<number> {
+    const { readable, questions } = this.#options;
+    const revision = await this.#retry('ask the source where it stands', () =>
+      reader.begin(readable),
+    );
+    questions.heard();
+    return revision;
+  }
+
+  async #begin(): Promise<void> {
+    const { log } = this.#options;
+    const isBlank = this.#isBlank;
+    await this.#ask(this.#reader);
     // Events up to there may be missing in the log. Nobody is told of them until all keys were read.
     if (isBlank) await log.reset(this.#reader.first);
     else log.append([], this.#reader.first);

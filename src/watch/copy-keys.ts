@@ -16,7 +16,7 @@ const LEAST_SEEN = 2_000;
 
 export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry'> {
   readonly ranges: readonly KeyRange[];
-  readonly picture: PictureWriter;
+  readonly picture: Pick<PictureWriter, 'add'>;
   /** What is here already, of whatever revision: only what differs is fetched. undefined = nothing. */
   readonly held: Pick<StateReader, 'getKeyHead' | 'getKey'> | undefined;
   /** Told how many keys were copied, and of how many. */

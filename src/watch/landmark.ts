@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { isEtcdError } from '../etcd/grpc-errors.ts';
 import { toLong } from '../etcd/int64.ts';
-import { type ByteString, fromByteString, sliceToByteString } from '../model/bytes.ts';
+import { type ByteString, fromByteString } from '../model/bytes.ts';
 import { SyncerError } from '../ops/errors.ts';
 import { pause } from '../ops/pause.ts';
-import { fieldsOf } from './key-walk.ts';
+import { fieldsOf, keyOf } from './key-walk.ts';
 import { readRangePage } from './messages.ts';
 import { rowsIn } from './step-data.ts';
 
@@ -20,16 +20,19 @@ export interface Landmark {
   readonly hash: string;
 }
 
-/** The last put of a revision; undefined = it has none. Errors: WireError. */
+/** The last put of a revision that it does not delete again; undefined = it has none. Errors: WireError. */
 export function landmarkOf(revision: number, events: Uint8Array): Landmark | undefined {
-  const last = [...rowsIn(events)].findLast(({ isPut }) => isPut);
-  return last === undefined ? undefined : landmarkAt(revision, last.bytes);
+  const deleted = new Set<ByteString>();
+  for (const { bytes, isPut } of [...rowsIn(events)].reverse()) {
+    if (!isPut) deleted.add(keyOf(bytes));
+    else if (!deleted.has(keyOf(bytes))) return landmarkAt(revision, bytes);
+  }
+  return undefined;
 }
 
 /** @param row a KeyValue as the source had it at the revision */
 export function landmarkAt(revision: number, row: Uint8Array): Landmark {
-  const { keyStart, keyEnd } = fieldsOf(row);
-  return { key: sliceToByteString(row, keyStart, keyEnd), revision, hash: hashOf(row) };
+  return { key: keyOf(row), revision, hash: hashOf(row) };
 }
 
 /**

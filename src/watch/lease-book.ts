@@ -74,11 +74,11 @@ export class LeaseBook {
     const { client, retry } = this.#options;
     const answers: LeaseNews[] = [];
     await inParallel(ids, LOOKUPS_IN_FLIGHT, async id => {
-      const { TTL, grantedTTL } = await retry('ask for a lease', () =>
+      const { grantedTTL } = await retry('ask for a lease', () =>
         client.leaseTimeToLive(toLong(id), false),
       );
-      // -1 = there is none.
-      answers.push([id, toNumber(TTL) < 0 ? 0 : toNumber(grantedTTL)]);
+      // The time left says nothing: a lease that is overdue lives on when the leader changes before it is revoked.
+      answers.push([id, toNumber(grantedTTL)]);
     });
     return answers;
   }

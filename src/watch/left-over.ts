@@ -30,7 +30,8 @@ export const openLeftOver: OpenLeftOver = async ({ config, clusterId }) => {
     },
     received: committed,
     committed,
-    sourceCommitted: committed,
+    // A hole is one revision at least that never came.
+    sourceCommitted: standing?.isBroken === true ? committed + 1 : committed,
     met: () => undefined,
     giveUp: async () => ({ text: NO_PLACE, missed: undefined }),
     close: async () => {

@@ -6,6 +6,8 @@ import { type ByteString, fromByteString } from '../model/bytes.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
+import { orAborted } from '../ops/or-aborted.ts';
+import { withTimeout } from '../ops/pause.ts';
 import { retry } from '../ops/retry.ts';
 import { faultsOf, type ReleaseFaults } from './release-faults.ts';
 
@@ -90,6 +92,25 @@ export class Questions {
       return false;
     } catch (error) {
       if (isEtcdError(error, 'has been compacted')) return true;
+      throw error;
+    }
+  }
+
+  /** Repeats a question for the source's revision until the time is over; undefined then. Errors: permanent ones. */
+  async within(
+    timeoutMs: number,
+    signal: AbortSignal,
+    ask: (late: AbortSignal) => Promise<number>,
+  ): Promise<number | undefined> {
+    const late = withTimeout(signal, timeoutMs);
+    try {
+      return await this.retry(
+        'ask the source where it stands',
+        () => orAborted(ask(late), late),
+        late,
+      );
+    } catch (error) {
+      if (late.aborted) return undefined;
       throw error;
     }
   }

@@ -1,4 +1,6 @@
-/** What the watches of a release can't be trusted with. */
+import { numbersOf } from '../model/versions.ts';
+
+/** The known faults of a release's watches. */
 export interface ReleaseFaults {
   /** It can lose events without a word, when a compaction overtakes a watch (etcd #17529, #18089, #19179). */
   readonly losesEvents: boolean;
@@ -26,8 +28,4 @@ function isBefore(version: string | undefined, fixes: readonly string[]): boolea
   const fix = fixes.map(numbersOf).find(([, line]) => line === minor);
   if (major !== 3) return major < 3;
   return fix === undefined ? minor < 4 : patch < (fix[2] ?? 0);
-}
-
-function numbersOf(version: string): number[] {
-  return version.split('.').map(part => Number.parseInt(part, 10));
 }

@@ -50,8 +50,12 @@ export class SourceAuth {
     return this.#tellsChanges ? ASK_MS : READ_MS;
   }
 
-  /** Users and roles when they may have changed since they were read last. Errors: those of the client and `saveDatabase`. */
-  async read(): Promise<AuthState | undefined> {
+  /**
+   * Users and roles when they may have changed since they were read last. Errors: those of the client and `saveDatabase`.
+   *
+   * @param isUrgent the database is fetched however recently that was done
+   */
+  async read(isUrgent = false): Promise<AuthState | undefined> {
     const { client } = this.#options;
     try {
       const status = await client.authStatus();
@@ -62,7 +66,7 @@ export class SourceAuth {
       const seen = status === undefined ? encodeAuth(named) : JSON.stringify(status);
       if (seen === this.#seen && performance.now() < this.#fetchedMs + PASSWORDS_MS)
         return undefined;
-      if (named.users.size > 0 && !this.#mayFetch) return undefined;
+      if (named.users.size > 0 && !(isUrgent || this.#mayFetch)) return undefined;
       const auth = named.users.size === 0 ? named : await this.#fetch();
       this.#seen = seen;
       return auth;
@@ -71,12 +75,6 @@ export class SourceAuth {
       this.#isReadable = false;
       return undefined;
     }
-  }
-
-  /** The file of a database was read: there is no need for another one. */
-  known({ enabled, revision }: AuthState): void {
-    this.#seen = JSON.stringify({ enabled, revision });
-    this.#fetchedMs = performance.now();
   }
 
   get #mayFetch(): boolean {

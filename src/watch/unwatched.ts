@@ -46,6 +46,7 @@ export class Unwatched {
   /** Leases that may have ended: they have lost a key. */
   readonly #doubts = new Set<bigint>();
   #asking: Promise<void> | undefined;
+  #reading: Promise<void> = Promise.resolve();
   #auth: AuthState | undefined;
   /** The users and roles of our state are those of the destination. */
   #knowsAuth: boolean;
@@ -69,7 +70,12 @@ export class Unwatched {
   /** Looks until the signal is aborted. */
   async run(): Promise<void> {
     await Promise.all([this.#lookAtLeases(), this.#lookAtAuth()]);
-    await this.#asking;
+    await Promise.all([this.#asking, this.#reading]);
+  }
+
+  /** Looks at once, for a cut-over: no later look would count. Errors: those of the client. */
+  async lookNow(): Promise<void> {
+    await Promise.all([this.#compareLeases(), this.#readAuth(true)]);
   }
 
   /** Leases that have lost a key. */
@@ -98,7 +104,9 @@ export class Unwatched {
       // Its keys go first, by events of their own.
       if (state.resolved.index < revision) continue;
       this.#ended.delete(id);
-      if (state.getLease(id) !== undefined) yield { kind: 'lease-revoke', id };
+      // One that has keys by now was granted anew under its ID.
+      if (state.getLease(id) !== undefined && isEmpty(state, id))
+        yield { kind: 'lease-revoke', id };
     }
   }
 
@@ -176,23 +184,29 @@ export class Unwatched {
   }
 
   async #lookAtAuth(): Promise<void> {
-    const { auth, isStandingBy, onNews, signal } = this.#options;
+    const { auth, isStandingBy, signal } = this.#options;
     while (!signal.aborted) {
       if (isStandingBy()) {
         await pause(TAKEN_OVER_MS, signal).catch(() => undefined);
         continue;
       }
+      await this.#readAuth(false);
+      await pause(auth.pauseMs, signal).catch(() => undefined);
+    }
+  }
+
+  /** One read at a time: an older answer must not replace a newer one. */
+  async #readAuth(isUrgent: boolean): Promise<void> {
+    const { auth, onNews, signal } = this.#options;
+    this.#reading = this.#reading.then(async () => {
       try {
-        const read = await auth.read();
-        if (read !== undefined) {
-          this.#auth = read;
-          onNews();
-        }
+        this.#auth = (await auth.read(isUrgent)) ?? this.#auth;
+        if (this.#auth !== undefined) onNews();
       } catch (error) {
         if (!signal.aborted) this.#failed(error);
       }
-      await pause(auth.pauseMs, signal).catch(() => undefined);
-    }
+    });
+    await this.#reading;
   }
 
   #failed(error: unknown): void {

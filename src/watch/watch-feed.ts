@@ -17,6 +17,8 @@ const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 const TOGETHER_MS = 1_000;
 /** What a progress may have overtaken has come by then. */
 const OVERTAKEN_MS = 1_000;
+/** A question for the progress is repeated so often: a member drops it while the watch is behind, and says nothing. */
+const ASK_AGAIN_MS = 250;
 
 export interface WatchFeedOptions
   extends Pick<
@@ -49,6 +51,8 @@ export class WatchFeed {
   readonly #watches: readonly RangeWatch[];
   /** Watches that were asked for their progress and have not answered. */
   readonly #asked = new Set<number>();
+  /** The highest revision that a progress was asked for. */
+  #wanted = 0;
   #waiting: RevisionPart[] = [];
   #waitingBytes = 0;
   #header: Header | undefined;
@@ -91,9 +95,15 @@ export class WatchFeed {
     const keeping = this.#keep().catch((error: unknown) => {
       if (!this.#options.signal.aborted) this.#options.onFailed(toSyncerError(error));
     });
+    const asking = setInterval(() => {
+      if (this.#isPaused) return;
+      this.#asked.clear();
+      this.askForProgress(this.#wanted);
+    }, ASK_AGAIN_MS);
     try {
       await Promise.all(this.#watches.map(watch => watch.run()));
     } finally {
+      clearInterval(asking);
       clearTimeout(this.#together);
       for (const timer of this.#timers) clearTimeout(timer);
     }
@@ -101,7 +111,8 @@ export class WatchFeed {
   }
 
   /** Asks those that have not shown this revision how far they are. */
-  askForProgress(revision = Number.POSITIVE_INFINITY): void {
+  askForProgress(revision: number): void {
+    this.#wanted = Math.max(this.#wanted, revision);
     for (const lane of this.#lanes.behind(revision)) {
       if (this.#asked.has(lane)) continue;
       this.#asked.add(lane);

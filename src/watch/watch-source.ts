@@ -39,6 +39,7 @@ import type { Reason, Worth } from './worth.ts';
 const READ_BYTES = 256 * 1024;
 /** A cut-over does not wait longer for where the source stands after its end. */
 const LAST_LOOK_MS = 5_000;
+const POLL_MS = 50;
 
 export interface OpenWatch {
   readonly client: EtcdClient;
@@ -87,6 +88,8 @@ export class WatchSource implements SourceStream {
   #comparedAt = 0;
   /** Where the source stood at the last look, which found nothing missing. */
   #lookedAt = 0;
+  /** The revision behind one at which the state is known to differ: until it has come, nothing counts as caught up. */
+  #needed = 0;
   #comparisons = 0;
   #receivedBytes = 0;
   #running: Promise<void> = Promise.resolve();
@@ -239,21 +242,33 @@ export class WatchSource implements SourceStream {
   leftOut(): void {}
 
   async barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
-    const late = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
-    try {
-      const ask = (): Promise<number> => this.#questions.revision();
-      const revision = await this.#questions.retry('ask the source where it stands', ask, late);
+    const { worth, log } = this.#options;
+    return await this.#questions.within(timeoutMs, signal, async late => {
+      const askedMs = performance.now();
+      await this.#questions.learnVersion();
+      await this.#unwatched.lookNow();
+      const revision = await this.#questions.revision();
+      // A cut-over must not end between a loss and the look that finds it, nor before it is known whether keys differ.
+      await this.#hasLost();
+      const isInDoubt = (): boolean =>
+        worth.broken !== undefined &&
+        !this.isPictureComing &&
+        Math.max(revision, this.#needed) <= log.last;
+      while (isInDoubt()) await pause(POLL_MS, late);
       // Its last writes may be of keys that we do not watch.
       this.#feed?.askForProgress(revision);
-      return revision;
-    } catch (error) {
-      if (late.aborted) return undefined;
-      throw error;
-    }
+      if (this.#needed > revision) this.#asked.answered(this.#needed, askedMs);
+      return Math.max(revision, this.#needed);
+    });
+  }
+
+  /** The source's revision; undefined = it did not tell in time. */
+  async #revision(signal: AbortSignal): Promise<number | undefined> {
+    return await this.#questions.within(LAST_LOOK_MS, signal, () => this.#questions.revision());
   }
 
   async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
-    const revision = await this.barrier(LAST_LOOK_MS, signal);
+    const revision = await this.#revision(signal);
     const text = NO_PLACE;
     if (revision === undefined || revision < end.revision) return { text, missed: undefined };
     return { text, missed: revision - end.revision };
@@ -299,15 +314,28 @@ export class WatchSource implements SourceStream {
     await Promise.all([watching, this.#compare(comparison, feed)]);
   }
 
-  async #beginComparison(signal: AbortSignal): Promise<Comparison> {
+  async #beginComparison(signal: AbortSignal): Promise<Comparison | undefined> {
+    const { log, worth, errors } = this.#options;
     const options = {
       ...this.#options,
       readable: this.#readable,
       leases: this.#leases,
       questions: this.#questions,
       reached: () => this.#context.checkpoint()?.index ?? 0,
+      onDifferent: (revision: number) => {
+        this.#needed = revision + 1;
+        const text =
+          'keys differ from those of the source, which rests: write any key there to have them mended';
+        errors.report(new SyncerError('SOURCE_EVENTS_LOST', text));
+      },
     };
-    return await Comparison.begin(options, signal);
+    const comparison = await Comparison.begin(options, signal);
+    if (comparison === undefined) {
+      this.#comparisons += 1;
+      await worth.mended(log.last, undefined);
+      this.#commit(log.last);
+    }
+    return comparison;
   }
 
   #openFeed(signal: AbortSignal): WatchFeed {
@@ -414,7 +442,7 @@ export class WatchSource implements SourceStream {
       if (await this.#hasLost()) return revision;
       this.#lookedAt = revision;
       this.#feed?.askForProgress(revision);
-      return revision;
+      return Math.max(revision, this.#needed);
     } catch (error) {
       const failure = toSyncerError(error);
       if (failure.code === 'SOURCE_HISTORY_DIVERGED') this.#context.onFailed(failure);
@@ -429,7 +457,10 @@ export class WatchSource implements SourceStream {
     const { log, worth } = this.#options;
     if (worth.broken !== undefined || this.#questions.faults?.losesEvents !== true) return false;
     const released = log.last;
-    if (await this.#questions.isCompacted(worth.whole)) {
+    const isCompacted = await this.#questions.isCompacted(worth.whole);
+    // Another look has found it meanwhile.
+    if (worth.broken !== undefined) return true;
+    if (isCompacted) {
       this.#lost('events lost');
       return true;
     }
@@ -442,7 +473,7 @@ export class WatchSource implements SourceStream {
   async #expectRevision(revision: number): Promise<void> {
     const { onFailed, signal } = this.#context;
     try {
-      const ask = (): Promise<number | undefined> => this.barrier(LAST_LOOK_MS, signal);
+      const ask = (): Promise<number | undefined> => this.#revision(signal);
       const lost = await historyLost(revision, ask, signal);
       if (lost !== undefined) onFailed(lost);
     } catch (error) {

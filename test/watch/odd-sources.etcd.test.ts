@@ -85,3 +85,18 @@ test('a source that was put back is refused, though we have lost what we knew of
   expect(syncer.output).toContain('SOURCE_HISTORY_DIVERGED');
   expect(await destination.etcdctl(['get', '/lost', '--print-value-only'])).toBe('19\n');
 });
+
+test('a transaction that deletes what it has put is no sign of another history', async () => {
+  await using pair = await Pair.start({ source: release, destination: release, isWatched: true });
+  const { source, syncer } = pair;
+  syncer.start();
+  await syncer.caughtUp();
+  // etcd refuses a put and a delete of one key, unless the delete's range has no end.
+  await source.etcdctl(['txn'], '\nput a 1\nput z 1\ndel y --from-key\n\n\n');
+  await syncer.until(({ positions }) => positions.confirmed === 2);
+  await syncer.kill('SIGTERM');
+  await source.etcdctl(['put', 'b', '1']);
+  syncer.start();
+  await syncer.caughtUp();
+  expect(await pair.settledDifferences()).toEqual([]);
+});

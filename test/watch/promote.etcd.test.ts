@@ -13,8 +13,13 @@ test('planned: all is here, and what is written after it is none of our business
   syncer.start();
   await syncer.caughtUp();
   for (let i = 0; i < 20; i += 1) await source.etcdctl(['put', `key/${i}`, 'x']);
+  // No event tells of these.
+  await source.etcdctl(['user', 'add', 'last:secret']);
+  await source.etcdctl(['lease', 'grant', '3600']);
   const { code, status } = await setup.promote(['--source=watch']);
   expect(code).toBe(0);
+  expect(await destination.etcdctl(['user', 'list'])).toBe('last\n');
+  expect(await destination.etcdctl(['lease', 'list'])).toContain('found 1 leases');
   expect(status).toMatchObject({ step: 'done', complete: true });
   await source.etcdctl(['put', 'key/late', 'x']);
   const keys = await destination.etcdctl(['get', 'key/', '--prefix', '--keys-only']);

@@ -53,7 +53,7 @@ export const PROMOTION_ERRORS = {
   },
   PROMOTE_BEHIND: {
     what: 'The destination is not promoted, for entries that the source has committed do not come here.',
-    why: 'The leader no longer holds them, and its snapshot is on its way, or cannot come: see the last errors in `status` (PEER_NOT_DIALED, SNAPSHOT_REFUSED).',
+    why: 'The leader no longer holds them, and its snapshot is on its way, or cannot come: see the last errors in `status` (PEER_NOT_DIALED, SNAPSHOT_REFUSED). Or a watch has lost events (SOURCE_EVENTS_LOST), which the next write at the source mends.',
     action:
       'Let the clients of the source go on, wait until `status` says that it replicates, and run it again.',
     effect: 'stops',

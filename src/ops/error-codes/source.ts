@@ -44,7 +44,7 @@ export const SOURCE_ERRORS = {
     what: 'Events of the source are missing, and it can no longer tell them.',
     why: 'With --source=watch: the source has compacted them before they came, since we were away or its history is short. Or it has lost them: releases before 3.4.36 and 3.5.18 do when a compaction overtakes a watch.',
     action:
-      'Nothing has to be done: all keys are compared at once, and what differs is fetched. If it comes again and again, upgrade the source, or let it keep its history for longer.',
+      'All keys are compared at once, and what differs is fetched; if nobody writes to the source, write any key there. If it comes again and again, upgrade the source, or let it keep its history for longer.',
     effect: 'reported',
   },
   SOURCE_UNSUPPORTED_VERSION: {
