@@ -69,7 +69,7 @@ function isSame(a: Permission, b: Permission): boolean {
   return a.permType === b.permType && a.key === b.key && a.rangeEnd === b.rangeEnd;
 }
 
-/** Of a user read at the destination it is not known; those with a password are taken to have one. */
+/** The destination does not tell whether a user has a password; one who should is taken to have one. */
 function isSameKind(held: User, user: User): boolean {
   return (held.noPassword === true) === (user.noPassword === true);
 }

@@ -176,7 +176,7 @@ export function areEqual(a: readonly Permission[], b: readonly Permission[]): bo
   return a.length === b.length && a.every((entry, i) => entryId(entry) === entryId(b[i]));
 }
 
-/** The same rights, whatever their order and however often each is there. */
+/** Whether two lists grant equal rights, whatever their order and however often each is there. */
 export function grantTheSame(a: readonly Permission[], b: readonly Permission[]): boolean {
   const [here, there] = [new Set(a.map(entryId)), new Set(b.map(entryId))];
   return here.size === there.size && [...here].every(id => there.has(id));

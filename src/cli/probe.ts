@@ -17,7 +17,7 @@ import { loadKeyConfig } from './load-config.ts';
 import { openEnsembleAccess } from './zookeeper/ensemble-access.ts';
 
 const OWN_PREFIX = '__etcd_syncer_probe__/';
-/** Of a path in ZooKeeper, where each part of it is a node. */
+/** Name of the probe's node in ZooKeeper: it has no slash, since each part of a path is a node there. */
 const OWN_NODE = '__etcd_syncer_probe__-';
 const EXIT_MISSING = 1;
 

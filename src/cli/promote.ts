@@ -301,7 +301,7 @@ function requestOf(flags: PromoteFlags): PromotionRequest {
   };
 }
 
-/** Of an answer that is empty when there is nothing to tell. */
+/** Whether an answer holds a status: it is empty when there is nothing to tell. */
 function isStatus(answer: Partial<PromotionStatus>): answer is PromotionStatus {
   return answer.step !== undefined;
 }

@@ -60,7 +60,7 @@ function byIndex({ readings }: SettledEntries): ReadonlyMap<number, SettledReadi
 
 /** By which readings ambiguous entries were applied. */
 export interface SettledEntries {
-  /** Of entries up to here some are forgotten. */
+  /** The index up to which readings may have been forgotten. */
   readonly forgotten: number;
   /** By index. */
   readonly readings: readonly SettledReading[];

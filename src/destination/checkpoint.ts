@@ -13,7 +13,7 @@ import type { KeyFilter } from './planner/filter.ts';
 import type { Checkpoint, KnownEntry, Promoted, Seeding } from './types.ts';
 
 const FORMAT_VERSION = 1;
-/** Of one that was promoted: programs that know nothing of that refuse it. */
+/** Format of a promoted checkpoint: programs that know nothing of that refuse it. */
 const PROMOTED_FORMAT_VERSION = 2;
 /**
  * Of a source that has had several histories: programs that know of one would go on with the log of another. One that was
@@ -40,7 +40,7 @@ export interface FoundCheckpoint {
   readonly version: number;
   /** Destination revision of the transaction that wrote it. */
   readonly revision: number;
-  /** Of the cluster that answered. */
+  /** ID of the cluster that answered. */
   readonly answeredBy: bigint;
 }
 
@@ -232,7 +232,7 @@ export async function readCheckpoint(
 /** One that is at the destination. */
 export interface ExistingCheckpoint {
   readonly checkpoint: Checkpoint;
-  /** Of its key. */
+  /** Version of the checkpoint's key. */
   readonly version: number;
 }
 

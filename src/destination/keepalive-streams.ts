@@ -8,7 +8,7 @@ import type { etcdserverpb as pb } from '../wire/generated/rpc.js';
 
 /** A member answers the keepalives of a stream one after the other, and may have to ask the leader for each. */
 const MOST_STREAMS = 8;
-/** Of a stream: what the member has not read yet waits in our memory. */
+/** Unanswered keepalives on one stream, at most: what the member has not read yet waits in our memory. */
 const MOST_UNANSWERED = 250;
 /** With so many waiting on each of the streams another one is opened. */
 const MANY_UNANSWERED = 20;

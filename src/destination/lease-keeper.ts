@@ -65,7 +65,7 @@ export class LeaseKeeper {
   /** Those that `renew` waits for. */
   #awaited = new Set<bigint>();
   #timer: NodeJS.Timeout | undefined;
-  /** Of the leases since there were none. */
+  /** The shortest TTL in seconds since there last were no leases. */
   #shortestTtl = Number.POSITIVE_INFINITY;
 
   constructor(

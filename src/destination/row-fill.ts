@@ -15,7 +15,7 @@ export interface Row {
 
 /** The rows that lead to a snapshot's state, oldest first. */
 export interface Rows {
-  /** Of the rows up to it, at most the newest of each key is there. */
+  /** The compacted revision: of the rows up to it, at most the newest of each key is there. */
   readonly compactRevision: number;
   readonly batches: AsyncIterable<readonly Row[]>;
 }

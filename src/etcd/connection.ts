@@ -99,7 +99,7 @@ export class EtcdConnection {
     return this.#endpoints.current;
   }
 
-  /** Of the cluster that answered the last transaction; undefined = there was none. */
+  /** ID of the cluster that answered the last transaction; undefined = there was none. */
   get clusterId(): bigint | undefined {
     return this.#answeredBy === undefined ? undefined : toId(this.#answeredBy);
   }

@@ -12,7 +12,7 @@ const KEEPALIVE_TIMEOUT_MS = 3_000;
 const ANY_ADDRESS = JSON.stringify({
   loadBalancingConfig: [{ pick_first: { shuffleAddressList: true } }],
 });
-/** Of one answer; what is longer is given up before it takes memory. */
+/** Largest answer; what is longer is given up before it takes memory. */
 const MAX_RECEIVE_BYTES = 128 * 1024 * 1024;
 
 /** Calls that fail together, or a cluster that is slow, bring one new connection to a name in this time. */

@@ -108,7 +108,7 @@ export class CallsAhead<T> {
   }
 }
 
-/** The same bytes. */
+/** A view of the bytes, without a copy. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

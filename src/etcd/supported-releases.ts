@@ -2,7 +2,7 @@ import { SyncerError } from '../ops/errors.ts';
 
 /** 3.5.0 to 3.5.2 can corrupt members after a crash; lines before 3.4 have no learners that we know. */
 const UNSUPPORTED = /^3\.5\.[012]$|^3\.[0-3]\.|^2\./;
-/** Of 3.5: from here on members mend at their start what they have kept wrongly. */
+/** The patch of 3.5 from which on members mend at their start what they have kept wrongly. */
 const HEALED_PATCH = 26;
 
 /** Whether a member's `/version` (N.N.N) names a release that can be followed. */

@@ -8,7 +8,7 @@ import { writeCreateCompare, writePutOp, writeValueCompare } from '../wire/txn-e
 
 /** Who a replica is, as the leader's key says. */
 export interface ReplicaName {
-  /** Of its data directory: another one is another replica, whatever its name. */
+  /** ID of its data directory: another one is another replica, whatever its name. */
   readonly id: string;
   /** For people. */
   readonly name: string;

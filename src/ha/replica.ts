@@ -109,7 +109,7 @@ export class Replica<Has> {
   readonly #key: ByteString;
   readonly #checkpointKey: ByteString;
   readonly self: ReplicaName;
-  /** Of the source's seat that the replicas share. */
+  /** Key of the record of the seat that the replicas share. */
   readonly recordKey: ByteString;
   #role: Role = 'candidate';
   #leader: Leader | undefined;

@@ -95,7 +95,7 @@ export interface StateReader {
     start: ByteString,
     end: ByteString | undefined,
   ): Iterable<readonly [ByteString, KeyRecord]>;
-  /** The same keys without their records: what a delete has to know. */
+  /** Live keys of a range without their records: what a delete has to know. */
   liveKeys(start: ByteString, end: ByteString | undefined): readonly ByteString[];
   getLease(id: bigint): LeaseRecord | undefined;
   /**

@@ -24,7 +24,7 @@ const DEADLINE_MS = 2_000;
 export interface Writers {
   /** ID of the cluster that answered. */
   readonly clusterId: bigint;
-  /** Of that cluster. */
+  /** That cluster's revision. */
   readonly revision: number;
   readonly checkpoints: readonly Checkpoint[];
 }

@@ -5,7 +5,7 @@ import type { Logger } from '../ops/logger.ts';
 import { formatCount } from '../ops/units.ts';
 import { readWriters } from './refuse-reversed.ts';
 
-/** So many revisions are beyond what a source gives out in years: at 1,000 writes a second they last for ten. */
+/** A number of revisions beyond what a source gives out in years: at 1,000 writes a second they last for ten. */
 const YEARS = 3e11;
 
 /**

@@ -55,7 +55,7 @@ export class ApplyLoop {
   #commit = 0;
   #resume: (() => void) | undefined;
   #writes = 0;
-  /** Of the newest write, and of the two before it, wherever those stand. */
+  /** One key of each of the last three writes, as a ring. */
   readonly #writtenKeys: (ByteString | undefined)[] = [];
   #isReady = false;
 

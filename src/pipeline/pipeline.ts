@@ -41,7 +41,7 @@ interface PipelineOptions {
   readonly metrics: Metrics;
   readonly errors: ErrorLog;
   readonly storage: KeptState;
-  /** Of the destination. */
+  /** Client of the destination. */
   readonly client: EtcdClient;
   readonly openSource: (context: SourceContext) => SourceStream;
   /** It is followed already, and only told to us from now on. */
@@ -165,7 +165,7 @@ export class Pipeline {
     return this.#isBlocked || this.destination.writer.checkpoint === undefined;
   }
 
-  /** Of a bootstrap under way; undefined outside. */
+  /** Progress of a bootstrap under way; undefined outside. */
   get progress(): Progress | undefined {
     const reading = this.source.pictureProgress;
     const progress = reading && { step: 'reading' as const, ...reading, writes: 0 };

@@ -27,7 +27,7 @@ const DOUBT_MS = 5_000;
 
 export interface SourceStandbyOptions {
   readonly source: KeptSource;
-  /** Of the destination, which is only read. */
+  /** Client of the destination, which is only read. */
   readonly client: EtcdClient;
   readonly checkpointKey: ByteString;
   readonly logger: Logger;

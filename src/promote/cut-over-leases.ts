@@ -18,7 +18,7 @@ import type { Promotable } from './promotable.ts';
 import { QUIET_MS } from './settle-leases.ts';
 import type { PromotionRequest } from './types.ts';
 
-/** Of a lease's time, what may have gone by since its last keepalive, at the most. */
+/** Share of a lease's TTL that may have gone by since its last keepalive, at the most. */
 const FRESH_SHARE = 2 / 3;
 const FRESH_SECONDS = 10;
 /** For so long no lease is kept alive before clients are let in, at the most. */

@@ -36,7 +36,7 @@ const GROUP_KEYS = 100;
 const KEEPALIVES_PER_SECOND = 5_000;
 /** Keepalives that a lease gets in its TTL until then. */
 const KEEPALIVES = 2;
-/** So long after an unanswered request etcd has given it up: its own timeout is 5 s and two elections. */
+/** Time after which etcd has given up an unanswered request: its own timeout is 5 s and two elections. */
 const LATE_MS = 15_000;
 /** Versions of a note: its keys are without their leases, then they are bound again. */
 const UNBOUND = 1;

@@ -99,7 +99,7 @@ export class Promotion {
     this.#outlook.note({ seatless: options.seatless, diverged: options.diverged });
   }
 
-  /** Of the replicator with it; undefined = that of its own. */
+  /** The phase that the process shows for it; undefined = the phase of replication. */
   get phase(): Phase | undefined {
     if (this.#step === 'refused' || this.request.dryRun) return undefined;
     return this.#mark?.promoted?.openMs === undefined ? 'promoting' : 'promoted';

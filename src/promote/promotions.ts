@@ -35,10 +35,10 @@ interface PromotionsOptions {
   readonly ha: () => HaStatus | undefined;
 }
 
-/** Of a promotion that ends before it asks anything of a source. */
+/** Cluster ID for a promotion that ends before it asks anything of a source. */
 const NO_CLUSTER = 0n;
 
-/** Of a promotion whose mark is there: what it was asked for is noted in it. */
+/** The request that finishes a marked promotion: what was asked for stands in the mark. */
 const FINISH: PromotionRequest = {
   dryRun: false,
   acceptLoss: true,

@@ -143,7 +143,7 @@ export interface Standing {
 
 /** What becomes of the leases after the promotion. */
 export interface LeaseCounts {
-  /** Of those with a raised TTL: looked at in all. */
+  /** Number of leases with a raised TTL that are looked at. */
   readonly watched: number;
   /** Refreshed by their owners: they live on. */
   readonly alive: number;
@@ -160,7 +160,7 @@ export interface PromotionStatus extends Verdict {
   readonly step: Step;
   readonly progress?: StepProgress | undefined;
   readonly dry_run: boolean;
-  /** Of the source, in hex. */
+  /** The source's ID, in hex. */
   readonly cluster_id: string;
   /** Its endpoints. */
   readonly destination: string;

@@ -5,7 +5,7 @@ import type { PromotionRequest, Remark, Standing, Verdict } from './types.ts';
 
 /** It is looked at, ended, and granted anew. */
 const REQUESTS_OF_A_LEASE = 3;
-/** Of a key in a message. */
+/** Characters of a key that a message shows. */
 const KEY_CHARACTERS = 80;
 
 /**
@@ -87,7 +87,7 @@ function hindrancesOf(standing: Standing, request: PromotionRequest): Remark[] {
   return found;
 }
 
-/** Whose writes they are is mostly told by their keys, which may be long. */
+/** Names late writes by the beginnings of their keys, which mostly tell who has written. */
 function describeWrites({ lateWrites, lateKeys = [] }: Standing): string {
   const count = lateWrites === 1 ? '1 write' : `${formatCount(lateWrites)} writes`;
   const keys = lateKeys.map(key => quote(key.slice(0, KEY_CHARACTERS)));

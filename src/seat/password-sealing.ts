@@ -114,7 +114,7 @@ export class PasswordSealing {
   }
 }
 
-/** The same append as several, so that no more than some passwords are in each; anything else as it is. */
+/** Splits an append so that each part has few passwords; other messages stay as they are. */
 function* partsOf({ message, passwords }: Waiting): Generator<Omit<Waiting, 'bytes'>> {
   if (message.type !== MessageType.App) {
     yield { message, passwords };

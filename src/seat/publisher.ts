@@ -44,7 +44,7 @@ export class Publisher {
   readonly #options: PublisherOptions;
   #status: PublishStatus = { state: 'waiting' };
   #proposedMs = Number.NEGATIVE_INFINITY;
-  /** Of the look before, if it allowed a proposal. */
+  /** The outcome of the previous look, if it allowed a proposal. */
   #before: { readonly facts: string; readonly commit: number } | undefined;
 
   constructor(options: PublisherOptions) {

@@ -11,7 +11,7 @@ import type { ReadIndex } from './read-index.ts';
 const LOST_LOG_MS = 5_000;
 /** How long a leader is asked whether it has what was committed. */
 const HISTORY_MS = 10_000;
-/** The same for one that may lead no more: time for one question, since a follower hands it on. */
+/** The wait for a member that may lead no more: time for one question, since a follower hands it on. */
 const OUTDATED_MS = 1_000;
 
 interface RaftEventsOptions {

@@ -159,7 +159,7 @@ export function snapshotRefused(cause: unknown, waitMs: number): SyncerError {
   return new SyncerError('SNAPSHOT_REFUSED', text, { wait_ms: waitMs }, { cause });
 }
 
-/** So many snapshots in a row are nothing unusual: the leader may have changed, or the log was short. */
+/** Snapshots in a row that are nothing unusual: the leader may have changed, or the log was short. */
 const USUAL_ROUNDS = 2;
 const MAX_REST_MS = 60 * 60_000;
 const POLL_MS = 100;

@@ -17,7 +17,7 @@ export interface SourceAccess extends Disposable {
   readonly peerTls: TlsSource;
   /** undefined without --source-endpoints. */
   readonly client: EtcdClient | undefined;
-  /** Of the one member that --reference-member names. */
+  /** Client of the one member that --reference-member names. */
   readonly reference: EtcdClient | undefined;
   readonly sizes: DatabaseSizes;
   /** Closes all of it. */

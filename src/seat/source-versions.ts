@@ -41,7 +41,7 @@ export class SourceVersions {
   #eras: readonly VersionEra[] = [];
   /** Entries behind it were made when the members ran what is known. */
   #since = Number.POSITIVE_INFINITY;
-  /** So often what is known has changed. */
+  /** Counts the changes of the known versions. */
   #changes = 0;
   #keeping: Promise<void> = Promise.resolve();
 

@@ -17,7 +17,7 @@ export interface PendingSnapshot {
   readonly file: string;
   /** The source's members at `position`, when the message told them and the database may not (3.4 and 3.5). */
   readonly membership: MembershipState | undefined;
-  /** Of the bucket `key`, for telling how far one is; 0 = not known. */
+  /** Rows of the bucket `key`, for telling how far one is; 0 = not known. */
   readonly rows: number;
 }
 

@@ -52,7 +52,7 @@ export class AskedStand {
     return this.#levelMs === undefined ? undefined : performance.now() - this.#levelMs;
   }
 
-  /** The same in seconds, in steps of ten: it stays the same while nothing is missing. */
+  /** `sinceLevelMs` in seconds, in steps of ten: it does not change while nothing is missing. */
   get levelSeconds(): number | undefined {
     const { sinceLevelMs } = this;
     return sinceLevelMs === undefined ? undefined : 10 * Math.ceil(sinceLevelMs / 10_000);

@@ -9,7 +9,7 @@ import type { Logger } from '../ops/logger.ts';
 import { TlsSource } from '../ops/tls.ts';
 
 const DEADLINE_MS = 2_000;
-/** Of /metrics, which takes some 160 KB. */
+/** Largest answer of /metrics, which takes some 160 KB. */
 const MAX_METRICS_BYTES = 4 * 1024 * 1024;
 
 /** What a member's database takes, and how much it may take. */

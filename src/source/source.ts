@@ -115,7 +115,7 @@ export interface SourcePeer {
 /** What became of --publish-name. */
 export interface PublishStatus {
   readonly state: 'waiting' | 'refused' | 'proposed' | 'published';
-  /** Of a refusal. */
+  /** The reason of a refusal. */
   readonly reason?: string;
 }
 
@@ -130,7 +130,7 @@ export interface SourceSections {
   readonly v2_keys?: { readonly writes: number };
   /** With --source=watch. */
   readonly watch?: WatchStatus;
-  /** Of a ZooKeeper ensemble. */
+  /** Present with --source=zookeeper. */
   readonly zookeeper?: ZooKeeperStatus;
 }
 
@@ -240,7 +240,7 @@ export interface LeftOverOptions {
   readonly environment: NodeJS.ProcessEnv;
   readonly logger: Logger;
   readonly clusterId: bigint;
-  /** Of the destination. */
+  /** Client of the destination. */
   readonly client: EtcdClient;
 }
 

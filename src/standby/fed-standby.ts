@@ -295,7 +295,7 @@ export class FedStandby implements Promotable {
     this.node.committed(storage.log.lastIndex);
   }
 
-  /** Of what a former process has heard, when nothing was heard in this one. */
+  /** Revisions to leave out, by what a former process has heard when nothing was heard in this one. */
   async #revisionsToSkip(): Promise<number> {
     const { rate, sinceLevelMs } = this.link.leaderCommit;
     if (sinceLevelMs !== undefined) return revisionsToSkip(rate, sinceLevelMs / 1_000);

@@ -10,7 +10,7 @@ const LOOK_MS = 5;
 const LEVEL_MS = 30_000;
 /** How long members that are behind are waited for when a majority has all. */
 const STRAGGLER_MS = 10_000;
-/** The same while clients wait. */
+/** The wait for members that are behind, while clients' writes are held. */
 const HELD_MS = 200;
 const LEAVE_MS = 15_000;
 

@@ -20,7 +20,7 @@ function refuseForeign({ check, bumpMargin, leaseGrace }: PromotionRequest): voi
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
-/** Of one that a former process has begun: there is no way back. */
+/** The request that finishes what a former process has begun: there is no way back. */
 const FINISH: PromotionRequest = {
   dryRun: false,
   acceptLoss: true,

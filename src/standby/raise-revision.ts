@@ -19,7 +19,7 @@ export function revisionsToSkip(rate = 0, silentSeconds = 0): number {
 
 export interface SkippedRevisions {
   readonly count: number;
-  /** Of the standby before them, or a little less. */
+  /** The standby's revision before them, or a little less. */
   readonly revision: number;
   /** Is there in between. */
   readonly key: Uint8Array;

@@ -9,7 +9,7 @@ const FORMAT = 1;
 /** InternalRaftRequest: 1012 authenticate. */
 const LOGIN_TAG = Buffer.of(0xa2, 0x3f);
 
-/** Of what the record speaks. */
+/** The clusters that a record is about. */
 export interface RecordOf {
   readonly source: bigint;
   readonly standby: bigint;

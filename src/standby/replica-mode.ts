@@ -36,7 +36,7 @@ import { type RecordHead, readRecordHead } from './record-file.ts';
 import { replicaStatus } from './status.ts';
 
 const MAX_DELAY_MS = 2_000;
-/** So long a source has to answer: its members may just be electing a leader. */
+/** Time that a source is given to answer: its members may just be electing a leader. */
 const SILENT_MS = 3_000;
 
 type Parts = Pick<FedStandbyOptions, 'source' | 'storage' | 'cluster'>;

@@ -35,10 +35,10 @@ const TIDY_MS = 5_000;
 const LOOK_MS = 5;
 /** How long members that lack something are waited for when the others have all. */
 const STRAGGLER_MS = 3_000;
-/** So long members may need to apply a change of members. */
+/** Time that members may need to apply a change of members. */
 const CHANGE_MS = 10_000;
 const COMPACTION_TAG = 0x3a;
-/** Of the log's size: from here on entries go that all members have, and from there on those that a majority has. */
+/** Shares of --log-max-size: above the first, entries go that all members have; above the second, those that a majority has. */
 const TIDY_SHARE = 0.5;
 const FULL_SHARE = 0.8;
 
@@ -62,7 +62,7 @@ export interface StandbyNodeOptions {
   readonly members: readonly Member[];
   readonly record: LeaderRecord | undefined;
   readonly write: (record: LeaderRecord) => Promise<void>;
-  /** Of the source. */
+  /** Our copy of the source's log. */
   readonly log: SegmentedLog;
   readonly source: FollowedSource;
   readonly paths: ReadonlyMap<bigint, MemberPath>;
@@ -346,7 +346,7 @@ export class StandbyNode {
     this.#take(this.leader.add([data], EntryType.ConfChange));
   }
 
-  /** Of a client of the standby. Its member answers it when the entry comes back with the log. */
+  /** Takes a write of a client of the standby. Its member answers it when the entry comes back with the log. */
   #write(entry: Entry): void {
     // None may get a revision that the source has given out.
     if (this.leader.owed > 0 && this.#handOver === undefined) this.holdWrites();

@@ -68,7 +68,7 @@ export function clusterVersionRequest(version: string, id: bigint): Uint8Array {
     .finish();
 }
 
-/** Of another major release none is known. */
+/** The minor number of a release; 0, which nothing accepts, where the major one is not 3. */
 function minorOf(version: string): number {
   const [major, minor = 0] = numbersOf(version);
   return major === 3 ? minor : 0;

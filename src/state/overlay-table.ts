@@ -189,7 +189,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     if (value !== undefined) yield [key, value];
   }
 
-  /** Of a row without a cell. */
+  /** Whether a row that has no cell is deleted. */
   #isDeleted(row: ByteString): boolean {
     return this.#deletes.length > 0 && this.#deletes.some(keys => isAmong(keys, this.#keyOf(row)));
   }
@@ -199,7 +199,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     if (this.#ordered.size > 0) this.#ordered.delete(key);
   }
 
-  /** Of a cell that is there. */
+  /** Notes the key of an existing cell. */
   #addKey(key: ByteString): void {
     this.#unordered.push(key);
     // Without scans nobody else takes away keys whose changes were dropped.
@@ -220,7 +220,7 @@ const CELL_BYTES = 160;
 /** Keys that wait to be ordered before it pays to look which of them are still there. */
 const MIN_UNORDERED = 1_024;
 
-/** Of several changes of a key the last one counts. */
+/** The last of several changes of a key counts. */
 function isReplaced({ next }: Cell<unknown>, last: Cell<unknown> | undefined): boolean {
   return next !== undefined && last !== undefined && next.index <= last.index;
 }

@@ -65,7 +65,7 @@ export class State extends TableReader {
   /** What was asked to be confirmed. */
   #wanted: Confirmation = { index: 0, checkpointIndex: 0 };
   readonly #current: { meta: Meta };
-  /** Of users and roles in `#metas`, each as often as they have changed. */
+  /** Bytes of users and roles in `#metas`, each as often as they have changed. */
   #authBytes = 0;
   #confirming: Promise<void> = Promise.resolve();
   #durable: Position;
@@ -408,7 +408,7 @@ export class State extends TableReader {
     yield* attachment.toWrites('attachment', attachments, () => PRESENT);
   }
 
-  /** Of each key at least one write, so that none of the turns has to look through very many. */
+  /** Yields at least one write for each key, so that none of the turns has to look through very many. */
   *#deletes(keys: readonly ByteString[]): Generator<TableWrite> {
     for (const key of keys) {
       yield { table: 'key', key, value: undefined };

@@ -29,7 +29,7 @@ import {
 import { checkStateFile, noteStateSize } from './state-file.ts';
 
 const FORMAT_VERSION = 1;
-/** Of the state of a source that is not followed by its raft log: its positions are no entries. */
+/** Format of the state of a source that is not followed by its raft log: its positions are no entries. */
 const KINDS_FORMAT_VERSION = 2;
 /**
  * Address space for the file, twice what etcd advises as its largest database; beyond it lmdb maps anew. Begun small,

@@ -63,7 +63,7 @@ export interface Status extends SourceSections {
   /** With --ha. */
   readonly ha?: HaStatus;
   readonly replica?: ReplicaStatus;
-  /** Of the last promotion that was asked for. */
+  /** The last promotion that was asked for. */
   readonly promotion?: PromotionStatus;
   /** While a snapshot is being brought to the destination. */
   readonly bootstrap?: Progress;

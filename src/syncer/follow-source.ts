@@ -21,7 +21,7 @@ import { replicateOrPromote } from './or-promote.ts';
 /** A source that was met, and what is open for it and for the destination. */
 export interface FollowedSource {
   readonly storage: KeptState;
-  /** Of the destination. */
+  /** Client of the destination. */
   readonly client: EtcdClient;
   /** See the function of this name. */
   readonly refuseReversed: () => Promise<void>;

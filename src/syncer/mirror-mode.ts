@@ -92,7 +92,7 @@ export class MirrorMode {
   readonly #startedMs = performance.now();
   #phase: Phase = 'starting';
   #pipeline: Pipeline | undefined;
-  /** Of the replica that writes: what standbys follow. */
+  /** The feed that standbys follow, while this replica writes. */
   #feed: LogFeed | undefined;
   /** undefined without --check-interval. */
   #checks: ScheduledCheck | undefined;

@@ -32,7 +32,7 @@ const MAX_SEAT_DELAY_MS = 60_000;
 /** A seat that was taken, and what is open for it and for the destination. */
 export interface SeatParts
   extends Pick<OpenSeat, 'seat' | 'storage' | 'source' | 'expectSeat' | 'onPromoted'> {
-  /** Of the destination. */
+  /** Client of the destination. */
   readonly client: EtcdClient;
   /** See the function of this name. */
   readonly refuseReversed: () => Promise<void>;

@@ -2,7 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { isNamedFor } from '../ops/tls-names.ts';
 
-/** Whose certificates count at the peer port, as etcd's options of the same names say; none = all of the peers' CA. */
+/** Names whose certificates count at the peer port, as etcd's options of the same names say; none = all of the peers' CA. */
 export interface AllowedPeers {
   /** --peer-cert-allowed-cn */
   readonly commonNames: readonly string[];
@@ -30,7 +30,7 @@ export function isAllowed(
   );
 }
 
-/** Of several Go takes the last. The text of the whole subject is not safe to search: a value may hold any text. */
+/** The common name; of several, Go takes the last. The text of the whole subject is not safe to search: a value may hold any text. */
 export function commonNameOf(certificate: X509Certificate): string {
   const name: string | string[] | undefined = certificate.toLegacyObject().subject?.CN;
   return (typeof name === 'string' ? name : name?.at(-1)) ?? '';

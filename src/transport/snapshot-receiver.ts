@@ -15,7 +15,7 @@ const IDLE_MS = 30_000;
  * page that is freed there, and its database grows.
  */
 const TAKE_MS = 2 * 60_000;
-/** The same for all that is done before the answer: meanwhile the leader trims no log. The whole file is read once more. */
+/** The time limit for all that is done before the answer: meanwhile the leader trims no log. The whole file is read once more. */
 const CHECK_MS = 30 * 60_000;
 /** The disk is looked at before each so many bytes: log and state are written to it meanwhile. */
 const STRETCH_BYTES = 64 * 1024 * 1024;

@@ -42,7 +42,7 @@ export interface SnapshotRouteOptions {
  */
 export class SnapshotRoute {
   readonly #options: SnapshotRouteOptions;
-  /** Of the snapshot that is being received, or looked at. */
+  /** Connection of the snapshot that is being received, or looked at. */
   #sender: Socket | undefined;
   #refusals = 0;
   #refusedUntilMs = 0;

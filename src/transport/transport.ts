@@ -28,7 +28,7 @@ import { VersionCache } from './version-cache.ts';
  * decides nothing about them.
  */
 
-/** So long members have to reach us. */
+/** Time that members are given to reach us. */
 const DIALED_MS = 5_000;
 
 interface TransportOptions {

@@ -35,7 +35,7 @@ export interface KeyCheckOptions {
   readonly seed: number;
   /** Keys that only the destination has are no difference. */
   readonly keepsForeign: boolean;
-  /** Of reading the destination. */
+  /** Limits how fast the destination is read. */
   readonly pace: Pace;
   readonly patience: Patience;
   readonly findings: Findings;

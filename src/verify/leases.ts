@@ -27,7 +27,7 @@ interface LeaseLookOptions {
   readonly seed: number;
   readonly pace: Pace;
   readonly patience: Patience;
-  /** Of how many leases TTLs were compared. */
+  /** Told how many leases have had their TTLs compared. */
   readonly onProgress?: (done: number, total: number) => void;
 }
 

@@ -1,4 +1,4 @@
-/** Of durations in milliseconds. */
+/** Percentiles of durations in milliseconds. */
 export interface Percentiles {
   readonly p50: number;
   readonly p99: number;

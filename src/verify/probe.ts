@@ -25,7 +25,7 @@ const VALUE = Buffer.from('etcd-syncer probe');
 interface ProbeOptions {
   readonly source: ProbedSource;
   readonly destination: EtcdClient;
-  /** Of the destination's client. */
+  /** Endpoints of the destination's client. */
   readonly destEndpoints: readonly string[];
   readonly filter: KeyFilter;
   /** At the source; behind it each run has a name of its own, and keys below that. */

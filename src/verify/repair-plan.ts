@@ -62,9 +62,9 @@ interface RepairChunk {
 /** What one part may hold. */
 interface ChunkLimits {
   readonly steps: number;
-  /** Of the steps, those for leases, users and roles. */
+  /** Number of steps for leases, users and roles. */
   readonly slow: number;
-  /** Of names. */
+  /** Bytes of the names. */
   readonly bytes: number;
 }
 

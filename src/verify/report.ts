@@ -18,7 +18,7 @@ export interface BesideKeys {
 }
 
 export interface CheckReport extends BesideKeys {
-  /** Of a ZooKeeper ensemble, whose revisions are zxids; undefined = of an etcd. */
+  /** The source is a ZooKeeper ensemble, whose revisions are zxids; undefined = an etcd. */
   readonly kind?: 'zookeeper';
   readonly clusterId: bigint;
   readonly pairs: readonly AlignedPair[];
@@ -119,7 +119,7 @@ export class Findings {
     this.#first.push(...first.slice(0, this.#limit));
   }
 
-  /** Of every kind, in the order of reports. */
+  /** Differences of every kind, in the order of reports. */
   get counts(): Readonly<Record<DifferenceKind, number>> {
     const entries = DIFFERENCE_KINDS.map(kind => [kind, this.#counts.get(kind) ?? 0] as const);
     return Object.fromEntries(entries) as Record<DifferenceKind, number>;

@@ -31,7 +31,7 @@ export interface Difference {
  * `destinationRevision`.
  */
 export interface AlignedPair {
-  /** Of the source's last entry that the checkpoint stands for. */
+  /** Index of the source's last entry that the checkpoint stands for. */
   readonly index: number;
   readonly sourceRevision: number;
   readonly destinationRevision: number;

@@ -69,7 +69,7 @@ export class WalDirectory {
     return this.#places[0]?.index ?? 0;
   }
 
-  /** Of entries that may not be committed yet: see `commit`. */
+  /** The last index, which may not be committed yet: see `commit`. */
   get lastIndex(): number {
     return this.#places.at(-1)?.index ?? 0;
   }
@@ -97,7 +97,7 @@ class Survey {
   commit = 0;
   readonly places: EntryPlace[] = [];
   #snapshotIndex = 0;
-  /** Of all records so far. */
+  /** CRC of all records so far. */
   #crc = 0;
 
   take(path: string, file: number, bytes: Buffer, isLast: boolean): void {

@@ -2,7 +2,7 @@ import type { RevisionPart } from './messages.ts';
 
 /** What one watch has shown. */
 interface Lane {
-  /** Of the last event that came. */
+  /** Revision of the last event that came. */
   seen: number;
   /** All its events up to this revision are here, as far as the source says. */
   shown: number;

@@ -46,7 +46,7 @@ export class Questions {
     this.#heardMs = performance.now();
   }
 
-  /** Of the member that is asked; undefined = it does not tell ours. */
+  /** Release of the member that is asked; undefined = it does not tell our user. */
   get version(): string | undefined {
     return this.#version;
   }

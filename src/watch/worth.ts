@@ -25,7 +25,7 @@ export class Worth {
   /** Events are missing, or nothing is here: nothing may be read from the log until all keys were compared. */
   broken: Reason | undefined;
   #landmark: Landmark | undefined;
-  /** Of which the next landmark is made. */
+  /** The revision that the next landmark is made of. */
   #newest: RevisionPart | undefined;
   #writing: Promise<void> = Promise.resolve();
 

@@ -67,7 +67,7 @@ export class Reader {
     return this.longTag();
   }
 
-  /** Of a number beyond 32 bits members take the low ones (gogo-protobuf: int32(wire >> 3)). */
+  /** Members take the low 32 bits of a longer field number (gogo-protobuf: int32(wire >> 3)). */
   private longTag(): number {
     this.halves();
     const low = HALVES[LOW] as number;

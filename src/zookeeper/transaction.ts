@@ -49,7 +49,7 @@ export interface Transaction {
   readonly opens?: number;
   /** The session ends, and all its nodes go: those named, or, up to 3.5, those that it has. */
   readonly closes?: { readonly paths: readonly Buffer[] | undefined };
-  /** Of the whole tree after it, from 3.6 on. */
+  /** Digest of the whole tree after it, from 3.6 on. */
   readonly digest: bigint | undefined;
 }
 

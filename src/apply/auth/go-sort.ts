@@ -12,7 +12,7 @@ const SHORTEST_SHIFTING = 50;
 const MAX_SHIFTS = 5;
 /** Exchanges made by choosing a pivot among nine when all of them run downwards. */
 const ALL_DESCENDING = 12;
-/** Of the xorshift generator; Go 1.19 took those for 32 bits. */
+/** Shifts of the xorshift generator; Go 1.19 took those for 32 bits. */
 const SHIFTS = [13n, 7n, 17n] as const;
 const SHIFTS_OF_GO_119 = [13n, 17n, 5n] as const;
 

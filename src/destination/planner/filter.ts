@@ -82,7 +82,7 @@ export class KeyFilter {
     return this.#options.destPrefix !== undefined;
   }
 
-  /** The same for filters with the same options, in whatever order. */
+  /** A text that is equal for filters with equal options, in whatever order. */
   get text(): string {
     const { prefixes, excludePrefixes, destPrefix = null } = this.#options;
     return JSON.stringify([[...prefixes].sort(), [...excludePrefixes].sort(), destPrefix]);

@@ -23,7 +23,7 @@ const MEASURE_AGAIN_MS = 1_000;
 export class Pacing {
   #gapMs = LEAST_GAP_MS;
   #sentMs = Number.NEGATIVE_INFINITY;
-  /** Of a batch that was sent with nothing under way, so that none waited in front of it. */
+  /** Round trip of a batch that was sent with nothing under way, so that none waited in front of it. */
   #answerMs = 0;
   #measuredMs = Number.NEGATIVE_INFINITY;
   #inOrder = 0;

@@ -12,7 +12,7 @@ export interface Call {
   readonly path: string;
   /** Sent as JSON. */
   readonly body?: unknown;
-  /** Of an operator. */
+  /** An operator's token. */
   readonly token?: string | undefined;
   /** The CA that is believed, and our certificate as an operator; undefined = those of the system, none. */
   readonly tls?: TlsSource | undefined;

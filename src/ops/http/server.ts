@@ -153,6 +153,6 @@ export class HttpServer {
 const SERVER_OPTIONS = {
   maxHeaderSize: 16 * 1024,
   headersTimeout: 5_000,
-  /** Of receiving a request; answers may stream for as long as they like. */
+  /** Milliseconds to receive a request; answers may stream for as long as they like. */
   requestTimeout: 10_000,
 };

@@ -12,7 +12,7 @@ import type { ReferenceMember } from './reference-member.ts';
 
 /** A member that could not be asked is left alone for so long: the entries behind it wait for nothing. */
 const PAUSE_MS = 30_000;
-/** Of a description, which may be that of thousands of operations. */
+/** Characters kept of a description, which may be that of thousands of operations. */
 const MAX_TEXT = 2_000;
 
 interface SettlerOptions {

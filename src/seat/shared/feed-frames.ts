@@ -97,7 +97,7 @@ function seal(frame: Buffer, type: number): Buffer {
 export class FeedDecoder {
   #chunks: Buffer[] = [];
   #bytes = 0;
-  /** Of the frame that is being gathered; a header, until its length is known. */
+  /** Bytes of the frame that is being gathered; those of a header, until its length is known. */
   #needed = HEADER_BYTES;
 
   /** The frames that are complete with this chunk. Errors: STANDBY_STREAM. */

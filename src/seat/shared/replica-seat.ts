@@ -28,7 +28,7 @@ export interface ReplicaSeatOptions extends Omit<SeatOptions, 'join' | 'source'>
   readonly clusterId: bigint;
   /** Why no seat is added after one that somebody has made a voter. */
   readonly explainPromoted: (memberId: bigint) => Promise<SyncerError>;
-  /** Of the destination, where the seat is written down. */
+  /** Client of the destination, where the seat is written down. */
   readonly client: EtcdClient;
   readonly recordKey: ByteString;
   readonly leadership: Leadership;

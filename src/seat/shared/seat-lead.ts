@@ -21,7 +21,7 @@ interface SeatLeadOptions extends Lead<Storage> {
   readonly config: SourceConfig & SeatConfig & ProgramConfig;
   readonly logger: Logger;
   readonly clusterId: bigint;
-  /** Of the destination, with short deadlines. */
+  /** Client of the destination, with short deadlines. */
   readonly client: EtcdClient;
   readonly replica: Replica<Storage>;
 }

@@ -27,7 +27,7 @@ const RETRY_MS = 250;
 const MAX_RETRY_MS = 5_000;
 /** A copy of the state costs the writer: the next attempt waits longer. */
 const COPY_RETRY_MS = 5_000;
-/** The same where somebody has to make room first, or to mend the writer. */
+/** The pause before another attempt where somebody has to make room first, or to mend the writer. */
 const MENDED_MS = 60_000;
 
 interface StandbyOptions {

@@ -13,7 +13,7 @@ import { damaged } from '../faults.ts';
 
 export const PAGE_HEADER_BYTES = 16;
 export const ELEMENT_BYTES = 16;
-/** Of an element of a leaf: its value is a bucket. */
+/** Flag of a leaf's element whose value is a bucket. */
 export const BUCKET_FLAG = 1;
 
 export const PageFlag = { Branch: 1, Leaf: 2, Meta: 4, Freelist: 0x10 } as const;

@@ -33,7 +33,7 @@ export class Election {
     return this.#term !== undefined;
   }
 
-  /** So many members have told their term that one of them knows the newest that was voted for. */
+  /** Enough members have told their term, so one of them knows the newest that was voted for. */
   get knowsTerms(): boolean {
     return this.isMajority(this.#heard.size);
   }

@@ -11,12 +11,12 @@ const SILENT_MS = 1_000;
 export interface HandOverOptions {
   /** Our last member of the standby. */
   readonly id: bigint;
-  /** Of the last entry that we know all members to have. */
+  /** Position of the last entry that we know all members to have. */
   readonly end: Position;
   readonly term: number;
   /** Who is to lead; undefined = whoever stands for election. */
   readonly successor: bigint | undefined;
-  /** Of ours that may still be members. They go first: without our last one real members could not remove them any more. */
+  /** Our other members, which may not be removed yet. They go first: without our last one real members could not remove them any more. */
   readonly others: readonly bigint[];
   /** A new one for each request: members end by one that has none. */
   readonly requestId: () => bigint;

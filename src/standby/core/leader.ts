@@ -21,7 +21,7 @@ export interface LeaderRecord {
   readonly places: PlacesRecord | undefined;
   /** The last entry of the source that the standby gets: it has a history of its own from then on. */
   readonly ended?: number;
-  /** So many revisions are to be left out behind that: the source may have given them out before it was lost. */
+  /** Revisions to leave out behind that entry: the source may have given them out before it was lost. */
   readonly owed?: number;
 }
 
@@ -101,7 +101,7 @@ export class Leader {
   #claims: boolean;
   /** What the source has committed and we hold. */
   #source = 0;
-  /** So much it had committed when it was last asked; undefined = it has to be asked before we stand for election. */
+  /** The source's commit index when it was last asked; undefined = it has to be asked before we stand for election. */
   #floor: number | undefined;
   /** The source's entries up to here have a place. */
   #assigned = 0;

@@ -9,7 +9,7 @@ export interface Span {
   /** The place of its first entry. */
   readonly first: number;
   readonly own: readonly Uint8Array[];
-  /** Of the own ones, as raftpb.EntryType has it. */
+  /** Type of the own entries, as raftpb.EntryType has it. */
   readonly type: number;
   /** The last entry of the source before the own ones. */
   readonly source: number;

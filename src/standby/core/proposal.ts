@@ -18,7 +18,7 @@ const QUESTIONS: ReadonlySet<string> = new Set([
 const GET_ALARMS = 0;
 const ACTIVATE = 1;
 const NO_SPACE = 1;
-/** Of members up to 3.5, which publish by the old API. */
+/** The v2 path under which members up to 3.5 publish their names. */
 const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 
 /**

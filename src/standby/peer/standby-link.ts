@@ -14,7 +14,7 @@ import type { StandbyCluster } from '../cluster.ts';
 import { MemberLink } from './member-link.ts';
 import { OwnRoutes, type OwnRoutesOptions } from './routes.ts';
 
-/** So long members have to reach us: they dial ten times a second. */
+/** Time that members are given to reach us: they dial ten times a second. */
 const DIALED_MS = 10_000;
 
 export interface StandbyLinkEvents {

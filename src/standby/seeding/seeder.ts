@@ -18,7 +18,7 @@ import { writeStandbyDatabase } from './standby-database.ts';
 import { encodeV2Store } from './v2-store.ts';
 
 export interface SeederOptions {
-  /** Of the source. */
+  /** Client of the source. */
   readonly client: EtcdClient;
   readonly sizes: DatabaseSizes;
   /** Those that the leader of the source has sent, and those that we have asked for. */

@@ -9,7 +9,7 @@ import { MessageType } from '../../wire/types.ts';
 export interface SnapshotToSend {
   readonly to: PeerMember;
   readonly from: bigint;
-  /** Of the leader, not of the entry. */
+  /** The leader's term, not the entry's. */
   readonly term: number;
   readonly position: Position;
   readonly voters: readonly bigint[];

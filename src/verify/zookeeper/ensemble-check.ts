@@ -46,7 +46,7 @@ interface Wanted {
 }
 
 interface Held extends HeldKey {
-  /** Of the destination, when it was written. */
+  /** The destination's revision at which the key was written. */
   readonly revision: number;
 }
 
