@@ -2,12 +2,16 @@ import { txnLimits } from '../src/destination/planner/limits.ts';
 import type { ByteString } from '../src/model/bytes.ts';
 import { Writer } from '../src/wire/cursor.ts';
 import { writeDeleteOp, writeNestedTxnHead, writePutOp } from '../src/wire/txn-encode.ts';
+import type { EtcdCluster } from '../test/kit/cluster.ts';
 import { type Backlog, putsOnly } from './backlog.ts';
 import { forEachNumber, RawClient } from './raw-client.ts';
 
 const { childOps } = txnLimits(128, 1.5 * 1024 ** 2);
 const LOAD_OPS = 1_000;
 const LOAD_IN_FLIGHT = 2;
+/** Keys of a page that is compared, and the most pages: of more than a million keys, pages at even distances. */
+const PAGE_KEYS = 5_000;
+const PAGES = 200;
 
 /** Request bytes of the operations from..to, which meet no key twice, nested as the limits of a stock server allow. */
 export function txnOf({ operation }: Backlog, from: number, to: number): Uint8Array {
@@ -40,4 +44,26 @@ export async function loadInBulk(
     await client.txn(txnOf(backlog, from, Math.min(keys, from + LOAD_OPS)));
   });
   client.close();
+}
+
+/** Ensures that a destination has what loadInBulk has put into its source, in bounded memory. */
+export async function expectCopied(
+  source: EtcdCluster,
+  destination: EtcdCluster,
+  keys: number,
+): Promise<void> {
+  const original = new RawClient(source.endpoints[0] ?? '');
+  const copy = new RawClient(destination.endpoints[0] ?? '');
+  try {
+    for (let from = 0; from < keys; from += Math.max(PAGE_KEYS, Math.ceil(keys / PAGES))) {
+      const to = from + PAGE_KEYS;
+      const [wanted, found] = await Promise.all([original.digest(from, to), copy.digest(from, to)]);
+      if (wanted !== found) throw new Error(`the destination differs in keys ${from} to ${to}`);
+    }
+    const count = await copy.count();
+    if (count !== keys) throw new Error(`the destination has ${count} of ${keys} keys`);
+  } finally {
+    original.close();
+    copy.close();
+  }
 }

@@ -2,7 +2,7 @@ import { EtcdCluster } from '../test/kit/cluster.ts';
 import type { ScenarioOptions } from './types.ts';
 
 /** For 10,000,000 keys; etcd's default is 2 GiB, beyond which it takes no writes. */
-const ROOMY = `--quota-backend-bytes=${16 * 1024 ** 3}`;
+export const ROOMY = `--quota-backend-bytes=${16 * 1024 ** 3}`;
 
 /** A source of as many members as the bench is asked for. */
 export function startSource(

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { Client, credentials } from '@grpc/grpc-js';
 import type { ByteString } from '../src/model/bytes.ts';
 import { Writer } from '../src/wire/cursor.ts';
@@ -66,6 +67,15 @@ export class RawClient {
     range_end[range_end.length - 1] = (range_end.at(-1) ?? 0) + 1;
     const answer = await this.#range({ key, range_end, count_only: true, serializable: true });
     return Number(String(answer.count));
+  }
+
+  /** SHA-256 of the keys and values with numbers from `from` to before `to`. */
+  async digest(from: number, to: number): Promise<string> {
+    const range = { key: Buffer.from(benchKey(from)), range_end: Buffer.from(benchKey(to)) };
+    const hash = createHash('sha256');
+    for (const { key, value } of (await this.#range(range)).kvs)
+      hash.update(key ?? '').update(value ?? '');
+    return hash.digest('hex');
   }
 
   async #range(request: pb.RangeRequest.$Properties): Promise<pb.RangeResponse> {

@@ -6,12 +6,11 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
-import { differences, readContents } from '../../test/kit/compare.ts';
 import { bornStandby } from '../../test/kit/new-standby.ts';
 import { Program } from '../../test/kit/program.ts';
 import { putsOnly } from '../backlog.ts';
-import { loadInBulk } from '../bulk-load.ts';
-import { pidsOf, startDestination, startSource } from '../clusters.ts';
+import { expectCopied, loadInBulk } from '../bulk-load.ts';
+import { pidsOf, ROOMY, startDestination, startSource } from '../clusters.ts';
 import { Meter } from '../measure.ts';
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
@@ -83,7 +82,7 @@ async function fromFile(
     }
     const seconds = (performance.now() - started) / 1_000;
     if ((await exited) !== 0) throw new Error(`bootstrap failed: ${program.stderr}`);
-    await compare(source, destination);
+    await expectCopied(source, destination, keys);
     return { rate_per_s: keys / seconds, whole_s: seconds, ...figures };
   } finally {
     rmSync(dir, { recursive: true, force: true });
@@ -101,24 +100,16 @@ async function newStandby(
   const started = performance.now();
   try {
     const { standby, seconds: file_s } = await bornStandby(
-      { programs: destination, size: members },
+      { programs: destination, size: members, flags: [ROOMY] },
       [`--snapshot=${file}`, `--data-dir=${dir}`, `--source-endpoints=${source.endpoints[0]}`],
     );
     await using _ = standby;
     const seconds = (performance.now() - started) / 1_000;
-    await compare(source, standby);
+    await expectCopied(source, standby, keys);
     return { rate_per_s: keys / seconds, whole_s: seconds, file_s };
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
-}
-
-async function compare(source: EtcdCluster, destination: EtcdCluster): Promise<void> {
-  const found = differences(
-    await readContents(source.endpoints),
-    await readContents(destination.endpoints),
-  );
-  if (found.length > 0) throw new Error(`the destination differs: ${found[0]}`);
 }
 
 /** For scale: it copies the file and writes a log, and nobody can read it yet. */

@@ -1,8 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
-import { differences, readContents } from '../../test/kit/compare.ts';
 import { putsOnly } from '../backlog.ts';
-import { loadInBulk } from '../bulk-load.ts';
+import { expectCopied, loadInBulk } from '../bulk-load.ts';
 import { pidsOf, startDestination, startSource } from '../clusters.ts';
 import { Meter } from '../measure.ts';
 import { RawClient } from '../raw-client.ts';
@@ -13,7 +12,7 @@ import { until } from '../until.ts';
 import { mirror } from './catch-up.ts';
 import { measure } from './steady.ts';
 
-const KEYS = 300_000;
+const KEYS = 1_000_000;
 const VALUE_BYTES = 128;
 
 export const watch: Scenario = {
@@ -35,7 +34,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   });
 }
 
-/** `whole_s` has the program's start in it; the rate counts from the first key on, as make-mirror's does. */
+/** The rate counts from the program's start: all keys are read before the first one is written. */
 async function firstCopy(
   options: ScenarioOptions,
   source: EtcdCluster,
@@ -52,18 +51,12 @@ async function firstCopy(
       destination: pidsOf(destination),
     });
     const { last } = putsOnly(keys, VALUE_BYTES);
-    await until(async () => (await client.count()) > 0);
-    const first = performance.now();
     await until(async () => (await client.has(last)) && (await client.count()) === keys);
     const ended = performance.now();
     const figures = meter.read();
     await replica.syncer.caughtUp();
-    const found = differences(
-      await readContents(source.endpoints),
-      await readContents(destination.endpoints),
-    );
-    if (found.length > 0) throw new Error(`the destination differs: ${found[0]}`);
-    const rate_per_s = (1_000 * keys) / (ended - first);
+    await expectCopied(source, destination, keys);
+    const rate_per_s = (1_000 * keys) / (ended - started);
     return { rate_per_s, whole_s: (ended - started) / 1_000, ...figures };
   } finally {
     client.close();

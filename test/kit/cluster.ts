@@ -11,7 +11,8 @@ import { throwIfFallen, watchOver } from './fallen.ts';
 import { freePort } from './ports.ts';
 
 const run = promisify(execFile);
-const READY_MS = 30_000;
+/** A member with ten million keys builds its index for longer than half a minute. */
+const READY_MS = 120_000;
 
 /** Where the programs of one etcd release are. */
 export interface EtcdPrograms {
