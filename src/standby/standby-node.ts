@@ -1,52 +1,25 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { SegmentedLog } from '../log/segmented-log.ts';
-import { EMPTY_BYTES } from '../model/bytes.ts';
-import type { Member } from '../model/changes.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
-import { Reader, WireError } from '../wire/cursor.ts';
-import { decodeCompaction } from '../wire/requests/kv.ts';
 import { type Entry, EntryType, type Message } from '../wire/types.ts';
 import { HandOver, removalOf } from './core/hand-over.ts';
-import {
-  type Batch,
-  Leader,
-  type LeaderEvent,
-  type LeaderReady,
-  type LeaderRecord,
-} from './core/leader.ts';
+import { Leader, type LeaderEvent, type LeaderReady, type LeaderRecord } from './core/leader.ts';
 import { flawOfChange } from './core/member-change.ts';
-import { judgeProposal, publishedBy } from './core/proposal.ts';
+import { judgeProposal } from './core/proposal.ts';
 import { Refusals } from './core/refusals.ts';
-import { rewritten } from './core/rewrite.ts';
 import { leadershipOf } from './core/terms.ts';
-import type { Seeder } from './seeding/seeder.ts';
+import { RunReader, type RunReaderOptions } from './run-reader.ts';
+import { DatabaseSupply, type DatabaseSupplyOptions, READ_MS } from './seeding/database-supply.ts';
 
 const TICK_MS = 50;
-/** As much as etcd's own leaders send at once. */
-const BATCH_BYTES = 1024 * 1024;
-const READ_MS = 5_000;
-/** Between two attempts to give members a database. */
-const AGAIN_MS = 1_000;
-/** A snapshot costs the source more than it costs us. */
-const MAX_AGAIN_MS = 60_000;
 const TIDY_MS = 5_000;
 const LOOK_MS = 5;
 /** How long members that lack something are waited for when the others have all. */
 const STRAGGLER_MS = 3_000;
 /** Time that members may need to apply a change of members. */
 const CHANGE_MS = 10_000;
-const COMPACTION_TAG = 0x3a;
 /** Shares of --log-max-size: above the first, entries go that all members have; above the second, those that a majority has. */
 const TIDY_SHARE = 0.5;
 const FULL_SHARE = 0.8;
-
-/** What the source says, as SourceLink has it. */
-export interface FollowedSource {
-  /** An index that was committed when this was called; undefined when the source told none in time. */
-  readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
-}
 
 /** The way to a real member, as MemberLink has it. */
 export interface MemberPath {
@@ -54,35 +27,24 @@ export interface MemberPath {
   append(head: Message, term: number, entries: readonly Uint8Array[], type?: number): void;
 }
 
-export interface StandbyNodeOptions {
+export interface StandbyNodeOptions
+  extends DatabaseSupplyOptions,
+    Pick<RunReaderOptions, 'onCompaction'> {
   /** Our member that speaks. */
   readonly id: bigint;
   /** Others of ours. */
   readonly others: readonly bigint[];
-  readonly members: readonly Member[];
   readonly record: LeaderRecord | undefined;
   readonly write: (record: LeaderRecord) => Promise<void>;
-  /** Our copy of the source's log. */
-  readonly log: SegmentedLog;
-  readonly source: FollowedSource;
   readonly paths: ReadonlyMap<bigint, MemberPath>;
-  readonly seeder: Pick<Seeder, 'newest' | 'newestRevision' | 'save' | 'send' | 'clear'>;
-  /** The newest revision that a member of the standby has. */
-  readonly highestRevision: () => Promise<number>;
-  readonly logger: Logger;
   /** Proposes a client's write to the source; undefined = it is refused. */
   readonly forward: ((data: Uint8Array) => void) | undefined;
   /** A new one for each request of ours. */
   readonly requestId: () => bigint;
-  /** Members are given a compaction of the source. */
-  readonly onCompaction: (revision: number) => void;
-  /** Keeps an error for `status`. */
-  readonly note: (error: SyncerError) => void;
   /** Something that an operator should know of; it goes on. */
   readonly report: (error: SyncerError) => void;
   readonly onFailed: (error: SyncerError) => void;
   readonly maxLogBytes: number;
-  readonly signal: AbortSignal;
 }
 
 /**
@@ -92,12 +54,12 @@ export interface StandbyNodeOptions {
 export class StandbyNode {
   readonly leader: Leader;
   readonly #options: StandbyNodeOptions;
-  readonly #members: ReadonlyMap<bigint, Member>;
+  readonly #runs: RunReader;
+  readonly #databases: DatabaseSupply;
   readonly #pumping = new Set<bigint>();
   readonly #refusals = new Refusals();
   #questions: { readonly member: bigint; readonly context: Uint8Array }[] = [];
   #isAsking = false;
-  #isSeeding = false;
   #isLearningFloor = false;
   #timer: NodeJS.Timeout | undefined;
   #tidying: NodeJS.Timeout | undefined;
@@ -111,11 +73,16 @@ export class StandbyNode {
   #handOver: HandOver | undefined;
 
   constructor(options: StandbyNodeOptions) {
-    const { id, members, record } = options;
+    const { id, others, members, record } = options;
     this.#options = options;
-    this.#members = new Map(members.map(member => [member.id, member]));
     const ids = members.map(member => member.id);
     this.leader = new Leader({ id, members: ids, record, chance: Math.random });
+    this.#runs = new RunReader({ ...options, memberIds: [id, ...others, ...ids] });
+    this.#databases = new DatabaseSupply(options, this.leader, {
+      take: ready => this.#take(ready),
+      isChanging: () => this.isChanging,
+      fail: error => this.#fail(error),
+    });
   }
 
   start(): void {
@@ -261,7 +228,7 @@ export class StandbyNode {
     for (const { id, state } of this.leader.members) {
       if (state === 'following') void this.#pump(id);
     }
-    if (this.#needsDatabase) void this.#seed();
+    this.#databases.look();
   }
 
   async #record(record: LeaderRecord): Promise<void> {
@@ -329,12 +296,12 @@ export class StandbyNode {
    * first: so one at a time, when all follow. FedStandby sees when members have it, and begins anew with them.
    */
   #changeMembers(data: Uint8Array): void {
-    const { others, id, report, logger } = this.#options;
-    const flaw = flawOfChange(data, { real: [...this.#members.keys()], own: [id, ...others] });
-    const isSettled = this.leader.members.every(
-      ({ state }) => state === 'following' || state === 'away',
-    );
-    const isFree = isSettled && !this.#isSeeding && !this.isChanging && !this.leader.hasEnded;
+    const { others, id, members, report, logger } = this.#options;
+    const flaw = flawOfChange(data, {
+      real: members.map(member => member.id),
+      own: [id, ...others],
+    });
+    const isFree = this.#isSettled && !this.isChanging && !this.leader.hasEnded;
     const busy = isFree ? undefined : 'another change or a database is on its way: try again';
     const reason = flaw ?? busy;
     if (reason !== undefined) {
@@ -385,14 +352,12 @@ export class StandbyNode {
     this.#isLearningFloor = false;
   }
 
-  // --- entries
-
   async #pump(id: bigint): Promise<void> {
     if (this.#pumping.has(id)) return;
     this.#pumping.add(id);
     try {
       for (let batch = this.leader.next(id); batch !== undefined; batch = this.leader.next(id)) {
-        const data = await this.#read(batch);
+        const data = await this.#runs.read(batch.run);
         if (data === undefined) {
           this.leader.lost(id);
           break;
@@ -410,168 +375,27 @@ export class StandbyNode {
     }
   }
 
-  /** undefined = our log begins behind it. Errors: LOG_DAMAGED, STANDBY_ENTRY. */
-  async #read({ run }: Batch): Promise<readonly Uint8Array[] | undefined> {
-    if (run.kind === 'own') {
-      if (run.type !== EntryType.Normal) return run.data;
-      return run.data.map(data => (this.#isOfMember(data) ? data : EMPTY_BYTES));
-    }
-    const { log } = this.#options;
-    if (run.from <= log.base.index) return undefined;
-    let entries: readonly Entry[];
-    try {
-      entries = await log.read(run.from, run.from + run.count - 1, BATCH_BYTES);
-    } catch (error) {
-      // It was trimmed, or begins anew behind a snapshot of the source.
-      if (run.from <= log.base.index) return undefined;
-      throw error;
-    }
-    return entries.map(entry => {
-      try {
-        this.#lookForCompaction(entry);
-        return rewritten(entry);
-      } catch (error) {
-        if (!(error instanceof WireError)) throw error;
-        const text = `entry ${entry.index} of the source: ${error.message}`;
-        throw new SyncerError('STANDBY_ENTRY', text, {}, { cause: error });
-      }
-    });
-  }
-
-  /**
-   * One that was removed has published its name before. Who has got a database since does not know it, and would end by that; for all others it is
-   * of no matter any more.
-   */
-  #isOfMember(data: Uint8Array): boolean {
-    const { id, others } = this.#options;
-    const named = publishedBy(data) ?? id;
-    return named === id || this.#members.has(named) || others.includes(named);
-  }
-
-  /** InternalRaftRequest: 7 compaction { 1 revision }. Members write the request first. */
-  #lookForCompaction({ data }: Entry): void {
-    if (data[0] !== COMPACTION_TAG) return;
-    const request = decodeCompaction(new Reader(data, 1).nested());
-    if (request.kind === 'compaction') this.#options.onCompaction(Number(request.revision));
-  }
-
-  // --- databases
-
-  get #needsDatabase(): boolean {
-    // The source has gone on without it: whoever leads next gives it one of the standby.
-    if (this.leader.hasEnded || this.isChanging) return false;
-    return this.leader.needsBase || this.leader.members.some(({ state }) => state === 'behind');
-  }
-
-  async #seed(): Promise<void> {
-    if (this.#isSeeding) return;
-    this.#isSeeding = true;
-    const { signal, logger, note } = this.#options;
-    let delayMs = AGAIN_MS;
-    while (this.#needsDatabase && this.leader.isLeading && !signal.aborted) {
-      try {
-        await this.#seedOnce();
-        delayMs = AGAIN_MS;
-      } catch (error) {
-        if (signal.aborted) break;
-        const failure = toSyncerError(error);
-        if (failure.code === 'STANDBY_AHEAD') {
-          this.#fail(failure);
-          break;
-        }
-        note(failure);
-        const facts = { code: failure.code, reason: failure.message };
-        logger.warn(facts, 'could not give the standby a database, trying again');
-        await sleep(delayMs, undefined, { signal }).catch(() => undefined);
-        delayMs = Math.min(2 * delayMs, MAX_AGAIN_MS);
-      }
-    }
-    this.#isSeeding = false;
-  }
-
-  async #seedOnce(): Promise<void> {
-    const { seeder, source, signal, logger } = this.#options;
-    // Members may have shown clients all that the source has committed by now, and must not go back.
-    const floor = await source.readIndex(READ_MS, signal);
-    if (floor === undefined) return;
-    if (this.leader.needsBase) {
-      await this.#save(floor);
-      await this.#refuseNewer();
-      this.#take(this.leader.begin(seeder.newest ?? 0));
-      logger.info(
-        { source_index: seeder.newest },
-        'the standby begins with a database of the source',
-      );
-      return;
-    }
-    for (const { id, state } of this.leader.members) {
-      const member = this.#members.get(id);
-      if (state === 'behind' && member !== undefined) await this.#install(member, floor);
-    }
-  }
-
-  /** Has a snapshot that is not older than entry `floor`. Errors: those of Seeder.save, STANDBY_SNAPSHOT_OLD. */
-  async #save(floor: number): Promise<void> {
-    const { seeder } = this.#options;
-    if ((seeder.newest ?? 0) >= floor) return;
-    await seeder.save();
-    const { newest = 0 } = seeder;
-    if (newest >= floor) return;
-    const text = `the member of the source that was asked has come to entry ${newest}, and ${floor} is committed`;
-    throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
-  }
-
-  /**
-   * A standby that has more than the source may be all that is left of it: a source that was restored from a backup must not take that
-   * away. Errors: STANDBY_AHEAD, STANDBY_UNREACHABLE.
-   */
-  async #refuseNewer(): Promise<void> {
-    const { seeder, highestRevision } = this.#options;
-    const [source, standby] = [await seeder.newestRevision(), await highestRevision()];
-    if (standby <= source) return;
-    const text = `the standby is at revision ${standby}, the source at ${source}`;
-    throw new SyncerError('STANDBY_AHEAD', text);
-  }
-
-  async #install(member: Member, floor: number): Promise<void> {
-    const { seeder, log, logger } = this.#options;
-    const { id } = member;
-    const { newest = 0 } = seeder;
-    // Our log has yet to come so far. A newer snapshot would have it wait for longer.
-    const isAhead = newest > log.lastIndex;
-    const joinsOn = newest >= log.base.index && !isAhead;
-    const position = joinsOn ? this.leader.install(id, newest) : undefined;
-    if (position === undefined) {
-      if (newest < floor && !isAhead) await this.#save(floor);
-      else await sleep(AGAIN_MS);
-      return;
-    }
-    logger.info(
-      { member: id.toString(16), ...position },
-      'sends a member of the standby a database',
+  /** All members that are there follow, and no database is on its way. */
+  get #isSettled(): boolean {
+    const { members } = this.leader;
+    return (
+      !this.#databases.isBusy &&
+      members.every(({ state }) => state === 'following' || state === 'away')
     );
-    try {
-      await seeder.send(member, position, this.leader.term);
-    } finally {
-      this.#take(this.leader.installed(id));
-    }
   }
 
   /** Frees what no member needs that is there: databases, and entries when the log is half full. */
   async #tidy(): Promise<void> {
     const { seeder, log, maxLogBytes } = this.#options;
-    const isSettled = this.leader.members.every(
-      ({ state }) => state === 'following' || state === 'away',
-    );
     // Whoever lacks entries when the following has ended can't be given a database of the source.
     if (!this.leader.isLeading || this.leader.hasEnded) return;
     try {
-      if (isSettled && !this.#isSeeding && seeder.newest !== undefined) await seeder.clear();
+      if (this.#isSettled && seeder.newest !== undefined) await seeder.clear();
       const share = log.sizeBytes / maxLogBytes;
       if (share > FULL_SHARE) {
         // A full log takes nothing more for anybody. Who hangs, or takes its database for long, gets another one.
         await log.trim(this.leader.confirmed);
-      } else if (share > TIDY_SHARE && isSettled && !this.#isSeeding) {
+      } else if (share > TIDY_SHARE && this.#isSettled) {
         await log.trim(this.leader.neededFrom - 1);
       }
     } catch (error) {

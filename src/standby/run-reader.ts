@@ -1,0 +1,75 @@
+import type { SegmentedLog } from '../log/segmented-log.ts';
+import { EMPTY_BYTES } from '../model/bytes.ts';
+import { SyncerError } from '../ops/errors.ts';
+import { Reader, WireError } from '../wire/cursor.ts';
+import { decodeCompaction } from '../wire/requests/kv.ts';
+import { type Entry, EntryType } from '../wire/types.ts';
+import type { Run } from './core/places.ts';
+import { publishedBy } from './core/proposal.ts';
+import { rewritten } from './core/rewrite.ts';
+
+/** etcd's own leaders send as many bytes at once. */
+const BATCH_BYTES = 1024 * 1024;
+const COMPACTION_TAG = 0x3a;
+
+export interface RunReaderOptions {
+  /** Our copy of the source's log. */
+  readonly log: SegmentedLog;
+  /** All members of the standby, real ones and ours. */
+  readonly memberIds: readonly bigint[];
+  /** Members are given a compaction of the source. */
+  readonly onCompaction: (revision: number) => void;
+}
+
+/** Reads entries of the standby's log as its members are to get them. */
+export class RunReader {
+  readonly #options: RunReaderOptions;
+
+  constructor(options: RunReaderOptions) {
+    this.#options = options;
+  }
+
+  /** The data of the first entries of a run; undefined = our log begins behind it. Errors: LOG_DAMAGED, STANDBY_ENTRY. */
+  async read(run: Run): Promise<readonly Uint8Array[] | undefined> {
+    if (run.kind === 'own') {
+      if (run.type !== EntryType.Normal) return run.data;
+      return run.data.map(data => (this.#isOfMember(data) ? data : EMPTY_BYTES));
+    }
+    const { log } = this.#options;
+    if (run.from <= log.base.index) return undefined;
+    let entries: readonly Entry[];
+    try {
+      entries = await log.read(run.from, run.from + run.count - 1, BATCH_BYTES);
+    } catch (error) {
+      // It was trimmed, or begins anew behind a snapshot of the source.
+      if (run.from <= log.base.index) return undefined;
+      throw error;
+    }
+    return entries.map(entry => {
+      try {
+        this.#lookForCompaction(entry);
+        return rewritten(entry);
+      } catch (error) {
+        if (!(error instanceof WireError)) throw error;
+        const text = `entry ${entry.index} of the source: ${error.message}`;
+        throw new SyncerError('STANDBY_ENTRY', text, {}, { cause: error });
+      }
+    });
+  }
+
+  /**
+   * One that was removed has published its name before. Who has got a database since does not know it, and would end by that; for all others it is
+   * of no matter any more.
+   */
+  #isOfMember(data: Uint8Array): boolean {
+    const named = publishedBy(data);
+    return named === undefined || this.#options.memberIds.includes(named);
+  }
+
+  /** InternalRaftRequest: 7 compaction { 1 revision }. Members write the request first. */
+  #lookForCompaction({ data }: Entry): void {
+    if (data[0] !== COMPACTION_TAG) return;
+    const request = decodeCompaction(new Reader(data, 1).nested());
+    if (request.kind === 'compaction') this.#options.onCompaction(Number(request.revision));
+  }
+}

@@ -1,0 +1,161 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { SegmentedLog } from '../../log/segmented-log.ts';
+import type { Member } from '../../model/changes.ts';
+import { SyncerError, toSyncerError } from '../../ops/errors.ts';
+import type { Logger } from '../../ops/logger.ts';
+import type { Leader, LeaderReady } from '../core/leader.ts';
+import type { Seeder } from './seeder.ts';
+
+/** Time that the source is given to say where it stands. */
+export const READ_MS = 5_000;
+/** The pause between two attempts, at first and at most: a snapshot costs the source more than it costs us. */
+const AGAIN_MS = 1_000;
+const MAX_AGAIN_MS = 60_000;
+
+export interface DatabaseSupplyOptions {
+  /** The real members. */
+  readonly members: readonly Member[];
+  /** Our copy of the source's log. */
+  readonly log: SegmentedLog;
+  readonly source: {
+    /** An index that was committed when this was called; undefined when the source told none in time. */
+    readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
+  };
+  readonly seeder: Pick<Seeder, 'newest' | 'newestRevision' | 'save' | 'send' | 'clear'>;
+  /** The newest revision that a member of the standby has. */
+  readonly highestRevision: () => Promise<number>;
+  readonly logger: Logger;
+  /** Keeps an error for `status`. */
+  readonly note: (error: SyncerError) => void;
+  readonly signal: AbortSignal;
+}
+
+/** The shell that drives the leader. */
+interface Host {
+  readonly take: (ready: LeaderReady) => void;
+  /** A change of members may be on its way, of which a database would not tell. */
+  readonly isChanging: () => boolean;
+  readonly fail: (error: SyncerError) => void;
+}
+
+/** Decides when members of the standby get a database of the source, and which: when all begin anew, or one is behind our log. */
+export class DatabaseSupply {
+  readonly #options: DatabaseSupplyOptions;
+  readonly #leader: Leader;
+  readonly #host: Host;
+  #isBusy = false;
+
+  constructor(options: DatabaseSupplyOptions, leader: Leader, host: Host) {
+    this.#options = options;
+    this.#leader = leader;
+    this.#host = host;
+  }
+
+  get isBusy(): boolean {
+    return this.#isBusy;
+  }
+
+  /** Begins to supply whoever needs a database, and goes on until nobody does. */
+  look(): void {
+    if (!this.#isBusy && this.#needsDatabase) void this.#seed();
+  }
+
+  get #needsDatabase(): boolean {
+    // The source has gone on without it: whoever leads next gives it one of the standby.
+    if (this.#leader.hasEnded || this.#host.isChanging()) return false;
+    return this.#leader.needsBase || this.#leader.members.some(({ state }) => state === 'behind');
+  }
+
+  async #seed(): Promise<void> {
+    this.#isBusy = true;
+    const { signal, logger, note } = this.#options;
+    let delayMs = AGAIN_MS;
+    while (this.#needsDatabase && this.#leader.isLeading && !signal.aborted) {
+      try {
+        await this.#seedOnce();
+        delayMs = AGAIN_MS;
+      } catch (error) {
+        if (signal.aborted) break;
+        const failure = toSyncerError(error);
+        if (failure.code === 'STANDBY_AHEAD') {
+          this.#host.fail(failure);
+          break;
+        }
+        note(failure);
+        const facts = { code: failure.code, reason: failure.message };
+        logger.warn(facts, 'could not give the standby a database, trying again');
+        await sleep(delayMs, undefined, { signal }).catch(() => undefined);
+        delayMs = Math.min(2 * delayMs, MAX_AGAIN_MS);
+      }
+    }
+    this.#isBusy = false;
+  }
+
+  async #seedOnce(): Promise<void> {
+    const { seeder, source, members, signal, logger } = this.#options;
+    // Members may have shown clients all that the source has committed by now, and must not go back.
+    const floor = await source.readIndex(READ_MS, signal);
+    if (floor === undefined) return;
+    if (this.#leader.needsBase) {
+      await this.#save(floor);
+      await this.#refuseNewer();
+      this.#host.take(this.#leader.begin(seeder.newest ?? 0));
+      logger.info(
+        { source_index: seeder.newest },
+        'the standby begins with a database of the source',
+      );
+      return;
+    }
+    for (const { id, state } of this.#leader.members) {
+      const member = members.find(each => each.id === id);
+      if (state === 'behind' && member !== undefined) await this.#install(member, floor);
+    }
+  }
+
+  /** Has a snapshot that is not older than entry `floor`. Errors: those of Seeder.save, STANDBY_SNAPSHOT_OLD. */
+  async #save(floor: number): Promise<void> {
+    const { seeder } = this.#options;
+    if ((seeder.newest ?? 0) >= floor) return;
+    await seeder.save();
+    const { newest = 0 } = seeder;
+    if (newest >= floor) return;
+    const text = `the member of the source that was asked has come to entry ${newest}, and ${floor} is committed`;
+    throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
+  }
+
+  /**
+   * A standby that has more than the source may be all that is left of it: a source that was restored from a backup must not take that
+   * away. Errors: STANDBY_AHEAD, STANDBY_UNREACHABLE.
+   */
+  async #refuseNewer(): Promise<void> {
+    const { seeder, highestRevision } = this.#options;
+    const [source, standby] = [await seeder.newestRevision(), await highestRevision()];
+    if (standby <= source) return;
+    const text = `the standby is at revision ${standby}, the source at ${source}`;
+    throw new SyncerError('STANDBY_AHEAD', text);
+  }
+
+  async #install(member: Member, floor: number): Promise<void> {
+    const { seeder, log, logger } = this.#options;
+    const { id } = member;
+    const { newest = 0 } = seeder;
+    // Our log has yet to come so far. A newer snapshot would have it wait for longer.
+    const isAhead = newest > log.lastIndex;
+    const joinsOn = newest >= log.base.index && !isAhead;
+    const position = joinsOn ? this.#leader.install(id, newest) : undefined;
+    if (position === undefined) {
+      if (newest < floor && !isAhead) await this.#save(floor);
+      else await sleep(AGAIN_MS);
+      return;
+    }
+    logger.info(
+      { member: id.toString(16), ...position },
+      'sends a member of the standby a database',
+    );
+    try {
+      await seeder.send(member, position, this.#leader.term);
+    } finally {
+      this.#host.take(this.#leader.installed(id));
+    }
+  }
+}
