@@ -64,6 +64,9 @@ export function requireReplica(config: Config): void {
   const flaw =
     flawOfAllowed(config) ??
     (source === 'raft' ? undefined : '--mode=replica needs --source=raft') ??
+    (config.ha
+      ? '--ha does not work with --mode=replica: one process leads the standby; give our members there names that another host can take over'
+      : undefined) ??
     (other && `${other[1]} has no meaning with --mode=replica, which copies all there is`) ??
     (standbyPeers.length === 0 ? '--mode=replica needs --standby-peers' : undefined) ??
     (standbyListenPeerUrls.length <= standbyPeers.length
@@ -78,7 +81,6 @@ const OF_MIRROR = {
   excludePrefix: '--exclude-prefix',
   destPrefix: '--dest-prefix',
   noDestPrefix: '--no-dest-prefix',
-  ha: '--ha',
   publishName: '--publish-name',
 } as const satisfies Partial<Record<OptionName, string>>;
 

@@ -5,3 +5,8 @@ export function requestId(memberId: bigint): bigint {
   const low = BigInt.asUintN(48, randomBytes(8).readBigUInt64BE()) | 1n;
   return (BigInt.asUintN(16, memberId) << 48n) | low;
 }
+
+/** Whether a member may have made this ID. */
+export function isRequestOf(id: bigint, memberId: bigint): boolean {
+  return BigInt.asUintN(16, id >> 48n) === BigInt.asUintN(16, memberId);
+}

@@ -239,6 +239,10 @@ export class FedStandby implements Promotable {
     return this.node.leader.confirmed;
   }
 
+  get endedAt(): number | undefined {
+    return this.node.leader.endedAt;
+  }
+
   get isLeading(): boolean {
     return this.node.leader.isLeading;
   }
@@ -265,7 +269,12 @@ export class FedStandby implements Promotable {
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
-    return await countWrites(this.log, index);
+    const forwarding = this.#options.config.forwardWrites ? this.cluster.real : [];
+    return await countWrites(
+      this.log,
+      index,
+      forwarding.map(({ id }) => id),
+    );
   }
 
   holdWrites(): void {

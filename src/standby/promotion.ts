@@ -6,6 +6,8 @@ import type { PromotionRequest, PromotionStatus, Remark, Step } from '../promote
 
 const ASK_MS = 5_000;
 const LOOK_MS = 5;
+/** The source has to be without writes of its own clients for this long. */
+const QUIET_MS = 1_000;
 /** How long members may need to come level before clients are kept waiting. */
 const LEVEL_MS = 30_000;
 /** How long members that are behind are waited for when a majority has all. */
@@ -34,8 +36,10 @@ export interface Promotable {
   readonly isLevel: boolean;
   /** The following has ended for good: in this process, or in one before. */
   readonly hasEnded: boolean;
+  /** The last entry of the source that the standby gets; undefined = it follows. */
+  readonly endedAt: number | undefined;
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
-  /** Entries behind `index` with which clients wrote to the source; undefined = not known. */
+  /** Entries behind `index` with which clients wrote to the source, other than through the standby; undefined = not known. */
   writesAfter(index: number): Promise<number | undefined>;
   holdWrites(): void;
   releaseWrites(): void;
@@ -67,6 +71,9 @@ export class ReplicaPromotion {
   /** Undefined = clients are not let in yet. */
   #promotedAt: Date | undefined;
   #seconds: number | undefined;
+  /** The source's own clients still write, and the loss was accepted. */
+  #isSourceWritten = false;
+  /** Writes that the source took behind the end, until our seat was gone; undefined = not known. */
   #missed: number | undefined;
   #seat: string | undefined;
   #hindrances: readonly Remark[] = [];
@@ -97,7 +104,7 @@ export class ReplicaPromotion {
       destination: standby.members.join(),
       ready: this.#hindrances.length === 0,
       hindrances: this.#hindrances,
-      warnings: [],
+      warnings: this.#warnings,
       source_answers: this.#isSourceAnswering,
       ...(silentMs === undefined ? {} : { source_silent_seconds: Math.round(silentMs) / 1_000 }),
       received,
@@ -110,13 +117,25 @@ export class ReplicaPromotion {
       destination_revision: 0,
       ...(this.#promotedAt === undefined
         ? {}
-        : { promoted_at: this.#promotedAt.toISOString(), complete: this.#missed === 0 }),
+        : {
+            promoted_at: this.#promotedAt.toISOString(),
+            complete: this.#missed === 0 && !this.#isSourceWritten,
+          }),
       ...(this.#seat === undefined ? {} : { seat: this.#seat }),
       ...(this.#seconds === undefined ? {} : { seconds: this.#seconds }),
       ...(this.#error === undefined
         ? {}
         : { error: { code: this.#error.code, message: this.#error.message } }),
     };
+  }
+
+  get #warnings(): readonly Remark[] {
+    const texts = [
+      this.#isSourceWritten && 'the source is still written to: what comes from now on is lost',
+      (this.#missed ?? 0) > 0 &&
+        `the source took ${this.#missed} more writes before the seat was given up: they are not here`,
+    ];
+    return texts.filter(text => text !== false).map(text => ({ text }));
   }
 
   /** False when the standby has a history of its own, or all is over. */
@@ -141,14 +160,16 @@ export class ReplicaPromotion {
         signal.throwIfAborted();
         this.#step = 'ending replication';
         standby.holdWrites();
-        await standby.end(!this.#isSourceAnswering, until);
+        await standby.end(!this.#isSourceAnswering || this.#isSourceWritten, until);
       }
       this.#step = 'ending replication';
       await standby.giveAway(until);
+      await this.#countMissed();
       this.#promotedAt = new Date();
       this.#seconds = (performance.now() - this.#startedMs) / 1_000;
       logger.info({ seconds: this.#seconds }, 'the standby leads itself: clients may come');
       this.#seat = await this.#leave(until);
+      await this.#countMissed();
       this.#step = 'done';
     } catch (error) {
       standby.releaseWrites();
@@ -156,6 +177,16 @@ export class ReplicaPromotion {
       if (!standby.hasEnded) this.#step = 'refused';
       logger.warn({ code: this.#error.code, reason: this.#error.message }, 'not promoted');
     }
+  }
+
+  /** Never rejects: the standby leads itself by now. */
+  async #countMissed(): Promise<void> {
+    const { standby, logger } = this.#options;
+    if (!this.#isSourceAnswering || standby.endedAt === undefined) return;
+    this.#missed = await standby.writesAfter(standby.endedAt).catch((error: unknown) => {
+      logger.warn({ reason: errorText(error) }, 'late writes of the source could not be counted');
+      return undefined;
+    });
   }
 
   /** Says what became of our seat in the source. Never rejects: clients are at the standby by now. */
@@ -184,7 +215,10 @@ export class ReplicaPromotion {
       await this.#levelAlone(signal);
       return;
     }
+    await pause(QUIET_MS, signal);
     await this.#reach(first, STRAGGLER_MS, signal);
+    await this.#refuseWritten(first);
+    const quietUpTo = standby.committed;
     // From here on clients of the standby wait.
     if (!dryRun) standby.holdWrites();
     const second = await standby.readIndex(ASK_MS, signal);
@@ -199,9 +233,17 @@ export class ReplicaPromotion {
       return;
     }
     await this.#reach(last, HELD_MS, signal);
-    this.#missed = await standby.writesAfter(second);
-    if ((this.#missed ?? 0) === 0 || acceptLoss || dryRun) return;
-    const text = `the source was written to while it was looked at (${this.#missed} writes): stop its clients first`;
+    await this.#refuseWritten(quietUpTo);
+  }
+
+  /** Errors: PROMOTE_SOURCE_WRITTEN when the source's own clients have written behind `index`, unless the loss is accepted. */
+  async #refuseWritten(index: number): Promise<void> {
+    // Entries that can't be counted any more were many.
+    const writes = (await this.#options.standby.writesAfter(index)) ?? 'many';
+    if (writes === 0) return;
+    this.#isSourceWritten = this.request.acceptLoss;
+    if (this.#isSourceWritten) return;
+    const text = `the source was written to while it was looked at (${writes} writes): stop its clients first, or move them to the standby`;
     throw this.#refused(new SyncerError('PROMOTE_SOURCE_WRITTEN', text));
   }
 

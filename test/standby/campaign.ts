@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { KubernetesProgram } from '../drills/kubernetes-clients.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { type HostileResult, runHostile } from './hostile-run.ts';
 import { movePlanned, moveUnplanned } from './moves.ts';
@@ -7,7 +8,8 @@ import { movePlanned, moveUnplanned } from './moves.ts';
  * npx tsx test/standby/campaign.ts [--lines 3.5,3.6,3.7] [--minutes 10] [--operations 20000] [--seed 1] [--moves 0]
  *
  * Runs of test/standby/hostile-run.ts one after the other, each with a pair and a seed of its own, single members and three in turn, until the time is
- * over. Prints a line for each, and ends with exit code 1 at the first difference. Before them so many moves of each kind of test/standby/moves.ts.
+ * over. Prints a line for each, and ends with exit code 1 at the first difference. Before them so many moves of each kind of test/standby/moves.ts,
+ * which need Go.
  */
 
 const { values } = parseArgs({
@@ -25,12 +27,18 @@ const untilMs = Date.now() + Number(values.minutes) * 60_000;
 const lines = values.lines.split(',');
 const totals = new Map<string, HostileResult & { readonly runs: number }>();
 
-for (let i = 0; i < Number(values.moves); i += 1) {
-  const programs = await binariesFor(lines[i % lines.length] ?? '');
-  const size = i % 2 === 0 ? 1 : 3;
-  for (const move of [movePlanned, moveUnplanned]) {
-    const facts = { version: programs.version, size, ...(await move(programs, size)) };
-    process.stdout.write(`${move.name}: ${JSON.stringify(facts)}\n`);
+if (Number(values.moves) > 0) {
+  using kubernetes = await KubernetesProgram.build();
+  for (let i = 0; i < Number(values.moves); i += 1) {
+    const programs = await binariesFor(lines[i % lines.length] ?? '');
+    const size = i % 2 === 0 ? 1 : 3;
+    const planned = await movePlanned(programs, size, kubernetes);
+    const unplanned = await moveUnplanned(programs, size);
+    const facts = { version: programs.version, size, planned, unplanned };
+    process.stdout.write(`${JSON.stringify(facts)}\n`);
+    const { lost, missed, twice, miscounted, wrongInKubernetes } = planned;
+    const isRight = lost + missed + twice + miscounted + wrongInKubernetes === 0;
+    if (!isRight || unplanned.next <= unplanned.known || !unplanned.isRefused) process.exitCode = 1;
   }
 }
 

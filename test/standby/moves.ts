@@ -1,4 +1,5 @@
 import { Etcd3 } from 'etcd3';
+import { KubernetesClients, type KubernetesProgram } from '../drills/kubernetes-clients.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { Program } from '../kit/program.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
@@ -63,10 +64,16 @@ export interface PlannedMove {
   readonly twice: number;
   /** Changes of one object that were acknowledged and are not in it, or were never made and are. */
   readonly miscounted: number;
+  /** Kubernetes' lost writes, false conflicts, old objects that were taken, and second leaders. */
+  readonly wrongInKubernetes: number;
 }
 
 /** Clients that are at the standby already write on while it is promoted. */
-export async function movePlanned(programs: EtcdBinaries, size: number): Promise<PlannedMove> {
+export async function movePlanned(
+  programs: EtcdBinaries,
+  size: number,
+  program: KubernetesProgram,
+): Promise<PlannedMove> {
   const syncerArgs = ['--forward-writes'];
   await using pair = await ReplicaPair.start({ programs, size, syncerArgs });
   pair.syncer.start();
@@ -76,6 +83,8 @@ export async function movePlanned(programs: EtcdBinaries, size: number): Promise
   const seen: string[] = [];
   const watcher = await client.watch().prefix('w/').create();
   watcher.on('put', ({ key }) => seen.push(key.toString()));
+  await using kubernetes = new KubernetesClients(program, url);
+  await untilFresh(kubernetes, 0);
   await using writers = new Writers(url, WRITERS);
   const updates = new Updates(url);
   await until(() => writers.acknowledged.length > 200, 'some writes');
@@ -85,6 +94,8 @@ export async function movePlanned(programs: EtcdBinaries, size: number): Promise
   await until(() => writers.acknowledged.length > before + 200, 'more writes');
   await writers.stop();
   const count = await updates.stop();
+  await untilFresh(kubernetes, kubernetes.now.written);
+  const report = kubernetes.now;
   const lost = await writers.lost();
   const kept = await client.getAll().prefix('w/').keys();
   const all = new Set(seen);
@@ -99,7 +110,17 @@ export async function movePlanned(programs: EtcdBinaries, size: number): Promise
     missed: kept.filter(key => !all.has(key)).length,
     twice: seen.length - all.size,
     miscounted: Math.max(0, updates.done - count, count - updates.done - updates.unknown),
+    wrongInKubernetes: report.lost + report.conflicts + report.oldAccepted + report.doubles,
   };
+}
+
+/** Waits until Kubernetes has written more than `before` objects, and its lists and caches have no old one. */
+async function untilFresh(clients: KubernetesClients, before: number): Promise<void> {
+  await clients.secondsUntil(
+    ({ written, oldInCache, oldInList }) => written > before && oldInCache + oldInList === 0,
+    performance.now(),
+    'fresh caches',
+  );
 }
 
 export interface UnplannedMove {

@@ -117,3 +117,27 @@ test('a dead source: only who accepts a loss gets the standby', async () => {
   await expect(pair.ctl(['get', 'a', `--rev=${revision + 1}`])).rejects.toThrow('compacted');
   expect(await pair.ctl(['get', '', '--prefix', '--keys-only'])).toBe('a\n\nb\n\n');
 });
+
+test('a client that was forgotten at the source stops it, and none of its revisions is given out again', async () => {
+  await using pair = await ReplicaPair.start({ programs, syncerArgs: ['--forward-writes'] });
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  const client = new Etcd3({ hosts: pair.source.endpoints });
+  let [known, isOver] = [0, false];
+  const writing = (async () => {
+    for (; !isOver; await sleep(100))
+      known = Number((await client.put('a').value('1')).header.revision);
+  })();
+  try {
+    await until(() => known > 0, 'a write');
+    const refused = await promote(pair);
+    expect(refused.stdout + refused.stderr).toContain('PROMOTE_SOURCE_WRITTEN');
+    expect((await promote(pair, '--accept-loss')).stdout).not.toContain('nothing is lost');
+  } finally {
+    isOver = true;
+    await writing;
+    client.close();
+  }
+  await until(async () => (await pair.ctl(['put', 'b', '1'])) === 'OK\n', 'a write at the standby');
+  expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(known + 1);
+});

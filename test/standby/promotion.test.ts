@@ -15,6 +15,7 @@ class LevelStandby implements Promotable {
   readonly isSafe = true;
   readonly isLevel = true;
   hasEnded = false;
+  readonly endedAt = 50;
   readonly done: string[] = [];
   readonly isLeading: boolean;
   #answers: number;
@@ -83,4 +84,14 @@ test('a standby that we do not lead yet, since the source has died before, is pr
   expect(await promote(standby, true)).toMatchObject({ step: 'done' });
   const gap = Object.assign(new LevelStandby(0, false), { isWhole: false });
   expect(await promote(gap, true)).toMatchObject({ error: { code: 'PROMOTE_INCONSISTENT' } });
+});
+
+test('writes that the source takes behind the end are told as lost', async () => {
+  const standby = new LevelStandby(3);
+  standby.writesAfter = async () => (standby.hasEnded ? 2 : 0);
+  const { complete, warnings } = await promote(standby);
+  expect([complete, warnings]).toEqual([
+    false,
+    [{ text: expect.stringContaining('2 more writes') }],
+  ]);
 });

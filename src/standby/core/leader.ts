@@ -188,6 +188,11 @@ export class Leader {
     return this.#ended !== undefined;
   }
 
+  /** The last entry of the source that the standby gets; undefined = it follows. */
+  get endedAt(): number | undefined {
+    return this.#ended;
+  }
+
   /** Revisions that are to be left out before the standby is given away. */
   get owed(): number {
     return this.#owed;
