@@ -86,6 +86,9 @@ export const METRICS = {
   etcd_syncer_standbys: gauge(
     'Standbys that follow this replica; 0 where each follows the source for itself.',
   ),
+  etcd_syncer_replica_members_absent: gauge(
+    'With --mode=replica: real members of the standby that are away, or wait for a database.',
+  ),
   etcd_syncer_promotion_leases: gauge(
     'Leases with a raised TTL after a promotion, by what became of them: waiting, alive, revoked, gone, unknown.',
     'outcome',

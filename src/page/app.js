@@ -189,13 +189,9 @@ function renderPositions({ positions }) {
 }
 
 /** @param {Status} status */
-function renderSource({ source, phase }) {
-  list('source', [
-    ['cluster', source.cluster_id],
-    ['our seat', source.member_id],
-    ['leader', source.leader === '0' ? 'none known' : source.leader],
-    ['term', exact(source.term)],
-  ]);
+function renderSource(status) {
+  const { source, phase } = status;
+  list('source', sourceRows(status));
   byId('peers').replaceChildren(
     ...source.peers.map(peer => {
       const isUp = peer.msgappStream || peer.messageStream;
@@ -204,7 +200,8 @@ function renderSource({ source, phase }) {
       const reason = peer.lastError?.replace(/^https?:\S+: /, '') ?? 'not dialed yet';
       const down = isLeft ? 'no longer needed' : `down: ${reason}`;
       const facts = isUp ? `${peer.version ?? 'version unknown'}, streams up` : down;
-      const leads = isUp && peer.id === source.leader ? ', leads' : '';
+      const leads =
+        isUp && !status.watch && !status.zookeeper && peer.id === source.leader ? ', leads' : '';
       const item = node('li', '', peer.url, node('small', '', `${peer.id}${leads}, ${facts}`));
       if (isUp || !isLeft) item.dataset.state = isUp ? 'good' : 'bad';
       return item;
@@ -212,8 +209,58 @@ function renderSource({ source, phase }) {
   );
 }
 
+/**
+ * @param {Status} status
+ * @returns {[string, string][]}
+ */
+function sourceRows({ source, watch, zookeeper }) {
+  if (zookeeper !== undefined) {
+    const { way, nodes, sessions, digests_equal, closed_nodes } = zookeeper;
+    const isObserver = way === 'observer';
+    return [
+      ['followed as', `ZooKeeper's ${way}`],
+      ['nodes', exact(nodes)],
+      ['sessions', exact(sessions)],
+      ['digests equal', isObserver ? exact(digests_equal) : 'clients see none'],
+      ['ACLs, not replicated', isObserver ? exact(closed_nodes) : 'not counted'],
+    ];
+  }
+  if (watch !== undefined) {
+    return [
+      ['cluster', source.cluster_id],
+      ['followed by', 'a watch'],
+      ['comparisons of all keys', exact(watch.comparisons)],
+      ['leases', watch.all_leases ? 'all' : 'only those with keys'],
+      ['users and roles', watch.auth ? 'read' : 'not readable'],
+    ];
+  }
+  return [
+    ['cluster', source.cluster_id],
+    ['our seat', source.member_id],
+    ['leader', source.leader === '0' ? 'none known' : source.leader],
+    ['term', exact(source.term)],
+  ];
+}
+
+/**
+ * @param {NonNullable<Status['replica']>} replica
+ * @returns {[string, string][]}
+ */
+function memberRows({ members, compared_at }) {
+  const agoSeconds = (Date.now() - Date.parse(compared_at ?? '')) / 1_000;
+  return [
+    ['mode', 'replica'],
+    ['hashes equal', compared_at === undefined ? 'not compared yet' : ago(agoSeconds)],
+    ...members.map(({ id, state }) => /** @type {[string, string]} */ ([id, state])),
+  ];
+}
+
 /** @param {Status} status */
-function renderDestination({ phase, destination, log_bytes, check, ha, publish }) {
+function renderDestination({ phase, destination, log_bytes, check, ha, publish, replica }) {
+  if (replica !== undefined) {
+    list('destination', [...memberRows(replica), ['local log', bytes(log_bytes)]]);
+    return;
+  }
   if (phase === 'standby') {
     list('destination', writerRows(ha));
     return;

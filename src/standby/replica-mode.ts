@@ -20,6 +20,7 @@ import type { Seat } from '../seat/seat.ts';
 import { meetSource, openSource, type SourceAccess } from '../seat/source-access.ts';
 import { takeSeat } from '../seat/take-seat.ts';
 import { findClusterId } from '../source/find-cluster-id.ts';
+import { CertificateWatch } from '../status/certificate-watch.ts';
 import { exportMetrics } from '../status/export-metrics.ts';
 import { Recorder } from '../status/recorder.ts';
 import type { Status } from '../status/status.ts';
@@ -54,6 +55,7 @@ export class ReplicaMode {
   readonly #errors: ErrorLog;
   readonly #http: HttpServer;
   readonly #recorder: Recorder;
+  readonly #certificates: CertificateWatch;
   readonly #verdicts = new VerdictWatch();
   readonly #promotions: ReplicaPromotions;
   readonly #abort = new AbortController();
@@ -69,6 +71,13 @@ export class ReplicaMode {
     this.#errors = new ErrorLog(logger, this.#metrics);
     const status = (): Status => this.status();
     exportMetrics(this.#metrics, status, () => undefined);
+    this.#metrics.set('etcd_syncer_check_interval_seconds', config.checkInterval);
+    this.#certificates = new CertificateWatch({
+      config,
+      members: () => [...status().source.peers.map(({ url }) => url), ...config.standbyPeers],
+      metrics: this.#metrics,
+      logger,
+    });
     this.#recorder = new Recorder(status, () => undefined, logger);
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => this.#errors.note(error));
     this.#promotions = new ReplicaPromotions({
@@ -107,6 +116,7 @@ export class ReplicaMode {
     try {
       await this.#http.listen();
       this.#recorder.start();
+      this.#certificates.start();
       const lock = await dataDir.lock();
       try {
         await refuseEnded(dataDir);
@@ -125,6 +135,7 @@ export class ReplicaMode {
     } finally {
       this.#phase = 'stopped';
       this.#recorder.stop();
+      this.#certificates.stop();
       await this.#http.close();
       this.#metrics.close();
     }

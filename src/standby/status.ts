@@ -28,6 +28,9 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
   const { confirmed } = leader;
   const { count, at } = fed.hashes.done;
   const isFed = leader.isLeading && confirmed > 0;
+  const there = leader.members.filter(({ state }) => state !== 'away');
+  // Without writes at the source no lag shows that the members have gone.
+  const lacksMajority = 2 * there.length <= leader.members.length && !fed.hasEnded;
   return {
     ...empty,
     phase: promotion?.phase ?? (isFed ? 'replicating' : 'catching-up'),
@@ -57,7 +60,7 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
       ...empty.destination,
       cluster_id: fed.cluster.clusterId.toString(16),
       endpoint: fed.cluster.real[0]?.peerUrls[0] ?? '',
-      blocked: !isFed,
+      blocked: !isFed || lacksMajority,
     },
     log_bytes: fed.log.sizeBytes,
     replica: {

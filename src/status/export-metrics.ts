@@ -49,6 +49,7 @@ function exportStatus(metrics: Metrics, now: Status): void {
   }
   metrics.set('etcd_syncer_bootstrap_writes', now.bootstrap?.writes ?? 0);
   if (now.ha !== undefined) exportHa(metrics, now.ha);
+  if (now.replica !== undefined) exportReplica(metrics, now.replica, now.lag);
   const {
     alive = 0,
     revoked = 0,
@@ -76,6 +77,19 @@ function exportHa(metrics: Metrics, { role, takeovers, standby, standbys }: HaSt
   metrics.set('etcd_syncer_standby_warm', standby?.warm === true ? 1 : 0);
   metrics.set('etcd_syncer_standby_lag_entries', standby?.lag_entries ?? 0);
   metrics.set('etcd_syncer_standbys', standbys ?? 0);
+}
+
+function exportReplica(
+  metrics: Metrics,
+  { members, compared_at }: NonNullable<Status['replica']>,
+  lag: Status['lag'],
+): void {
+  const absent = members.filter(({ state }) => state !== 'following');
+  metrics.set('etcd_syncer_replica_members_absent', absent.length);
+  // Members confirm no batches: they have had all that is older than the oldest entry that waits.
+  metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', Date.now() / 1_000 - lag.seconds);
+  if (compared_at === undefined) return;
+  metrics.set('etcd_syncer_check_last_success_timestamp_seconds', Date.parse(compared_at) / 1_000);
 }
 
 function exportCounters(metrics: Metrics, pipeline: Pipeline): void {

@@ -61,7 +61,7 @@ type Row = readonly [name: string, value: string | undefined];
 
 function formatTable(status: Status, { columns }: Paper): string {
   const { positions, source, destination, ha, bootstrap, promotion } = status;
-  const { publish, check, watch, zookeeper, v2_keys, auth_held } = status;
+  const { publish, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
   const all: readonly Row[] = [
     ['phase', status.phase],
     ['replica', ha && describeReplica(ha)],
@@ -75,12 +75,7 @@ function formatTable(status: Status, { columns }: Paper): string {
     ['resolved', String(positions.resolved)],
     ['confirmed', `${positions.confirmed} (source revision ${positions.source_revision})`],
     ['checkpoint', String(positions.checkpoint)],
-    [
-      'source',
-      watch === undefined
-        ? `cluster ${source.cluster_id}, our seat ${source.member_id}, leader ${source.leader}, term ${source.term}`
-        : `cluster ${source.cluster_id}, watched at member ${source.leader}`,
-    ],
+    ['source', describeSource(status)],
     ...source.peers.map((peer): Row => [`  ${peer.id}`, describePeer(peer)]),
     ['', isDialed(status) ? undefined : 'NO member reaches our peer URL: no snapshot can come'],
     ['', describeSilence(source)[0]],
@@ -91,6 +86,16 @@ function formatTable(status: Status, { columns }: Paper): string {
         ...(destination.blocked ? ['takes NO writes'] : []),
         ...(destination.consistent ? [] : ['NOT consistent: an entry is half done']),
       ].join(', '),
+    ],
+    ...(replica?.members ?? []).map(
+      ({ id, state, index }): Row => [`  ${id}`, `${state}, at ${index}`],
+    ),
+    [
+      'hashes',
+      replica &&
+        (replica.compared_at === undefined
+          ? 'not compared yet'
+          : `equal at ${replica.compared_at}`),
     ],
     ['name', publish && describePublish(publish)],
     ['leases', String(destination.leases)],
@@ -171,6 +176,13 @@ function describeWatch({ comparisons, all_leases, auth }: WatchStatus): string {
     ...(all_leases ? [] : ['leases without keys NOT seen']),
     ...(auth ? [] : ['users and roles NOT replicated: our user may not read them']),
   ].join('; ');
+}
+
+function describeSource({ source, watch, zookeeper }: Status): string {
+  const { cluster_id, member_id, leader, term } = source;
+  if (zookeeper !== undefined) return `ZooKeeper, epoch ${term}, followed as its ${zookeeper.way}`;
+  if (watch !== undefined) return `cluster ${cluster_id}, watched at member ${leader}`;
+  return `cluster ${cluster_id}, our seat ${member_id}, leader ${leader}, term ${term}`;
 }
 
 function describeZooKeeper(ensemble: ZooKeeperStatus): string {

@@ -124,10 +124,17 @@ function judge(status: Status): Judgement {
 
 /** Nothing keeps entries from arriving; what of them is not right yet? */
 function following(status: Status): Judgement {
-  const { lag, destination, auth_held, check, v2_keys } = status;
+  const { lag, destination, auth_held, check, v2_keys, replica } = status;
   const doubts: { readonly text: string; readonly action: string }[] = [];
   if (!destination.consistent) {
     doubts.push({ text: 'a source transaction is only partly there', action: 'Wait a moment.' });
+  }
+  const absent = replica?.members.find(({ state }) => state !== 'following');
+  if (absent !== undefined) {
+    doubts.push({
+      text: `member ${absent.id} of the standby is ${absent.state}`,
+      action: 'Start it if it is away; it gets what it lacks by itself.',
+    });
   }
   if (auth_held.length > 0) {
     doubts.push({

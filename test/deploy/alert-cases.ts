@@ -55,6 +55,8 @@ export const HEALTHY: Series = {
   [series('etcd_syncer_leases_lost_total')]: '0x180',
   // We were away once.
   [series('etcd_syncer_source_comparisons_total')]: '0x90 1x90',
+  [series('etcd_syncer_zookeeper_snapshots_total')]: '1x180',
+  [series('etcd_syncer_replica_members_absent')]: '0x180',
   [series('etcd_syncer_votes_total', 'granted="false"')]: '0x180',
   [series('etcd_syncer_check_differences', 'kind="value"')]: '0x180',
   [series('etcd_syncer_check_failures_total')]: '0x180',
@@ -190,6 +192,14 @@ export const ALERT_CASES: readonly AlertCase[] = [
     alert: 'EtcdSyncerEventsLost',
     // Every ten minutes.
     change: { [series('etcd_syncer_source_comparisons_total')]: '0+0.1x180' },
+  },
+  {
+    alert: 'EtcdSyncerZooKeeperSnapshots',
+    change: { [series('etcd_syncer_zookeeper_snapshots_total')]: '0+0.1x180' },
+  },
+  {
+    alert: 'EtcdSyncerMemberAbsent',
+    change: { [series('etcd_syncer_replica_members_absent')]: '1x180' },
   },
   {
     alert: 'EtcdSyncerAskedForVotes',

@@ -96,6 +96,31 @@ if (chromium === undefined) {
     expect(browser.complaints).toEqual([]);
   });
 
+  test('each kind of source, and replica mode, has its own facts', async () => {
+    await using browser = await Browser.start(chromium);
+    const counts = {
+      nodes: 7,
+      sessions: 2,
+      closed_nodes: 0,
+      digests_equal: 0,
+      without_digest: 0,
+      snapshots: 1,
+    };
+    const members = [{ id: 'abc', state: 'away', index: 0 }];
+    for (const [sections, panel, text] of [
+      [{ watch: { comparisons: 0, all_leases: true, auth: false } }, 'source', 'not readable'],
+      [{ zookeeper: { way: 'client', ...counts } }, 'source', "ZooKeeper's client"],
+      [
+        { replica: { leading: true, term: 1, index: 1, committed: 1, compared: 0, members } },
+        'destination',
+        'abcaway',
+      ],
+    ] as const) {
+      await browser.open(await serveExample(1, sections));
+      await expect.poll(() => shown(browser, panel), PATIENCE).toContain(text);
+    }
+  });
+
   test('the arrow keys read single points', async () => {
     await using browser = await Browser.start(chromium);
     await browser.size(1240, 900, 'light');
@@ -110,12 +135,12 @@ if (chromium === undefined) {
 }
 
 /** A replicator that has much to show, `factor` thousand entries a second. */
-async function serveExample(factor: number): Promise<string> {
+async function serveExample(factor: number, sections: Partial<Status> = {}): Promise<string> {
   const server = new HttpServer(
     { listen: '127.0.0.1:0', tls: {}, tokenFile: undefined },
     createLogger({ level: 'error', format: 'json' }),
   );
-  const status = exampleStatus(factor);
+  const status = { ...exampleStatus(factor), ...sections };
   const history = exampleHistory(factor);
   server.add(
     ...pageRoutes(),

@@ -111,3 +111,18 @@ test('without the source and without us a member can be made a cluster of its ow
   expect(await pair.ctl(['lease', 'list'])).toContain(lease);
   expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
 });
+
+test('a standby that has died is not green, though nobody writes to the source', async () => {
+  await using pair = await ReplicaPair.start({ programs });
+  const { syncer } = pair;
+  syncer.start();
+  await until(async () => (await pair.ctl(['get', 'a'])) === '', 'the standby to answer');
+  await syncer.until(({ verdict }) => verdict?.state === 'good');
+  // Without it EtcdSyncerStalled fires whenever an entry is on its way.
+  expect(await syncer.get('/metrics')).toMatch(
+    /^etcd_syncer_last_confirmed_timestamp_seconds [1-9]/m,
+  );
+  await pair.members[0]?.stop('SIGKILL');
+  await syncer.until(({ verdict }) => verdict?.state === 'bad' && verdict.side === 'destination');
+  expect(await syncer.get('/metrics')).toContain('etcd_syncer_replica_members_absent 1');
+});

@@ -246,6 +246,24 @@ groups:
           summary: Events of the source were missing again and again, and all its keys were compared each time
           runbook: docs/runbooks.md#etcdsyncereventslost
 
+      - alert: EtcdSyncerZooKeeperSnapshots
+        # One at each start is usual.
+        expr: increase(etcd_syncer_zookeeper_snapshots_total{job="etcd-syncer"}[1h]) > 3
+        labels: { severity: warning }
+        annotations:
+          summary: All nodes of ZooKeeper were read again and again
+          runbook: docs/runbooks.md#etcdsyncerzookeepersnapshots
+
+      - alert: EtcdSyncerMemberAbsent
+        expr: |
+          etcd_syncer_replica_members_absent{job="etcd-syncer"} > 0
+          unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase="promoted"} == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} members of the standby do not follow'
+          runbook: docs/runbooks.md#etcdsyncermemberabsent
+
       - alert: EtcdSyncerAskedForVotes
         expr: |
           sum without (granted) (
