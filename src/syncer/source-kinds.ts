@@ -1,6 +1,6 @@
 import type { Config } from '../config/options.ts';
 import { lookAtRaft } from '../preflight/raft/look-at-raft.ts';
-import { lookAtWatch } from '../preflight/watch/look-at-watch.ts';
+import { lookAtWatch, lookAtWatchInstead } from '../preflight/watch/look-at-watch.ts';
 import { RaftLeftOver } from '../seat/left-over.ts';
 import { meetSource } from '../seat/source-access.ts';
 import type { KindOfSource, SeatlessKind } from '../source/source.ts';
@@ -16,7 +16,15 @@ const SOURCES: Readonly<Record<Config['source'], KindOfSource>> = {
   // A learner is followed on a seat: see SeatLoop.
   raft: {
     meet: meetSource,
-    lookAt: lookAtRaft,
+    async *lookAt(options) {
+      const { config, withInbound, signal } = options;
+      const found = yield* lookAtRaft(options);
+      // A start has made its choice: only `preflight` names the other kind.
+      const hasChoice =
+        withInbound && config.mode === 'mirror' && config.sourceEndpoints.length > 0;
+      if (hasChoice && !signal.aborted) yield await lookAtWatchInstead(options);
+      return found;
+    },
     openLeftOver: RaftLeftOver.open,
     canGoOn: async ({ dataDir }) => !(await wasWatched(dataDir)),
   },

@@ -139,6 +139,7 @@ describe('preflight', () => {
       'source space': 'ok',
       'snapshot space': 'ok',
       'source reaches us': 'ok',
+      'without a seat': 'ok',
       'destination members': 'ok',
       'destination clocks': 'ok',
       'destination health': 'ok',

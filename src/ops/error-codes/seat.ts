@@ -61,7 +61,7 @@ export const SEAT_ERRORS = {
     what: 'No member of the source reaches us at our peer URL.',
     why: 'The URL of the seat does not lead here: its name, a firewall, a network policy or --listen-peer-urls. Or we refuse the certificates of the members, and `TLS_PEER_REFUSED` is among the last errors.',
     action:
-      'Try it from a member: `curl -v` to the URL. Without it we can follow the log, but never take a snapshot: the leader tries to send it again and again.',
+      'Try it from a member: `curl -v` to the URL. Without it we can follow the log, but never take a snapshot: the leader tries to send it again and again. Where no way can be opened, `--source=watch` needs none.',
     effect: 'reported',
   },
 } as const satisfies ErrorsOfSubject;

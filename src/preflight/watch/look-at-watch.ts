@@ -5,7 +5,7 @@ import type { EtcdClient } from '../../etcd/etcd-client.ts';
 import { leaseIds } from '../../etcd/leases.ts';
 import { countKeys } from '../../etcd/prefix.ts';
 import { toSyncerError } from '../../ops/errors.ts';
-import { type Finding, failed, look, notice, ok } from '../../ops/finding.ts';
+import { type Finding, failed, look, notice, ok, unknown } from '../../ops/finding.ts';
 import type { LookAtSourceOptions } from '../../source/source.ts';
 import { serversOfSource } from '../../status/certificate-watch.ts';
 import { meetByClientUrls } from '../../watch/open-watch.ts';
@@ -40,6 +40,17 @@ export async function* lookAtWatch(
   return found;
 }
 
+/** Says in one line whether a watch could take a learner's place, and what it would lack. Errors: none. */
+export async function lookAtWatchInstead(options: LookAtSourceOptions): Promise<Finding> {
+  const check = 'without a seat';
+  const lacks = ['the time that leases have left is not known'];
+  for await (const { state, text } of lookAtWatch(options)) {
+    if (state === 'error') return unknown(check, `--source=watch would not work now: ${text}`);
+    if (state === 'notice') lacks.push(text);
+  }
+  return ok(check, `--source=watch would work: ${lacks.join('; ')}`);
+}
+
 async function lookAtKeys({ config }: LookAtSourceOptions, client: EtcdClient): Promise<Finding> {
   const check = 'source keys';
   for (const prefix of keyFilterOf(config).sourcePrefixes) {
@@ -61,7 +72,7 @@ async function lookAtLeases(client: EtcdClient): Promise<Finding> {
   const isSeen = await isPermitted(() => leaseIds(client));
   return isSeen
     ? ok(check, 'all can be seen')
-    : notice(check, 'SOURCE_PERMISSION', 'those without keys can not be seen, and are left out');
+    : notice(check, 'SOURCE_PERMISSION', 'leases without keys can not be seen, and are left out');
 }
 
 async function lookAtUsers(client: EtcdClient): Promise<Finding> {
