@@ -10,6 +10,9 @@ import { mainFile } from './main-file.ts';
 import { freePort } from './ports.ts';
 import { pollMs } from './until.ts';
 
+/** The program's file, for scripts that run other commands beside a Syncer. */
+export const MAIN = mainFile();
+
 export interface SyncerOptions {
   /** The peer port speaks this; http unless given. */
   readonly scheme?: 'http' | 'https';
