@@ -1,9 +1,21 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import type { Reporter } from 'vitest/node';
+
+/** Prints why a test that passed at its second try had failed: Vitest only counts the tries. */
+const firstFailures: Reporter = {
+  onTestCaseResult(test) {
+    if (test.diagnostic()?.flaky !== true) return;
+    for (const { stack, message } of test.result().errors ?? []) {
+      process.stdout.write(`first try of "${test.fullName}": ${stack ?? message}\n`);
+    }
+  },
+};
 
 /** Files ending in .etcd.test.ts start real servers and mostly wait for them: more of them at a time than a machine has cores. */
 export default defineConfig({
   test: {
+    reporters: ['default', firstFailures],
     projects: [
       {
         test: {

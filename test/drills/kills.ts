@@ -26,6 +26,8 @@ export const kills: Drill = {
     const load = new Load({ endpoints: source.endpoints, seed: options.seed });
     const singles = new SingleWrites(source.endpoints);
     for (let kill = 0; kill < options.kills; kill += 1) {
+      // On a busy machine a start outlasts most lives, and no kill would meet a batch.
+      if (kill % 2 === 0) await syncer.until(({ destination }) => destination.batches > 0);
       await sleep(random() * LONGEST_LIFE_MS);
       const phase = (await syncer.status().catch(() => undefined))?.phase ?? 'starting';
       phases.set(phase, (phases.get(phase) ?? 0) + 1);
