@@ -28,6 +28,7 @@ import { readRecord, writeRecord } from './record-file.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { StandbyNode } from './standby-node.ts';
 import {
+  checkNestedRights,
   clusterVersionRequest,
   mayDiffer,
   newClusterVersion,
@@ -76,6 +77,7 @@ export class FedStandby implements Promotable {
   #isLooking = false;
   #successor: StandbyCluster | undefined;
   #mayDiffer = false;
+  #checksNestedRights = false;
   /** The source can't be told anything on our seat. */
   #isCutOff: boolean;
   /** What ended it; undefined = it was told to stop. */
@@ -161,6 +163,7 @@ export class FedStandby implements Promotable {
       },
       forward: config.forwardWrites ? data => this.#propose(data) : undefined,
       requestId: () => requestId(id),
+      checksNestedRights: () => this.#checksNestedRights,
       onCompaction: revision => this.hashes.compacted(revision),
       log: storage.log,
       maxLogBytes: config.logMaxSize,
@@ -430,6 +433,7 @@ export class FedStandby implements Promotable {
       const text = `the source runs ${theirs.join(', ')}, the standby ${running.join(', ')}`;
       this.#options.errors.report(new SyncerError('STANDBY_RELEASE_DIFFERS', text));
     }
+    this.#checksNestedRights = checkNestedRights(running);
     this.#mayDiffer = mayDiffer(theirs, running);
     const isWhole = running.length === real.length;
     const current = versions.body === undefined ? undefined : versionsOf(versions.body).cluster;

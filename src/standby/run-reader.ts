@@ -1,7 +1,9 @@
 import type { SegmentedLog } from '../log/segmented-log.ts';
+import { ROOT } from '../model/auth.ts';
 import { EMPTY_BYTES } from '../model/bytes.ts';
 import { SyncerError } from '../ops/errors.ts';
 import { Reader, WireError } from '../wire/cursor.ts';
+import { decodePayload } from '../wire/internal-raft-request.ts';
 import { decodeCompaction } from '../wire/requests/kv.ts';
 import { type Entry, EntryType } from '../wire/types.ts';
 import type { Run } from './core/places.ts';
@@ -17,6 +19,8 @@ export interface RunReaderOptions {
   readonly log: SegmentedLog;
   /** All members of the standby, real ones and ours. */
   readonly memberIds: readonly bigint[];
+  /** All real members check rights within nested transactions. */
+  readonly checksNestedRights: () => boolean;
   /** Members are given a compaction of the source. */
   readonly onCompaction: (revision: number) => void;
 }
@@ -29,7 +33,7 @@ export class RunReader {
     this.#options = options;
   }
 
-  /** The data of the first entries of a run; undefined = our log begins behind it. Errors: LOG_DAMAGED, STANDBY_ENTRY. */
+  /** The data of the first entries of a run; undefined = our log begins behind it. Errors: LOG_DAMAGED, STANDBY_ENTRY, STANDBY_VERSION. */
   async read(run: Run): Promise<readonly Uint8Array[] | undefined> {
     if (run.kind === 'own') {
       if (run.type !== EntryType.Normal) return run.data;
@@ -48,7 +52,9 @@ export class RunReader {
     return entries.map(entry => {
       try {
         this.#lookForCompaction(entry);
-        return rewritten(entry);
+        const data = rewritten(entry);
+        if (data.length > entry.data.length) this.#refuseUnchecked(entry);
+        return data;
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
         const text = `entry ${entry.index} of the source: ${error.message}`;
@@ -64,6 +70,18 @@ export class RunReader {
   #isOfMember(data: Uint8Array): boolean {
     const named = publishedBy(data);
     return named === undefined || this.#options.memberIds.includes(named);
+  }
+
+  /**
+   * Reads that were moved into a nested transaction are free of rights on older releases: members would apply what the source
+   * may have refused. Errors: STANDBY_VERSION.
+   */
+  #refuseUnchecked({ index, data }: Entry): void {
+    if (this.#options.checksNestedRights()) return;
+    const payload = decodePayload(data, { v2Requests: true });
+    if (payload.kind !== 'v3' || ['', ROOT].includes(payload.header.username)) return;
+    const text = `entry ${index} of the source is a user's transaction with a read, whose rights the standby would not check: upgrade both sides to 3.5.28, 3.6.9 or later`;
+    throw new SyncerError('STANDBY_VERSION', text);
   }
 
   /** InternalRaftRequest: 7 compaction { 1 revision }. Members write the request first. */

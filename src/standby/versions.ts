@@ -41,6 +41,11 @@ export function refuseVersions(source: readonly string[], standby: readonly stri
   throw new SyncerError('STANDBY_VERSION', text);
 }
 
+/** Whether all these releases check the rights of what a nested transaction does. */
+export function checkNestedRights(versions: readonly string[]): boolean {
+  return versions.every(version => semanticsOf(version).nestedTxnAuth);
+}
+
 /** Whether some requests may come out otherwise at the standby: with auth on, and when the source is out of space. */
 export function mayDiffer(source: readonly string[], standby: readonly string[]): boolean {
   const ways = [...source, ...standby].map(version =>

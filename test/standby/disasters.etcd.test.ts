@@ -37,8 +37,12 @@ async function promoted(pair: ReplicaPair): Promise<string> {
 async function expectOwn(pair: ReplicaPair, revision: number): Promise<void> {
   await until(async () => (await pair.ctl(['put', 'b', '2'])) === 'OK\n', 'a write');
   expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('1\n');
-  const members = (await pair.ctl(['member', 'list'])).trim().split('\n');
-  expect(members).toHaveLength(pair.members.length);
+  // Real members take writes before our last one is removed, which a process that is starting has still to ask for.
+  await until(async () => {
+    const members = (await pair.ctl(['member', 'list'])).trim().split('\n');
+    expect(members, pair.syncer.output.slice(-2_000)).toHaveLength(pair.members.length);
+    return true;
+  }, 'our members to go');
   const after = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
   expect(after.revision).toBeGreaterThan(revision + 1_000);
   await expect(pair.ctl(['get', 'a', `--rev=${revision + 1}`])).rejects.toThrow('compacted');

@@ -126,7 +126,12 @@ test.each(releases.filter(({ line }) => line !== '3.4'))(
     await until(async () => await canLogIn(there, 'reader', READER_PASSWORD), 'the reader');
     await source.etcdctl(['user', 'passwd', 'reader', '--interactive=false'], 'another');
     await source.etcdctl(['role', 'revoke-permission', 'some', '/a/', '--prefix']);
-    await until(async () => await canLogIn(there, 'reader', 'another'), 'the new password');
+    // The next database is fetched after fifty times what the first one took, which is seconds on a busy machine.
+    await until(
+      async () => await canLogIn(there, 'reader', 'another'),
+      'the new password',
+      200_000,
+    );
     expect(await canLogIn(there, 'reader', READER_PASSWORD)).toBe(false);
     expect(await readUsers(there, ['syncer'])).toEqual(await readUsers(here));
     there.close();
