@@ -194,7 +194,9 @@ export class StandbyNode {
   #beginHandOver(successor: bigint | undefined): void {
     if (this.#handOver !== undefined) return;
     const { id, others, requestId, logger } = this.#options;
-    const { term, lastPosition: end } = this.leader;
+    const { isLeading, lastPosition: end } = this.leader;
+    // A term that we have campaigned in without success may be above that of the member who leads, and would shut it out.
+    const term = isLeading ? this.leader.term : 0;
     this.#handOver = new HandOver({ id, others, end, term, successor, requestId });
     const held = this.#held ?? [];
     this.#held = undefined;
