@@ -1,31 +1,38 @@
-import { once } from 'node:events';
-import { Worker } from 'node:worker_threads';
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+const PROGRAM = fileURLToPath(new URL('./hash-passwords-process.js', import.meta.url));
 
 /**
  * A bcrypt hash for each password, as members make them (etcd server/auth/store.go UserAdd, bcrypt cost 10);
- * undefined where none can be made. In a thread of its own, since each takes long on purpose, and since what the
- * thread's memory held of a password goes with it. Wipes the passwords; never rejects.
+ * undefined where none can be made. A process of its own makes them, since each takes long on purpose, and since its memory
+ * goes with it: that of a thread stays in a pool from Node.js 24 on. Wipes the passwords; never rejects.
  *
- * @param passwords bytes in UTF-8, each with a buffer of its own, which is given away
+ * @param passwords bytes in UTF-8
  */
 export async function hashPasswords(
   passwords: readonly Uint8Array[],
 ): Promise<readonly (string | undefined)[]> {
-  let worker: Worker | undefined;
   try {
-    worker = new Worker(new URL('./hash-passwords-thread.js', import.meta.url), {
-      workerData: passwords,
-      transferList: passwords.map(({ buffer }) => buffer as ArrayBuffer),
-    });
-    const ended = once(worker, 'exit').then(() => [[]]);
-    const [hashes] = await Promise.race([once(worker, 'message'), ended]);
-    return hashes;
+    const env = { ...process.env, NODE_OPTIONS: '' };
+    const running = promisify(execFile)(process.execPath, [PROGRAM], { env });
+    const { stdin } = running.child;
+    // A process that ends before it has read all says so by its exit code.
+    stdin?.on('error', () => undefined);
+    for (const password of passwords) {
+      const length = Buffer.alloc(4);
+      length.writeUInt32BE(password.length);
+      stdin?.write(length);
+      stdin?.write(password);
+    }
+    stdin?.end();
+    const hashes = JSON.parse((await running).stdout) as (string | null)[];
+    return hashes.map(hash => hash ?? undefined);
   } catch {
     // Nothing to hash with: their users are held, and said to be, as if no password had come.
     return [];
   } finally {
-    await worker?.terminate();
-    // Where no thread could be begun, they are still ours. What was given away is empty, and can't be filled.
-    for (const password of passwords) if (password.length > 0) password.fill(0);
+    for (const password of passwords) password.fill(0);
   }
 }

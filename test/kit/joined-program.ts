@@ -21,7 +21,7 @@ export default async function joinProgram(): Promise<() => void> {
   // As deep below the page's folder as the modules that look for it.
   const program = join(folder, 'cli', 'joined');
   await build({
-    entryPoints: [join(DIST, 'cli', 'main.js'), join(DIST, 'seat', 'hash-passwords-thread.js')],
+    entryPoints: [join(DIST, 'cli', 'main.js'), join(DIST, 'seat', 'hash-passwords-process.js')],
     outdir: program,
     entryNames: '[name]',
     bundle: true,
