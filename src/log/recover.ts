@@ -1,4 +1,4 @@
-import { open, readdir, rm } from 'node:fs/promises';
+import { type FileHandle, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SyncerError } from '../ops/errors.ts';
 import { EntryMarks } from './entry-marks.ts';
@@ -29,15 +29,25 @@ export interface LogContents {
 export async function recoverLog(dir: string, clusterId: bigint): Promise<LogContents> {
   const recovery = new Recovery();
   const names = await segmentNames(dir);
-  for (const [i, name] of names.entries()) {
-    await recovery.readSegment(
-      join(dir, name),
-      Number.parseInt(name, 10),
-      clusterId,
-      i === names.length - 1,
-    );
+  const files: FileHandle[] = [];
+  try {
+    for (const [i, name] of names.entries()) {
+      const path = join(dir, name);
+      const file = await open(path, 'r+');
+      files.push(file);
+      await recovery.readSegment(
+        { path, file },
+        Number.parseInt(name, 10),
+        clusterId,
+        i === names.length - 1,
+      );
+    }
+    return recovery.contents();
+  } catch (error) {
+    // Node.js 26 ends the process when it collects a file that is open.
+    await Promise.allSettled(files.map(file => file.close()));
+    throw error;
   }
-  return recovery.contents();
 }
 
 /**
@@ -77,12 +87,11 @@ class Recovery {
   }
 
   async readSegment(
-    path: string,
+    { path, file }: { readonly path: string; readonly file: FileHandle },
     number: number,
     clusterId: bigint,
     isLast: boolean,
   ): Promise<void> {
-    const file = await open(path, 'r+');
     let segment: Segment | undefined;
     const found = await readSegmentCluster(file, path);
     if (found !== undefined && found !== clusterId) {
@@ -110,7 +119,6 @@ class Recovery {
       if (damaged) fault = 'record with a wrong checksum';
     }
     if (fault !== undefined) {
-      await file.close();
       throw new SyncerError('LOG_DAMAGED', `${path} is damaged at byte ${goodBytes}: ${fault}`, {
         file: path,
         offset: goodBytes,
