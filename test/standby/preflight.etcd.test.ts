@@ -45,6 +45,8 @@ test('preflight says whether a standby can be led', async () => {
   expect(fresh.code).toBe(0);
   pair.syncer.start();
   await pair.syncer.caughtUp();
+  // A member opens its client port only when its name is in the log, which may be seconds later.
+  await pair.equal();
   // While we lead it, nobody else can listen there. Its members tell their quota now: the default, half of the source's.
   const running = await preflight(pair);
   expect(running.states).toEqual({
