@@ -168,7 +168,7 @@ export class Pipeline {
   /** Progress of a bootstrap under way; undefined outside. */
   get progress(): Progress | undefined {
     const reading = this.source.pictureProgress;
-    const progress = reading && { step: 'reading' as const, ...reading, writes: 0 };
+    const progress = reading && { ...reading, writes: 0 };
     return this.#install.progress ?? progress;
   }
 

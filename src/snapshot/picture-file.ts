@@ -259,7 +259,9 @@ export async function openPicture({ file, position }: PendingSnapshot): Promise<
   if (await isPictureFile(file)) return await PictureFile.open(file);
   const snapshot = await SnapshotFile.open(file, 'known');
   try {
-    checkPosition(snapshot, position);
+    // A watch counts revisions, which have no term.
+    const isOfWatch = position.term === 0 && position.index === snapshot.meta.revision;
+    if (!isOfWatch) checkPosition(snapshot, position);
   } catch (error) {
     await snapshot.close();
     throw error;

@@ -1,5 +1,6 @@
+import { randomUUID } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
-import { mkdir } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { ServiceError } from '@grpc/grpc-js';
@@ -15,6 +16,8 @@ import type { DatabaseSizes } from './database-sizes.ts';
 import { judgeTransfer, type TransferSample } from './judge-transfer.ts';
 
 const LOOK_MS = 1_000;
+/** Parts come 32 KB at a time; up to so many bytes of them go to the disk together. */
+const WRITE_BYTES = 4 * 1024 * 1024;
 
 export interface SaveOptions {
   /** A client of the source. */
@@ -35,7 +38,7 @@ export interface SaveOptions {
  */
 export async function saveSnapshot(options: SaveOptions): Promise<string> {
   const { client, dir, signal } = options;
-  const file = join(dir, `${RECEIVING}standby.db`);
+  const file = join(dir, `${RECEIVING}${randomUUID()}.db`);
   const noRoom = new AbortController();
   const either = AbortSignal.any([signal, noRoom.signal]);
   const received = { bytes: 0 };
@@ -46,11 +49,13 @@ export async function saveSnapshot(options: SaveOptions): Promise<string> {
     .catch(() => undefined);
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    await pipeline(partsOf(options, received, either), createWriteStream(file, { mode: 0o600 }));
+    const out = createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BYTES });
+    await pipeline(partsOf(options, received, either), out);
     // A stream that is cancelled may end as if it were whole.
     either.throwIfAborted();
     return file;
   } catch (error) {
+    await rm(file, { force: true });
     either.throwIfAborted();
     if (error instanceof SyncerError) throw error;
     const text = `${file}: ${errorText(error)}`;

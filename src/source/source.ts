@@ -162,6 +162,8 @@ export interface ZooKeeperStatus {
 
 /** How far a picture is that is being read. */
 export interface PictureProgress {
+  /** Keys are read, or the bytes of a database are saved. */
+  readonly step: 'reading' | 'saving';
   /** Where it will stand. */
   readonly index: number;
   readonly done: number;

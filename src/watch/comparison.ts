@@ -112,7 +112,8 @@ export class Comparison {
   /** How far it is. */
   get progress(): PictureProgress {
     const seconds = (performance.now() - this.#startedMs) / 1_000;
-    return { index: this.#reader.last, done: this.#done, total: this.#total, seconds };
+    const index = this.#reader.last;
+    return { step: 'reading', index, done: this.#done, total: this.#total, seconds };
   }
 
   /** @param kept resolves when the log has all up to a revision. Errors: as of makePicture */

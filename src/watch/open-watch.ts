@@ -14,7 +14,7 @@ import { saveSnapshot } from '../source/save-snapshot.ts';
 import type { MeetSource, OpenedSource, OpenSourceOptions } from '../source/source.ts';
 import { areSameRanges, readStanding } from './standing.ts';
 import { StepLog } from './step-log.ts';
-import { WatchSource } from './watch-source.ts';
+import { type OpenWatch, WatchSource } from './watch-source.ts';
 import { Worth } from './worth.ts';
 
 /** Which cluster answers at the client URLs of the source. Errors: those of openSourceClient and the client. */
@@ -54,8 +54,8 @@ export async function openWatch(
     const position = Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
     const worth = await Worth.open({ dir, ranges, log, position });
     const sizes = await DatabaseSizes.open(config, environment, logger);
-    const save = { client, sizes, dir: snapshots.dir, onProgress: (): void => undefined };
-    const options = {
+    const save = { client, sizes, dir: snapshots.dir };
+    const options: OpenWatch = {
       ...kept,
       client,
       clusterId,
@@ -65,7 +65,7 @@ export async function openWatch(
       isShared: config.ha,
       errors,
       logger,
-      saveDatabase: (signal: AbortSignal) => saveSnapshot({ ...save, signal }),
+      saveDatabase: asked => saveSnapshot({ ...save, ...asked }),
     };
     return {
       open: context => new WatchSource(options, context),

@@ -22,6 +22,8 @@ export interface SourceAuthOptions {
     EtcdClient,
     'authStatus' | 'userNames' | 'userRoles' | 'roleNames' | 'rolePermissions'
   >;
+  /** Users and roles that our state has, with their hashes. */
+  readonly held: () => AuthState;
   /** Fetches the source's database, which has the hashes of passwords, and returns the file. */
   readonly saveDatabase: () => Promise<string>;
 }
@@ -66,8 +68,9 @@ export class SourceAuth {
       const seen = status === undefined ? encodeAuth(named) : JSON.stringify(status);
       if (seen === this.#seen && performance.now() < this.#fetchedMs + PASSWORDS_MS)
         return undefined;
-      if (named.users.size > 0 && !(isUrgent || this.#mayFetch)) return undefined;
-      const auth = named.users.size === 0 ? named : await this.#fetch();
+      const known = named.users.size === 0 ? named : status && this.#heldAt(status);
+      if (known === undefined && !(isUrgent || this.#mayFetch)) return undefined;
+      const auth = known ?? (await this.#fetch());
       this.#seen = seen;
       return auth;
     } catch (error) {
@@ -75,6 +78,12 @@ export class SourceAuth {
       this.#isReadable = false;
       return undefined;
     }
+  }
+
+  /** What our state has, if nothing has changed since: after a restart, or a first copy by the database. */
+  #heldAt({ enabled, revision }: Pick<AuthState, 'enabled' | 'revision'>): AuthState | undefined {
+    const held = this.#options.held();
+    return held.revision === revision && held.enabled === enabled ? held : undefined;
   }
 
   get #mayFetch(): boolean {

@@ -9,8 +9,8 @@ import { authAnew, authChanges, type SourceAuth } from './source-auth.ts';
 /** Between two looks at all leases, at least; many take as many times longer to be listed. */
 const LEASES_MS = 5_000;
 const LEASES_A_MS = 2;
-/** Between two looks whether we write by now. */
-const TAKEN_OVER_MS = 500;
+/** Between two looks whether users and roles are due by now. */
+const DUE_MS = 500;
 /** What ends together is asked for together. */
 const DOUBTS_MS = 100;
 
@@ -22,8 +22,8 @@ export interface UnwatchedOptions {
   };
   readonly leases: LeaseBook;
   readonly auth: SourceAuth;
-  /** Another replica writes, and sees to users and roles. */
-  readonly isStandingBy: () => boolean;
+  /** False while another replica writes and sees to users and roles, and until the first copy is there, which may bring them. */
+  readonly isAuthDue: () => boolean;
   /** Other replicas may have written since our state was what the destination holds. */
   readonly isShared: boolean;
   /** Where the source stands now. */
@@ -184,10 +184,10 @@ export class Unwatched {
   }
 
   async #lookAtAuth(): Promise<void> {
-    const { auth, isStandingBy, signal } = this.#options;
+    const { auth, isAuthDue, signal } = this.#options;
     while (!signal.aborted) {
-      if (isStandingBy()) {
-        await pause(TAKEN_OVER_MS, signal).catch(() => undefined);
+      if (!isAuthDue()) {
+        await pause(DUE_MS, signal).catch(() => undefined);
         continue;
       }
       await this.#readAuth(false);

@@ -25,9 +25,11 @@ import type {
 } from '../source/source.ts';
 import type { State } from '../state/state.ts';
 import { Comparison } from './comparison.ts';
+import { DatabaseCopy, isEverything, type SaveDatabase } from './database-copy.ts';
 import { LeaseBook } from './lease-book.ts';
 import { NO_PLACE } from './left-over.ts';
 import type { RevisionPart } from './messages.ts';
+import type { MadePicture } from './picture.ts';
 import { Questions } from './questions.ts';
 import { SourceAuth } from './source-auth.ts';
 import { decide } from './step-data.ts';
@@ -50,8 +52,7 @@ export interface OpenWatch {
   readonly worth: Worth;
   readonly state: State;
   readonly snapshots: PendingSnapshots;
-  /** Has a member send its database, and returns the file. */
-  readonly saveDatabase: (signal: AbortSignal) => Promise<string>;
+  readonly saveDatabase: SaveDatabase;
   /** One of several replicas may have written since we did. */
   readonly isShared: boolean;
   readonly errors: ErrorLog;
@@ -62,8 +63,8 @@ export interface OpenWatch {
  * An etcd cluster that is followed by watches of its client port: the source for who can't have a learner's seat.
  *
  * Events go to our log as soon as they come, and are read from there. Keys are read where there is nothing yet, and where
- * events are missing: then only what differs. Read WatchFeed for how events come, makePicture for how keys do, `decide` for
- * what a revision does.
+ * events are missing: then only what differs. Read WatchFeed for how events come, DatabaseCopy and makePicture for how keys
+ * do, `decide` for what a revision does.
  */
 export class WatchSource implements SourceStream {
   readonly kind = 'watch';
@@ -81,7 +82,7 @@ export class WatchSource implements SourceStream {
   #epoch = new AbortController();
   #committed = 0;
   /** A look at all keys that is under way. */
-  #comparison: Comparison | undefined;
+  #reading: Comparison | DatabaseCopy | undefined;
   /** Part of a revision came too late while all keys were compared. */
   #isLate = false;
   /** The revision at which all keys were compared or read last. */
@@ -115,9 +116,13 @@ export class WatchSource implements SourceStream {
     this.#unwatched = new Unwatched({
       ...options,
       leases: this.#leases,
-      auth: new SourceAuth({ client, saveDatabase: () => options.saveDatabase(signal) }),
+      auth: new SourceAuth({
+        client,
+        held: () => options.state.auth,
+        saveDatabase: () => options.saveDatabase({ onProgress: () => undefined, signal }),
+      }),
       askRevision: () => questions.revision(),
-      isStandingBy: context.isStandingBy,
+      isAuthDue: () => !context.isStandingBy() && options.state.confirmed.index > 0,
       onNews: context.onStand,
       onTrouble: error => options.errors.note(error),
       signal,
@@ -155,11 +160,11 @@ export class WatchSource implements SourceStream {
   }
 
   get isPictureComing(): boolean {
-    return this.#comparison !== undefined;
+    return this.#reading !== undefined;
   }
 
   get pictureProgress(): PictureProgress | undefined {
-    return this.#comparison?.progress;
+    return this.#reading?.progress;
   }
 
   get receivedBytes(): number {
@@ -169,7 +174,7 @@ export class WatchSource implements SourceStream {
   get status(): SourceStatus {
     const server = (this.#feed?.header?.memberId ?? 0n).toString(16);
     const silentSeconds = Math.round(this.silentMs ?? 0) / 1_000;
-    const isOpen = this.#feed?.isOpen === true;
+    const isOpen = this.#feed?.isOpen === true || this.#reading instanceof DatabaseCopy;
     return {
       cluster_id: this.clusterId.toString(16),
       // We are none.
@@ -300,10 +305,10 @@ export class WatchSource implements SourceStream {
 
   /** One run of the watches, and beside them a look at all keys where that is needed. */
   async #watch(signal: AbortSignal): Promise<void> {
-    const { worth } = this.#options;
-    const reason = worth.broken;
+    const { worth, ranges } = this.#options;
+    if (worth.broken === 'first copy' && isEverything(ranges)) await this.#copyDatabase(signal);
     let comparison: Comparison | undefined;
-    if (reason !== undefined) {
+    if (worth.broken !== undefined) {
       await worth.note();
       comparison = await this.#beginComparison(signal);
     }
@@ -312,6 +317,12 @@ export class WatchSource implements SourceStream {
     const watching = feed.run();
     if (comparison === undefined) return await watching;
     await Promise.all([watching, this.#compare(comparison, feed)]);
+  }
+
+  async #copyDatabase(signal: AbortSignal): Promise<void> {
+    const parts = { leases: this.#leases, questions: this.#questions };
+    const copy = new DatabaseCopy({ ...this.#options, ...parts });
+    await this.#readAll(copy, () => copy.run(signal));
   }
 
   async #beginComparison(signal: AbortSignal): Promise<Comparison | undefined> {
@@ -371,12 +382,23 @@ export class WatchSource implements SourceStream {
 
   /** Brings what is missing, while the watches tell what goes on. */
   async #compare(comparison: Comparison, feed: WatchFeed): Promise<void> {
+    this.#isLate = false;
+    await this.#readAll(comparison, () => comparison.run(revision => feed.kept(revision)));
+    if (this.#isLate) this.#lost('events lost');
+  }
+
+  /** Has all keys read, and tells the pipeline of the picture if one comes of it. */
+  async #readAll(
+    reading: Comparison | DatabaseCopy,
+    run: () => Promise<MadePicture | undefined>,
+  ): Promise<void> {
     const { log, worth, logger } = this.#options;
     const reason = worth.broken;
-    this.#isLate = false;
-    this.#comparison = comparison;
+    this.#reading = reading;
     try {
-      const { landmark, ...made } = await comparison.run(revision => feed.kept(revision));
+      const picture = await run();
+      if (picture === undefined) return;
+      const { landmark, ...made } = picture;
       logger.info({ ...made, reason }, 'read all keys of the source');
       this.#comparedAt = made.revision;
       if (reason !== 'first copy') this.#comparisons += 1;
@@ -384,9 +406,8 @@ export class WatchSource implements SourceStream {
       this.#context.onPicture();
       this.#commit(log.last);
     } finally {
-      this.#comparison = undefined;
+      this.#reading = undefined;
     }
-    if (this.#isLate) this.#lost('events lost');
   }
 
   /** A key that our user may read, whether it exists or not. */
