@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Option } from '../src/config/option.ts';
 import { environmentName, optionsByHeading } from '../src/config/options.ts';
+import type { ErrorDescription, ErrorSubject } from '../src/ops/error-codes/description.ts';
 import { ERROR_CODES } from '../src/ops/error-codes.ts';
-import type { ErrorDescription, ErrorSubject } from '../src/ops/errors.ts';
 import { METRICS } from '../src/ops/metric-names.ts';
 
 const docs = join(dirname(dirname(fileURLToPath(import.meta.url))), 'docs');

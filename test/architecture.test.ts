@@ -102,15 +102,13 @@ test('the pure rooms have no file, socket, clock, timer or random number', () =>
   expect(impure).toEqual([]);
 });
 
-test('no import goes round in a circle', () => {
+test('no import goes round in a circle, be it of types', () => {
   const done = new Set<string>();
   const circles: string[] = [];
   const visit = (file: string, path: readonly string[]): void => {
     if (path.includes(file)) circles.push([...path, file].join(' -> '));
     if (path.includes(file) || done.has(file) || !files.includes(file)) return;
-    // Types are gone at run time, where a circle would leave a module half loaded.
-    const atRunTime = textOf(file).replaceAll(/import type [^;]+;/g, '');
-    for (const next of importsOf(file, atRunTime)) visit(next, [...path, file]);
+    for (const next of importsOf(file, textOf(file))) visit(next, [...path, file]);
     done.add(file);
   };
   for (const file of files) visit(file, []);

@@ -1,8 +1,8 @@
 import { yieldTurn } from '../ops/yield-turn.ts';
 import { entryId } from '../wire/entry-id.ts';
+import type { WritingParts } from './guarded-commits.ts';
 import type { LeaseRecovery } from './lease-recovery.ts';
 import { partsOf } from './oversize.ts';
-import type { WritingParts } from './parts.ts';
 import { type Batch, hasEffects, type OversizeEntry } from './planner/batch.ts';
 import type { Checkpoint } from './types.ts';
 

@@ -493,3 +493,8 @@ function tooLarge(error: unknown, ops: ReadonlyMap<ByteString, TxnOp>): SyncerEr
     : `${its}: ${error.message}`;
   return new SyncerError('DEST_TOO_LARGE', text, error.details, { cause: error });
 }
+
+/** The parts of a destination together with the one way in which keys are written there. */
+export interface WritingParts extends DestinationParts {
+  readonly commits: GuardedCommits;
+}

@@ -3,8 +3,8 @@ import { toBigInt, toLong, toNumber } from '../etcd/int64.ts';
 import { type ByteString, EMPTY_BYTES, prefixEnd, toByteString } from '../model/bytes.ts';
 import type { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { PageWindow } from './page-window.ts';
-import type { KeyPage } from './planner/difference.ts';
 import type { KeyFilter } from './planner/filter.ts';
+import type { KeyPage } from './planner/page-cursor.ts';
 
 const MAX_PAGE_KEYS = 2_000;
 /** A page is asked for by count; the count follows the size of the last answer, to about this many bytes unless told. */

@@ -1,6 +1,6 @@
 import { settleSubjects } from '../auth/settle-held.ts';
 import type { AuthState } from '../model/changes.ts';
-import type { WritingParts } from './parts.ts';
+import type { WritingParts } from './guarded-commits.ts';
 import type { Checkpoint } from './types.ts';
 
 /** From a request that was given up to the first look at what it was about. */

@@ -2,7 +2,7 @@ import { leaseIds, leaseTimes } from '../etcd/leases.ts';
 import type { ByteString } from '../model/bytes.ts';
 import type { KeyRecord, LeaseRecord, StateReader } from '../model/changes.ts';
 import { inParallel } from '../ops/in-parallel.ts';
-import type { WritingParts } from './parts.ts';
+import type { WritingParts } from './guarded-commits.ts';
 import type { KeyFilter } from './planner/filter.ts';
 import { type KeyOp, OpBuffer, splitOps, type TxnOp } from './planner/key-op.ts';
 import type { TxnLimits } from './planner/limits.ts';

@@ -2,7 +2,6 @@ import type { AuthWriter } from '../auth/auth-writer.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import type { ByteString } from '../model/bytes.ts';
 import type { Logger } from '../ops/logger.ts';
-import type { GuardedCommits } from './guarded-commits.ts';
 import type { LeaseKeeper } from './lease-keeper.ts';
 import type { KeyFilter } from './planner/filter.ts';
 import type { TxnLimits } from './planner/limits.ts';
@@ -20,9 +19,4 @@ export interface DestinationParts {
   /** Names this process in the checkpoint. */
   readonly writerName: string;
   readonly logger: Logger;
-}
-
-/** With the one way in which keys are written. */
-export interface WritingParts extends DestinationParts {
-  readonly commits: GuardedCommits;
 }

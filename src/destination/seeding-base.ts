@@ -1,7 +1,7 @@
 import type { ByteString } from '../model/bytes.ts';
 import type { AuthState } from '../model/changes.ts';
+import type { Position } from '../model/position.ts';
 import type { ConfirmedState } from './lease-recovery.ts';
-import type { SeedingTarget } from './seeding.ts';
 import type { Seeding as SeedingMark } from './types.ts';
 
 /** No key is reached yet. */
@@ -29,7 +29,7 @@ interface SeedingBase {
  */
 export function chooseBase(
   begun: SeedingMark | undefined,
-  { position, state }: Pick<SeedingTarget, 'position' | 'state'>,
+  { position, state }: { readonly position: Position; readonly state: ConfirmedState },
   known: ConfirmedState | undefined,
   there: ReadonlySet<bigint>,
 ): SeedingBase {

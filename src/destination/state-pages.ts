@@ -1,7 +1,7 @@
 import { type ByteString, prefixEnd } from '../model/bytes.ts';
 import type { StateReader } from '../model/changes.ts';
-import type { HeldKey, KeyPage } from './planner/difference.ts';
 import type { KeyFilter } from './planner/filter.ts';
+import type { HeldKey, KeyPage } from './planner/page-cursor.ts';
 
 const PAGE_KEYS = 2_000;
 const PAGE_BYTES = 1024 * 1024;

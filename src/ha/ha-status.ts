@@ -1,4 +1,6 @@
-import type { Role } from './replica.ts';
+/** What a replica is at the moment: it writes, follows who does, or nobody does and it wants to. */
+export const ROLES = ['candidate', 'standby', 'writer'] as const;
+export type Role = (typeof ROLES)[number];
 
 /** What a replica is, and who writes. */
 export interface HaStatus {

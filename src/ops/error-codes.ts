@@ -1,4 +1,5 @@
 import { CONNECTION_ERRORS } from './error-codes/connection.ts';
+import type { ErrorDescription, ErrorSubject, ErrorsOfSubject } from './error-codes/description.ts';
 import { DESTINATION_ERRORS } from './error-codes/destination.ts';
 import { LOCAL_ERRORS } from './error-codes/local.ts';
 import { PROMOTION_ERRORS } from './error-codes/promotion.ts';
@@ -7,7 +8,6 @@ import { SEAT_ERRORS } from './error-codes/seat.ts';
 import { SOURCE_ERRORS } from './error-codes/source.ts';
 import { STANDBY_ERRORS } from './error-codes/standby.ts';
 import { ZOOKEEPER_ERRORS } from './error-codes/zookeeper.ts';
-import type { ErrorDescription, ErrorSubject, ErrorsOfSubject } from './errors.ts';
 
 /**
  * The catalogue: every error that an operator can meet. `docs/errors.md` and `etcd-syncer explain` are made from it, and

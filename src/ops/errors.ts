@@ -24,33 +24,6 @@ export class SyncerError extends Error {
   }
 }
 
-/** What an error is about: see the files of error-codes/, one for each. */
-export type ErrorSubject =
-  | 'request'
-  | 'source'
-  | 'seat'
-  | 'destination'
-  | 'connection'
-  | 'local'
-  | 'promotion';
-
-export interface ErrorDescription {
-  readonly about: ErrorSubject;
-  readonly what: string;
-  readonly why: string;
-  readonly action: string;
-  /**
-   * retried: it may pass by itself, and is tried again. stops: what was asked for, or the process, ends with it.
-   * reported: it goes on, and says so.
-   */
-  readonly effect: 'retried' | 'stops' | 'reported';
-  /** The command line or its file is wrong: the exit code is another one. */
-  readonly isUsage?: boolean;
-}
-
-/** A part of the catalogue, whose codes are about one thing. */
-export type ErrorsOfSubject = Readonly<Record<string, Omit<ErrorDescription, 'about'>>>;
-
 /** Any thrown value as a SyncerError; what is none becomes INTERNAL with the original as its cause. */
 export function toSyncerError(error: unknown): SyncerError {
   if (error instanceof SyncerError) return error;

@@ -12,9 +12,9 @@ import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
 import { Writer } from '../wire/cursor.ts';
 import { writeCreateCompare, writePutOp } from '../wire/txn-encode.ts';
+import type { CutOverPipeline } from './cut-over-pipeline.ts';
 import type { OnProgress } from './cut-over-revisions.ts';
 import { OwnLifetimes } from './own-lifetimes.ts';
-import type { Promotable } from './promotable.ts';
 import { QUIET_MS } from './settle-leases.ts';
 import type { PromotionRequest } from './types.ts';
 
@@ -30,7 +30,7 @@ const LAST_KEEPALIVES = 10_000;
 type IsDue = (id: bigint, ttl: number) => boolean;
 
 interface CutOverLeasesOptions {
-  readonly replication: Promotable;
+  readonly replication: CutOverPipeline;
   readonly config: DestinationConfig;
   /** Key of the promoted checkpoint. */
   readonly checkpointKey: ByteString;
@@ -161,7 +161,7 @@ export class CutOverLeases {
 }
 
 /** ID and own TTL of the leases that live longer at the destination than at the source. */
-export function raisedLeases({ storage, destination }: Promotable): [bigint, number][] {
+export function raisedLeases({ storage, destination }: CutOverPipeline): [bigint, number][] {
   return [...storage.state.confirmedReader.leases()].flatMap(([id, { ttl }]) =>
     destination.leases.ttlOf(id, ttl) > ttl ? [[id, ttl] as [bigint, number]] : [],
   );
@@ -169,7 +169,7 @@ export function raisedLeases({ storage, destination }: Promotable): [bigint, num
 
 /** How many leases the destination itself ends before --lease-grace is over. Those that are made anew are kept alive for it. */
 export function leasesCutShort(
-  { storage, destination }: Promotable,
+  { storage, destination }: CutOverPipeline,
   { leaseGrace, leaseLimit }: PromotionRequest,
 ): number {
   if (leaseGrace === 0) return 0;

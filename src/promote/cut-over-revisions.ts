@@ -4,8 +4,8 @@ import { toLong, toNumber } from '../etcd/int64.ts';
 import { countKeys } from '../etcd/prefix.ts';
 import { type ByteString, fromByteString } from '../model/bytes.ts';
 import { RevisionBump } from './bump-revision.ts';
+import type { CutOverPipeline } from './cut-over-pipeline.ts';
 import { type FreshRevisionsOptions, refreshRevisions, staleKeys } from './fresh-revisions.ts';
-import type { Promotable } from './promotable.ts';
 import { isLittle } from './revisions.ts';
 import type { Rates, RevisionWork } from './types.ts';
 
@@ -16,7 +16,7 @@ const KEYS_PER_REVISION = 10;
 export type OnProgress = (done: number, total: number) => void;
 
 interface CutOverRevisionsOptions {
-  readonly replication: Promotable;
+  readonly replication: CutOverPipeline;
   readonly config: DestinationConfig;
   /** Key of the checkpoint. */
   readonly checkpointKey: ByteString;

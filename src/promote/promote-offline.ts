@@ -8,9 +8,9 @@ import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { orAborted } from '../ops/or-aborted.ts';
 import type { OpenLeftOver } from '../source/source.ts';
-import { OfflineReplication } from './offline-replication.ts';
+import type { CutOver } from './cut-over.ts';
+import { OfflinePipeline } from './offline-pipeline.ts';
 import type { PromotedCheckpoint } from './promoted-mark.ts';
-import type { Promotion } from './promotion.ts';
 
 /** Without a source: what is there to promote with. */
 export interface WithoutSource {
@@ -32,15 +32,15 @@ interface PromoteOfflineOptions extends WithoutSource {
 
 /**
  * Promotes with what is in the data directory, and settles the leases. False when it came to nothing, or was a
- * dry run, and a replicator is to look for its seat again. Errors: as of Promotion.run.
+ * dry run, and a replicator is to look for its seat again. Errors: as of CutOver.run.
  */
 export async function promoteOffline(
-  promotion: Promotion,
+  promotion: CutOver,
   options: PromoteOfflineOptions,
 ): Promise<boolean> {
   const { client, signal, isPromoteCommand } = options;
   const { dryRun } = promotion.request;
-  const replication = await OfflineReplication.open(
+  const replication = await OfflinePipeline.open(
     dryRun ? { ...options, isSourceThere: () => isSourceThere(options) } : options,
     options.openLeftOver,
   );

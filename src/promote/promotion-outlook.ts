@@ -8,7 +8,7 @@ import { toNumber } from '../etcd/int64.ts';
 import { utf8ToByteString } from '../model/bytes.ts';
 import { SyncerError } from '../ops/errors.ts';
 import { pause } from '../ops/pause.ts';
-import type { Promotable } from './promotable.ts';
+import type { CutOverPipeline } from './cut-over-pipeline.ts';
 import { PromotedMark } from './promoted-mark.ts';
 import type { PromotionRequest, Standing, Verdict } from './types.ts';
 import { judge } from './verdict.ts';
@@ -98,7 +98,7 @@ export class Outlook {
   }
 
   /** Looks where the replication is by now. */
-  look(replication: Promotable, change: Partial<Standing> = {}): void {
+  look(replication: CutOverPipeline, change: Partial<Standing> = {}): void {
     const { state } = replication.storage;
     const { checkpoint } = replication.destination.writer;
     this.note({
@@ -117,7 +117,7 @@ export class Outlook {
   }
 
   /** Asks the source for an index that is committed by now; undefined when it tells none in time. */
-  async ask(replication: Promotable, signal: AbortSignal): Promise<number | undefined> {
+  async ask(replication: CutOverPipeline, signal: AbortSignal): Promise<number | undefined> {
     // One with another history stands nowhere that could be compared.
     const isOther = this.#standing.diverged !== undefined;
     const barrier = isOther ? undefined : await replication.readIndex(ASK_MS, signal);
@@ -135,7 +135,7 @@ export class Outlook {
    * @param barrier what it answered
    */
   async drain(
-    replication: Promotable,
+    replication: CutOverPipeline,
     barrier: number | undefined,
     limitMs: number,
     signal: AbortSignal,
@@ -162,7 +162,7 @@ export class Outlook {
    * Asks the source once more when that was long ago: the destination may have been waited for, for hours. Errors: the
    * signal's reason.
    */
-  async lookAgain(replication: Promotable, signal: AbortSignal): Promise<void> {
+  async lookAgain(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { atMs, index } = this.#asked;
     if (performance.now() - atMs < FRESH_MS) return;
     const barrier = await this.ask(replication, signal);
@@ -182,7 +182,7 @@ export class Outlook {
    * nothing more, and looks all the while. False when the source fell silent with a part of it. Errors: the signal's reason.
    */
   async #drainTo(
-    replication: Promotable,
+    replication: CutOverPipeline,
     target: number,
     limitMs: number,
     signal: AbortSignal,
@@ -211,7 +211,7 @@ export class Outlook {
    * For one that has not been claimed. Errors: DEST_CHECKPOINT_LOST, DEST_NOT_EMPTY, permanent ones of the client, the signal's
    * reason.
    */
-  async readCheckpoint(replication: Promotable, signal: AbortSignal): Promise<void> {
+  async readCheckpoint(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { client } = replication.destination;
     const { config, clusterId, retry } = this.#options;
     const { key } = new PromotedMark(client, config.checkpointPrefix, clusterId);
@@ -258,7 +258,7 @@ export class Outlook {
 /** Entries that did not come for so long do not come by themselves. */
 const MISSING_MS = 10_000;
 
-type Arriving = Pick<Promotable, 'committed' | 'isSnapshotComing' | 'isDrained'>;
+type Arriving = Pick<CutOverPipeline, 'committed' | 'isSnapshotComing' | 'isDrained'>;
 
 /** Whether entries that the source has committed still come here. Pure. */
 export class Arrivals {

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { z } from 'zod';
 import { RequestError, readJson, replyJson } from '../ops/http/reply.ts';
 import type { Route } from '../ops/http/routes.ts';
-import type { Promotions } from './promotions.ts';
+import type { CutOverQueue } from './cut-over-queue.ts';
 import { bumpLimitOf, LEASE_LIMIT_SECONDS, type PromotionRequest } from './types.ts';
 
 const count = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
@@ -27,7 +27,7 @@ export const CALL_OFF_PATH = '/v1/promote/call-off';
  * /v1/promote/call-off calls it off, and says how it stands then.
  */
 export function promotionRoutes(
-  promotions: Pick<Promotions, 'begin' | 'callOff'>,
+  promotions: Pick<CutOverQueue, 'begin' | 'callOff'>,
 ): readonly Route[] {
   return [
     {

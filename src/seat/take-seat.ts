@@ -3,7 +3,7 @@ import type { SeatConfig } from '../config/options/seat.ts';
 import type { SourceConfig } from '../config/options/source.ts';
 import { advertiseUrls } from '../config/own-urls.ts';
 import { identityOf } from '../data/identity.ts';
-import { refuseLeft } from '../data/slot.ts';
+import { refuseLeft } from '../data/seat-left.ts';
 import type { SyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { retry } from '../ops/retry.ts';

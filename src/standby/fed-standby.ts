@@ -18,11 +18,11 @@ import { SourceLink } from '../seat/source-link.ts';
 import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
 import { listOf, refuseEqualIds, requireMajority, type StandbyCluster } from './cluster.ts';
 import type { LeaderRecord } from './core/leader.ts';
+import type { LedStandby } from './cut-over.ts';
 import { noteDiverged, notePromoted } from './end-notes.ts';
 import { HashWatch } from './hash-watch.ts';
 import { MembersWatch } from './members-watch.ts';
 import { StandbyLink } from './peer/standby-link.ts';
-import type { Promotable } from './promotion.ts';
 import { revisionsToSkip, skipRevisions } from './raise-revision.ts';
 import { readRecord, writeRecord } from './record-file.ts';
 import { Seeder } from './seeding/seeder.ts';
@@ -60,7 +60,7 @@ export interface FedStandbyOptions {
 }
 
 /** A standby that is given the log of a source: our seat there, our members here, and the leader between. */
-export class FedStandby implements Promotable {
+export class FedStandby implements LedStandby {
   readonly link: SourceLink;
   readonly standby: StandbyLink;
   readonly node: StandbyNode;

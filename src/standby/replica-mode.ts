@@ -30,9 +30,9 @@ import { Connections } from '../transport/connections.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
 import { PeerServer, REQUEST_HEAD_MS } from '../transport/server.ts';
 import { meetStandby, type StandbyCluster } from './cluster.ts';
+import { StandbyCutOverQueue } from './cut-over-queue.ts';
 import { notePromoted, refuseEnded } from './end-notes.ts';
 import { FedStandby, type FedStandbyOptions } from './fed-standby.ts';
-import { ReplicaPromotions } from './promotions.ts';
 import { type RecordHead, readRecordHead } from './record-file.ts';
 import { replicaStatus } from './status.ts';
 
@@ -57,7 +57,7 @@ export class ReplicaMode {
   readonly #recorder: Recorder;
   readonly #certificates: CertificateWatch;
   readonly #verdicts = new VerdictWatch();
-  readonly #promotions: ReplicaPromotions;
+  readonly #cutOvers: StandbyCutOverQueue;
   readonly #abort = new AbortController();
   readonly #startedMs = performance.now();
   readonly #note = (error: SyncerError): void => void this.#errors.note(error);
@@ -80,13 +80,13 @@ export class ReplicaMode {
     });
     this.#recorder = new Recorder(status, () => undefined, logger);
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => this.#errors.note(error));
-    this.#promotions = new ReplicaPromotions({
+    this.#cutOvers = new StandbyCutOverQueue({
       standby: () => this.#fed,
       logger,
       signal: this.#abort.signal,
     });
     this.#http.add(
-      ...promotionRoutes(this.#promotions),
+      ...promotionRoutes(this.#cutOvers),
       this.#recorder.route,
       ...logLevelRoutes(logger),
       ...pageRoutes(),
@@ -105,7 +105,7 @@ export class ReplicaMode {
       errors: this.#errors.recent,
       throughput: this.#recorder.throughput,
       fed: this.#fed,
-      promotion: this.#promotions.current,
+      promotion: this.#cutOvers.current,
     });
     return { verdict: this.#verdicts.verdictOf(status, Date.now()), ...status };
   }
@@ -213,7 +213,7 @@ export class ReplicaMode {
     const isPromoted = (): boolean => this.#fed?.hasEnded === true;
     let alone: Promise<void> | undefined;
     const stopAlone = async (): Promise<void> => {
-      await this.#promotions.idle();
+      await this.#cutOvers.idle();
       if (isPromoted()) return;
       resting.abort();
       await alone;
@@ -265,11 +265,11 @@ export class ReplicaMode {
         errors: this.#errors,
       });
       this.#fed = fed;
-      if (fed.hasEnded) this.#promotions.finish();
+      if (fed.hasEnded) this.#cutOvers.finish();
       try {
         await fed.run();
       } finally {
-        await this.#promotions.idle();
+        await this.#cutOvers.idle();
       }
       next = fed.successor;
       const names = next?.real.map(({ peerUrls }) => peerUrls.join());

@@ -3,8 +3,8 @@ import type { Phase } from '../pipeline/phase.ts';
 import type { Throughput } from '../status/history.ts';
 import type { Status } from '../status/status.ts';
 import { statusOf } from '../status/status-of.ts';
+import type { StandbyCutOver } from './cut-over.ts';
 import type { FedStandby } from './fed-standby.ts';
-import type { ReplicaPromotion } from './promotion.ts';
 
 export interface ReplicaStatusOptions {
   readonly phase: Phase;
@@ -13,7 +13,7 @@ export interface ReplicaStatusOptions {
   readonly throughput: Throughput;
   /** undefined until there is a seat. */
   readonly fed: FedStandby | undefined;
-  readonly promotion: ReplicaPromotion | undefined;
+  readonly promotion: StandbyCutOver | undefined;
 }
 
 /** The answer of /status with --mode=replica: what only the other mode has is zero. */

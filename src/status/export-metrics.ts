@@ -1,5 +1,5 @@
 import type { HaStatus } from '../ha/ha-status.ts';
-import { ROLES } from '../ha/replica.ts';
+import { ROLES } from '../ha/ha-status.ts';
 import type { Outcome } from '../model/changes.ts';
 import type { Metrics } from '../ops/metrics.ts';
 import { VERSION } from '../ops/version.ts';

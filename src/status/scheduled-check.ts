@@ -35,7 +35,7 @@ export interface ScheduledCheckOptions {
 }
 
 /** The replication that is checked. */
-interface CheckedReplication
+interface CheckedPipeline
   extends Omit<ScheduledCheckOptions, 'intervalSeconds' | 'compare' | 'close'> {
   readonly config: SourceConfig & DestinationConfig & FilterConfig & ChecksConfig;
   readonly environment: NodeJS.ProcessEnv;
@@ -62,7 +62,7 @@ export class ScheduledCheck {
   }
 
   /** undefined without --check-interval. Errors: those of opening the clients. */
-  static async start(options: CheckedReplication): Promise<ScheduledCheck | undefined> {
+  static async start(options: CheckedPipeline): Promise<ScheduledCheck | undefined> {
     const { config, environment, logger } = options;
     if (config.checkInterval === 0) return undefined;
     // Of its own: a slow read of a check must not turn the writer to another endpoint.

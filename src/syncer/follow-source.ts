@@ -3,11 +3,11 @@ import { inOneHistory } from '../data/one-history.ts';
 import { closing, type KeptState } from '../data/storage.ts';
 import { judgeHistory, refusePromoted } from '../destination/judge-checkpoint.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
-import type { Lead } from '../ha/replica.ts';
+import type { Lead } from '../ha/contender.ts';
 import { lookAtCheckpoint } from '../pair/look-at-checkpoint.ts';
 import { markDiverged } from '../pair/mark-diverged.ts';
 import { refuseReversed } from '../pair/refuse-reversed.ts';
-import type { Promotions } from '../promote/promotions.ts';
+import type { CutOverQueue } from '../promote/cut-over-queue.ts';
 import { findClusterId } from '../source/find-cluster-id.ts';
 import { KeptSource } from '../source/kept-source.ts';
 import type {
@@ -37,7 +37,7 @@ export interface SourceLead extends Lead<KeptSource> {
 
 export interface FollowOptions extends OpenSourceOptions {
   readonly kind: SeatlessKind;
-  readonly promotions: Promotions;
+  readonly promotions: CutOverQueue;
   /** undefined without --ha. */
   readonly lead: SourceLead | undefined;
   readonly signal: AbortSignal;

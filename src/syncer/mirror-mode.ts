@@ -6,7 +6,7 @@ import { readDivergence } from '../data/one-history.ts';
 import { closeStorage, openStorage, type Storage } from '../data/storage.ts';
 import { checkpointKey } from '../destination/checkpoint.ts';
 import { standBackRoute } from '../ha/challenge.ts';
-import { type Lead, Replica, type ReplicaOptions } from '../ha/replica.ts';
+import { Contender, type ContenderOptions, type Lead } from '../ha/contender.ts';
 import { utf8ToByteString } from '../model/bytes.ts';
 import { ErrorLog } from '../ops/error-log.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
@@ -21,8 +21,8 @@ import { refuseReversed } from '../pair/refuse-reversed.ts';
 import type { Phase } from '../pipeline/phase.ts';
 import { Pipeline } from '../pipeline/pipeline.ts';
 import { SourceStandby } from '../pipeline/source-standby.ts';
+import { CutOverQueue } from '../promote/cut-over-queue.ts';
 import { promotionRoutes } from '../promote/promotion-routes.ts';
-import { Promotions } from '../promote/promotions.ts';
 import type { PromotionRequest } from '../promote/types.ts';
 import { RaftSource } from '../seat/raft-source.ts';
 import type { LogFeed } from '../seat/shared/log-feed.ts';
@@ -62,7 +62,7 @@ const HEARD_EACH_MS = 5_000;
 
 /** What replicas of all kinds of sources have. */
 type SharedByReplicas = Omit<
-  ReplicaOptions<unknown>,
+  ContenderOptions<unknown>,
   'heardEachMs' | 'close' | 'meetSource' | 'standBy'
 >;
 
@@ -86,7 +86,7 @@ export class MirrorMode {
   readonly #recorder: Recorder;
   readonly #verdicts = new VerdictWatch();
   readonly #certificates: CertificateWatch;
-  readonly #promotions: Promotions;
+  readonly #cutOvers: CutOverQueue;
   readonly #snapshotOut: string | undefined;
   readonly #abort = new AbortController();
   readonly #startedMs = performance.now();
@@ -97,7 +97,7 @@ export class MirrorMode {
   /** undefined without --check-interval. */
   #checks: ScheduledCheck | undefined;
   /** undefined without --ha. */
-  #replica: Pick<Replica<unknown>, 'status' | 'isWarm' | 'isDeaf' | 'standBack'> | undefined;
+  #replica: Pick<Contender<unknown>, 'status' | 'isWarm' | 'isDeaf' | 'standBack'> | undefined;
 
   /** @param snapshotOut where a snapshot that the leader sends is kept as a backup; undefined = nowhere */
   constructor(
@@ -127,7 +127,7 @@ export class MirrorMode {
       metrics: this.#metrics,
       logger,
     });
-    this.#promotions = new Promotions({
+    this.#cutOvers = new CutOverQueue({
       config,
       environment,
       logger,
@@ -137,7 +137,7 @@ export class MirrorMode {
       ha: () => this.#replica?.status,
     });
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => this.#errors.note(error));
-    this.#http.add(...promotionRoutes(this.#promotions));
+    this.#http.add(...promotionRoutes(this.#cutOvers));
     this.#http.add(
       this.#recorder.route,
       ...logLevelRoutes(logger),
@@ -158,7 +158,7 @@ export class MirrorMode {
   }
 
   get phase(): Phase {
-    if (this.#promotions.phase !== undefined) return this.#promotions.phase;
+    if (this.#cutOvers.phase !== undefined) return this.#cutOvers.phase;
     return this.#phase === 'seating' ? (this.#pipeline?.phase ?? this.#phase) : this.#phase;
   }
 
@@ -189,7 +189,7 @@ export class MirrorMode {
 
   /** Has the destination promoted, as soon as there is a seat, or after a while without one. Before `run`. */
   promoteAtStart(request: PromotionRequest): void {
-    this.#promotions.beginAtStart(request);
+    this.#cutOvers.beginAtStart(request);
   }
 
   status(): Status {
@@ -199,21 +199,21 @@ export class MirrorMode {
     const check = this.#checks?.last;
     const standbys = this.#feed === undefined ? {} : { standbys: this.#feed.standbys };
     const ha = this.#replica === undefined ? {} : { ha: { ...this.#replica.status, ...standbys } };
-    const promotion = this.#promotions.status;
+    const promotion = this.#cutOvers.status;
     const status = {
       ...statusOf(this.phase, uptimeSeconds, this.#errors.recent, pipeline, throughput),
       ...ha,
       ...(check === undefined ? {} : { check }),
       ...(promotion === undefined ? {} : { promotion }),
       // After a promotion, new writes at the source do not count as lag.
-      ...(this.#promotions.isOpen ? { lag: { entries: 0, bytes: 0, seconds: 0 } } : {}),
+      ...(this.#cutOvers.isOpen ? { lag: { entries: 0, bytes: 0, seconds: 0 } } : {}),
     };
     return { verdict: this.#verdicts.verdictOf(status, Date.now()), ...status };
   }
 
   /** A standby that reaches the source wants to write. A promotion has to be done by whoever has begun it. */
   #standBack(): boolean {
-    if (this.#promotions.phase !== undefined) return false;
+    if (this.#cutOvers.phase !== undefined) return false;
     return this.#replica?.standBack(this.#pipeline?.silentMs) === true;
   }
 
@@ -240,7 +240,7 @@ export class MirrorMode {
       } catch (error) {
         const failure = toSyncerError(error);
         const isFormer = failure.code === 'HISTORY_SUPERSEDED' && !this.#abort.signal.aborted;
-        if (!isFormer || !this.#promotions.mayBeginAnew) throw error;
+        if (!isFormer || !this.#cutOvers.mayBeginAnew) throw error;
         this.#errors.report(failure);
         this.#pipeline = undefined;
         this.#feed = undefined;
@@ -254,7 +254,7 @@ export class MirrorMode {
   async #putAside(): Promise<void> {
     const { dataDir, source } = this.#config;
     const text = `${dataDir} is of another --source or --prefix than --source=${source} with these prefixes`;
-    if (!this.#promotions.mayBeginAnew) {
+    if (!this.#cutOvers.mayBeginAnew) {
       throw new SyncerError('DATA_DIR', `${text}: give those that \`run\` had`);
     }
     await emptyDataDir(dataDir);
@@ -268,14 +268,14 @@ export class MirrorMode {
     } catch (error) {
       if (this.#abort.signal.aborted) throw error;
       const clusterId = await this.#config.dataDir.clusterId();
-      throw clusterId === undefined ? this.#promotions.explainEmptyDataDir(error) : error;
+      throw clusterId === undefined ? this.#cutOvers.explainEmptyDataDir(error) : error;
     }
   }
 
   /** One of several: writes when it leads. */
   async #asReplica(kind: KindOfSource): Promise<void> {
     const config = this.#config;
-    const clusterId = await this.#promotions.limitSeatSearch(this.#abort.signal, signal =>
+    const clusterId = await this.#cutOvers.limitSeatSearch(this.#abort.signal, signal =>
       findClusterId(kind.meet, config, this.#environment, this.#logger, {
         signal,
         onRetry: error => this.#errors.note(error),
@@ -283,7 +283,7 @@ export class MirrorMode {
     );
     await lookAtCheckpoint(config, this.#environment, this.#logger, clusterId);
     // Before the replicas' keys are written at the destination.
-    if (!this.#promotions.awaitsSeat) {
+    if (!this.#cutOvers.awaitsSeat) {
       await refuseReversed(config, this.#environment, this.#logger);
     }
     const deadlineMs = Math.max(LEAST_DEADLINE_MS, (config.haLeaseTtl * 1_000) / 3);
@@ -299,8 +299,8 @@ export class MirrorMode {
       logger: this.#logger,
       errors: this.#errors,
       signal: this.#abort.signal,
-      finishesPromotion: () => this.#promotions.finishesPromotion,
-      isPromoting: () => this.#promotions.awaitsSeat,
+      finishesPromotion: () => this.#cutOvers.finishesPromotion,
+      isPromoting: () => this.#cutOvers.awaitsSeat,
     };
     try {
       await (isSeatless(kind) ? this.#shareSource(kind, shared) : this.#shareSeat(shared));
@@ -314,7 +314,7 @@ export class MirrorMode {
     const { config, clusterId, client, logger, errors } = shared;
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
     let standby: SourceStandby | undefined;
-    const replica = new Replica<KeptSource>({
+    const replica = new Contender<KeptSource>({
       ...shared,
       heardEachMs: HEARD_EACH_MS,
       close: source => source.close(),
@@ -343,7 +343,7 @@ export class MirrorMode {
   /** The one that writes has the seat, and the others follow it. */
   async #shareSeat(shared: SharedByReplicas): Promise<void> {
     const { config, clusterId, logger, errors } = shared;
-    const replica = new Replica<Storage>({
+    const replica = new Contender<Storage>({
       ...shared,
       heardEachMs: config.sourceElectionTimeout * 1_000,
       close: closeStorage,
@@ -375,7 +375,7 @@ export class MirrorMode {
   #endTerm(): void {
     this.#pipeline = undefined;
     this.#feed = undefined;
-    this.#promotions.onDeposed();
+    this.#cutOvers.onDeposed();
   }
 
   get #openOptions(): OpenSourceOptions {
@@ -395,7 +395,7 @@ export class MirrorMode {
       ...this.#openOptions,
       kind,
       lead,
-      promotions: this.#promotions,
+      promotions: this.#cutOvers,
       signal: this.#abort.signal,
       replicate: (source, signal) => this.#replicate(source, lead, signal),
     });
@@ -408,7 +408,7 @@ export class MirrorMode {
       environment: this.#environment,
       logger: this.#logger,
       errors: this.#errors,
-      promotions: this.#promotions,
+      promotions: this.#cutOvers,
       lead,
       signal: this.#abort.signal,
       openStorage: clusterId => this.#openStorage(clusterId),
@@ -437,7 +437,7 @@ export class MirrorMode {
       return source;
     };
     await this.#replicate({ ...parts, openSource }, lead, signal);
-    if (!this.#promotions.isOpen) await lead?.handOver(parts.seat, parts.storage);
+    if (!this.#cutOvers.isOpen) await lead?.handOver(parts.seat, parts.storage);
   }
 
   /** Replicates from a source, and compares both sides from time to time. */
@@ -454,7 +454,7 @@ export class MirrorMode {
       errors: this.#errors,
       fence: lead === undefined ? undefined : () => lead.leadership.fence,
       onCaughtUp: () => lead?.caughtUp?.(),
-      onWriting: () => this.#promotions.onWriting(pipeline),
+      onWriting: () => this.#cutOvers.onWriting(pipeline),
     });
     this.#pipeline = pipeline;
     const abandon = (): void => pipeline.abandon(toSyncerError(lead?.signal.reason));
@@ -475,11 +475,11 @@ export class MirrorMode {
       // What clients write from now on is no difference.
       await checks?.stop();
       const { storage, client } = source;
-      if (this.#promotions.isOpen)
-        await this.#promotions.settle(storage.state, client, this.#abort.signal);
+      if (this.#cutOvers.isOpen)
+        await this.#cutOvers.settle(storage.state, client, this.#abort.signal);
     } finally {
       lead?.signal.removeEventListener('abort', abandon);
-      await this.#promotions.idle();
+      await this.#cutOvers.idle();
       await checks?.stop();
     }
   }

@@ -2,14 +2,14 @@ import { openDestinationClient } from '../access/destination-client.ts';
 import type { Config } from '../config/options.ts';
 import type { Fence, WriteGate } from '../etcd/write-gate.ts';
 import type { Logger } from '../ops/logger.ts';
-import type { Promotion } from '../promote/promotion.ts';
-import type { Promotions } from '../promote/promotions.ts';
+import type { CutOver } from '../promote/cut-over.ts';
+import type { CutOverQueue } from '../promote/cut-over-queue.ts';
 
 export interface OrPromoteOptions {
   readonly config: Config;
   readonly environment: NodeJS.ProcessEnv;
   readonly logger: Logger;
-  readonly promotions: Promotions;
+  readonly promotions: CutOverQueue;
   readonly signal: AbortSignal;
   /** Which source the data directory is of; undefined = of none yet. */
   readonly clusterId: () => Promise<bigint | undefined>;
@@ -46,7 +46,7 @@ export async function replicateOrPromote(options: OrPromoteOptions): Promise<voi
 
 /** Returns false when the promotion was refused, or was a dry run. */
 async function promoteWithoutSource(
-  promotion: Promotion,
+  promotion: CutOver,
   clusterId: bigint,
   { config, environment, logger, promotions, signal, gate, release }: OrPromoteOptions,
 ): Promise<boolean> {

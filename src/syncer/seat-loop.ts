@@ -14,7 +14,7 @@ import { lookAtCheckpoint } from '../pair/look-at-checkpoint.ts';
 import { markDiverged } from '../pair/mark-diverged.ts';
 import { refuseReversed } from '../pair/refuse-reversed.ts';
 import { readyForSeat } from '../preflight/raft/ready-for-seat.ts';
-import type { Promotions } from '../promote/promotions.ts';
+import type { CutOverQueue } from '../promote/cut-over-queue.ts';
 import { expectFormerSeat } from '../seat/former-seat.ts';
 import { leaveSeat } from '../seat/leave-seat.ts';
 import type { OpenSeat } from '../seat/raft-source.ts';
@@ -43,7 +43,7 @@ export interface SeatLoopOptions {
   readonly environment: NodeJS.ProcessEnv;
   readonly logger: Logger;
   readonly errors: ErrorLog;
-  readonly promotions: Promotions;
+  readonly promotions: CutOverQueue;
   /** undefined without --ha. */
   readonly lead: SeatLead | undefined;
   /** Aborted when we are to stop. */

@@ -1,4 +1,4 @@
-import type { HeldKey, KeyPage } from '../destination/planner/difference.ts';
+import type { HeldKey, KeyPage } from '../destination/planner/page-cursor.ts';
 import { PageCursor } from '../destination/planner/page-cursor.ts';
 import type { ByteString } from '../model/bytes.ts';
 

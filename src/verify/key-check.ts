@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { HeldKey } from '../destination/planner/difference.ts';
 import type { KeyFilter } from '../destination/planner/filter.ts';
+import type { HeldKey } from '../destination/planner/page-cursor.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { isEtcdError } from '../etcd/grpc-errors.ts';
 import type { ByteString } from '../model/bytes.ts';
@@ -12,7 +12,7 @@ import type { Pace } from './pace.ts';
 import { pagesAt } from './pages.ts';
 import type { AlignedPairs } from './pair.ts';
 import type { Patience } from './patience.ts';
-import type { Findings } from './report.ts';
+import type { Findings, KeyCheckProgress } from './report.ts';
 import { isSampled } from './sampling.ts';
 import type { AlignedPair, Difference } from './types.ts';
 
@@ -45,22 +45,6 @@ export interface KeyCheckOptions {
 
 /** Keys up to `reached`, that one included, are compared. */
 export type KeyCheckMark = Omit<KeyCheckProgress, 'total'> & { readonly reached: ByteString };
-
-/** What was gone through so far. */
-export interface KeyCheckProgress {
-  /** Keys that either side has. */
-  readonly compared: number;
-  /** Keys of which the values were compared. */
-  readonly values: number;
-  /** Keys that only the destination has and may have. */
-  readonly foreign: number;
-  /** Keys of which it can't be told what the source held at the pair. */
-  readonly unknown: number;
-  /** Keys of the source where it looks; 0 = not counted. */
-  readonly total: number;
-  /** The pairs that were used; one more each time a side had been compacted. */
-  readonly pairs: readonly AlignedPair[];
-}
 
 /**
  * Compares keys, values and bindings, each key at one aligned pair. When a side is compacted on the way,

@@ -1,5 +1,5 @@
-import type { KeyPage } from '../destination/planner/difference.ts';
 import type { KeyFilter } from '../destination/planner/filter.ts';
+import type { KeyPage } from '../destination/planner/page-cursor.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { toLong } from '../etcd/int64.ts';
 import { leaseTimes } from '../etcd/leases.ts';

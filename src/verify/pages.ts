@@ -1,5 +1,5 @@
 import { keyPages } from '../destination/key-pages.ts';
-import type { KeyPage } from '../destination/planner/difference.ts';
+import type { KeyPage } from '../destination/planner/page-cursor.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { toId, toLong } from '../etcd/int64.ts';
 import type { ByteString } from '../model/bytes.ts';

@@ -1,5 +1,4 @@
 import type { ByteString } from '../model/bytes.ts';
-import type { KeyCheckProgress } from './key-check.ts';
 import type { AlignedPair, Difference, DifferenceKind } from './types.ts';
 import { DIFFERENCE_KINDS } from './types.ts';
 
@@ -134,4 +133,20 @@ export class Findings {
   get first(): readonly Difference[] {
     return this.#first;
   }
+}
+
+/** What was gone through so far. */
+export interface KeyCheckProgress {
+  /** Keys that either side has. */
+  readonly compared: number;
+  /** Keys of which the values were compared. */
+  readonly values: number;
+  /** Keys that only the destination has and may have. */
+  readonly foreign: number;
+  /** Keys of which it can't be told what the source held at the pair. */
+  readonly unknown: number;
+  /** Keys of the source where it looks; 0 = not counted. */
+  readonly total: number;
+  /** The pairs that were used; one more each time a side had been compacted. */
+  readonly pairs: readonly AlignedPair[];
 }

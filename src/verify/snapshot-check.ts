@@ -1,7 +1,7 @@
 import { checkpointKey, decodeCheckpoint, readCheckpoint } from '../destination/checkpoint.ts';
 import { keepsForeign } from '../destination/on-nonempty.ts';
-import type { KeyPage } from '../destination/planner/difference.ts';
 import type { KeyFilter } from '../destination/planner/filter.ts';
+import type { KeyPage } from '../destination/planner/page-cursor.ts';
 import { statePages } from '../destination/state-pages.ts';
 import type { Checkpoint } from '../destination/types.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';

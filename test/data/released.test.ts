@@ -2,7 +2,7 @@ import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { DataDir } from '../../src/data/data-dir.ts';
-import { refuseLeft } from '../../src/data/slot.ts';
+import { refuseLeft } from '../../src/data/seat-left.ts';
 import { closeStorage, openStorage } from '../../src/data/storage.ts';
 import { utf8ToByteString } from '../../src/model/bytes.ts';
 import { Folder } from '../snapshot/file.ts';

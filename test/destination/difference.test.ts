@@ -1,13 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { targetPages } from '../../src/destination/key-pages.ts';
-import {
-  difference,
-  type HeldKey,
-  type KeyPage,
-} from '../../src/destination/planner/difference.ts';
+import { difference } from '../../src/destination/planner/difference.ts';
 import { type FilterOptions, KeyFilter } from '../../src/destination/planner/filter.ts';
 import type { KeyOp } from '../../src/destination/planner/key-op.ts';
+import type { HeldKey, KeyPage } from '../../src/destination/planner/page-cursor.ts';
 import { statePages } from '../../src/destination/state-pages.ts';
 import { type ByteString, utf8ToByteString } from '../../src/model/bytes.ts';
 import { SyncerError } from '../../src/ops/errors.ts';

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import type { Promotable } from '../../src/promote/promotable.ts';
+import type { CutOverPipeline } from '../../src/promote/cut-over-pipeline.ts';
 import { Outlook } from '../../src/promote/promotion-outlook.ts';
 
 afterEach(() => {
@@ -19,7 +19,7 @@ test('a source that comes back and commits what was on its way has written, also
     writesAfter: async (index: number) => 1_000 - index,
     storage: { state: { confirmed: { index: 950, term: 1 }, confirmedReader: { revision: 9 } } },
     destination: { writer: { checkpoint: undefined, consistent: true } },
-  } as unknown as Promotable;
+  } as unknown as CutOverPipeline;
   const outlook = new Outlook({
     request: {
       dryRun: false,

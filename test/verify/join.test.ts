@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { KeyPage } from '../../src/destination/planner/difference.ts';
+import type { KeyPage } from '../../src/destination/planner/page-cursor.ts';
 import { utf8ToByteString as bytes } from '../../src/model/bytes.ts';
 import { join, type Row } from '../../src/verify/join.ts';
 

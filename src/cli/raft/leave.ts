@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { noteLeft } from '../../data/slot.ts';
+import { noteLeft } from '../../data/seat-left.ts';
 import { createLogger } from '../../ops/logger.ts';
 import { leaveSeat } from '../../seat/leave-seat.ts';
 import { addOptions, configOf } from '../command-options.ts';

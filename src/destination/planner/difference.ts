@@ -1,15 +1,6 @@
 import type { ByteString } from '../../model/bytes.ts';
 import { deleteOf, type KeyOp } from './key-op.ts';
-import { PageCursor } from './page-cursor.ts';
-
-/** What a key holds as far as the destination is concerned. `lease` 0n = bound to none. */
-export interface HeldKey {
-  readonly value: Uint8Array;
-  readonly lease: bigint;
-}
-
-/** Keys of the destination ascending, with what they hold. */
-export type KeyPage = readonly (readonly [ByteString, HeldKey])[];
+import { type HeldKey, type KeyPage, PageCursor } from './page-cursor.ts';
 
 /** A piece of the difference: `ops` make the destination right up to `reached`, that key included. */
 export interface DifferencePiece {

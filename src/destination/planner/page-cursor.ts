@@ -1,6 +1,14 @@
 import type { ByteString } from '../../model/bytes.ts';
 import { SyncerError } from '../../ops/errors.ts';
-import type { KeyPage } from './difference.ts';
+
+/** What a key holds as far as the destination is concerned. `lease` 0n = bound to none. */
+export interface HeldKey {
+  readonly value: Uint8Array;
+  readonly lease: bigint;
+}
+
+/** Keys of the destination ascending, with what they hold. */
+export type KeyPage = readonly (readonly [ByteString, HeldKey])[];
 
 /** Walks through pages, one in memory. */
 export class PageCursor {

@@ -1,4 +1,4 @@
-import type { ErrorsOfSubject } from '../errors.ts';
+import type { ErrorsOfSubject } from './description.ts';
 
 /** Certificates and handshakes with a server, which may be of the source, the destination or a replica. */
 export const CONNECTION_ERRORS = {

@@ -1,4 +1,4 @@
-import type { ErrorsOfSubject } from '../errors.ts';
+import type { ErrorsOfSubject } from './description.ts';
 
 /** The destination, and what is done there. */
 export const DESTINATION_ERRORS = {

@@ -1,4 +1,4 @@
-import type { ErrorsOfSubject } from '../errors.ts';
+import type { ErrorsOfSubject } from './description.ts';
 
 /** This process, its host, its data directory and its ports, and the replicas beside it. */
 export const LOCAL_ERRORS = {

@@ -1,4 +1,4 @@
-import type { ErrorsOfSubject } from '../errors.ts';
+import type { ErrorsOfSubject } from './description.ts';
 
 /** Why `promote` did nothing. */
 export const PROMOTION_ERRORS = {

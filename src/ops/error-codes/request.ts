@@ -1,4 +1,4 @@
-import type { ErrorsOfSubject } from '../errors.ts';
+import type { ErrorsOfSubject } from './description.ts';
 
 /** What a command was asked to do, with its options and the files that it was given. */
 export const REQUEST_ERRORS = {

@@ -1,4 +1,4 @@
-import type { ErrorsOfSubject } from '../errors.ts';
+import type { ErrorsOfSubject } from './description.ts';
 
 /** Our seat at the source: the learner that its members take us for. */
 export const SEAT_ERRORS = {

@@ -1,4 +1,4 @@
-import type { ErrorsOfSubject } from '../errors.ts';
+import type { ErrorsOfSubject } from './description.ts';
 
 /** The source, its members, and what they send. */
 export const SOURCE_ERRORS = {

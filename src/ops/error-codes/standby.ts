@@ -1,4 +1,4 @@
-import type { ErrorsOfSubject } from '../errors.ts';
+import type { ErrorsOfSubject } from './description.ts';
 
 /** A standby whose raft we lead, with --mode=replica. */
 export const STANDBY_ERRORS = {

@@ -1,4 +1,4 @@
-import type { ErrorsOfSubject } from '../errors.ts';
+import type { ErrorsOfSubject } from './description.ts';
 
 /** A ZooKeeper ensemble as the source. */
 export const ZOOKEEPER_ERRORS = {

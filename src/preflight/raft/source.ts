@@ -3,7 +3,7 @@ import type { ProgramConfig } from '../../config/options/program.ts';
 import type { SeatConfig } from '../../config/options/seat.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
-import { refuseLeft } from '../../data/slot.ts';
+import { refuseLeft } from '../../data/seat-left.ts';
 import type { EtcdClient } from '../../etcd/etcd-client.ts';
 import { ROOT } from '../../model/auth.ts';
 import { utf8ToByteString } from '../../model/bytes.ts';

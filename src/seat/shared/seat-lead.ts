@@ -5,8 +5,8 @@ import { advertiseUrls } from '../../config/own-urls.ts';
 import { identityOf } from '../../data/identity.ts';
 import { closeStorage, type Storage } from '../../data/storage.ts';
 import type { EtcdClient } from '../../etcd/etcd-client.ts';
+import type { Contender, Lead } from '../../ha/contender.ts';
 import type { Leadership } from '../../ha/leadership.ts';
-import type { Lead, Replica } from '../../ha/replica.ts';
 import type { HandOver } from '../../ha/seat-record.ts';
 import type { SegmentedLog } from '../../log/segmented-log.ts';
 import { errorText, SyncerError } from '../../ops/errors.ts';
@@ -23,7 +23,7 @@ interface SeatLeadOptions extends Lead<Storage> {
   readonly clusterId: bigint;
   /** Client of the destination, with short deadlines. */
   readonly client: EtcdClient;
-  readonly replica: Replica<Storage>;
+  readonly replica: Contender<Storage>;
 }
 
 interface SharedSeatOptions {

@@ -1,6 +1,6 @@
 import { checkpointKey, readCheckpoint } from '../../destination/checkpoint.ts';
 import { keepsForeign } from '../../destination/on-nonempty.ts';
-import type { HeldKey } from '../../destination/planner/difference.ts';
+import type { HeldKey } from '../../destination/planner/page-cursor.ts';
 import { isEtcdError } from '../../etcd/grpc-errors.ts';
 import { toBigInt, toLong, toNumber } from '../../etcd/int64.ts';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../model/bytes.ts';

@@ -14,7 +14,7 @@ import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
 import { Challenge } from './challenge.ts';
 import type { Follower } from './follower.ts';
-import type { HaStatus } from './ha-status.ts';
+import type { HaStatus, Role } from './ha-status.ts';
 import { isDeaf } from './hearing.ts';
 import {
   campaign,
@@ -56,11 +56,7 @@ const PERMANENT: ReadonlySet<ErrorCode> = new Set([
   'TLS_FILES',
 ]);
 
-/** What a replica is at the moment: it writes, follows who does, or nobody does and it wants to. */
-export const ROLES = ['candidate', 'standby', 'writer'] as const;
-export type Role = (typeof ROLES)[number];
-
-export interface ReplicaOptions<Has> {
+export interface ContenderOptions<Has> {
   readonly config: Config;
   readonly clusterId: bigint;
   readonly replicaId: string;
@@ -104,8 +100,8 @@ interface Term {
 }
 
 /** One of several replicas of one source and destination: stands by until it leads, and writes until another does. */
-export class Replica<Has> {
-  readonly #options: ReplicaOptions<Has>;
+export class Contender<Has> {
+  readonly #options: ContenderOptions<Has>;
   readonly #key: ByteString;
   readonly #checkpointKey: ByteString;
   readonly self: ReplicaName;
@@ -121,7 +117,7 @@ export class Replica<Has> {
   /** Why nobody may lead until somebody has decided; undefined = who wants to may. */
   #halted: SyncerError | undefined;
 
-  constructor(options: ReplicaOptions<Has>) {
+  constructor(options: ContenderOptions<Has>) {
     const { config, clusterId, replicaId } = options;
     const prefix = utf8ToByteString(config.checkpointPrefix);
     this.#options = options;

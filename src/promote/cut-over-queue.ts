@@ -9,8 +9,8 @@ import type { Phase } from '../pipeline/phase.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import type { OpenLeftOver } from '../source/source.ts';
 import type { State } from '../state/state.ts';
+import { CutOver, type CutOverOptions } from './cut-over.ts';
 import { promoteOffline, type WithoutSource } from './promote-offline.ts';
-import { Promotion, type PromotionOptions } from './promotion.ts';
 import { compareAll } from './promotion-check.ts';
 import {
   commandOf,
@@ -22,7 +22,7 @@ import {
 /** How long a seat is looked for before a promotion goes on without it, or is refused. */
 const SEAT_MS = { withLoss: 5_000, withoutLoss: 10_000 };
 
-interface PromotionsOptions {
+interface CutOverQueueOptions {
   readonly config: Config;
   readonly environment: NodeJS.ProcessEnv;
   readonly logger: Logger;
@@ -56,11 +56,11 @@ const SOURCE_NOT_REACHED =
 type Stage =
   /** For a replication that writes, or for the end of the search for a seat. */
   | { readonly kind: 'waiting'; readonly request: PromotionRequest }
-  | { readonly kind: 'begun'; readonly promotion: Promotion };
+  | { readonly kind: 'begun'; readonly promotion: CutOver };
 
 /** The promotions of a replicator: at most one is under way. */
-export class Promotions {
-  readonly #options: PromotionsOptions;
+export class CutOverQueue {
+  readonly #options: CutOverQueueOptions;
   #stage: Stage | undefined;
   /** Aborted when the one that waits goes on without a seat. */
   #search = new AbortController();
@@ -68,7 +68,7 @@ export class Promotions {
   #isPromoteCommand = false;
   #ended: Promise<void> = Promise.resolve();
 
-  constructor(options: PromotionsOptions) {
+  constructor(options: CutOverQueueOptions) {
     this.#options = options;
   }
 
@@ -182,7 +182,7 @@ export class Promotions {
    * Begins what is to be promoted without a seat, or without the source, after the error that ended the search for one;
    * undefined = nothing is.
    */
-  beginWithoutSeat(error: unknown, clusterId: bigint): Promotion | undefined {
+  beginWithoutSeat(error: unknown, clusterId: bigint): CutOver | undefined {
     const { code, message } = toSyncerError(error);
     const request = this.#dueWithoutSeat(code);
     if (request === undefined) return undefined;
@@ -224,12 +224,12 @@ export class Promotions {
   }
 
   /** See promoteOffline. */
-  async withoutSource(promotion: Promotion, without: WithoutSource): Promise<boolean> {
+  async withoutSource(promotion: CutOver, without: WithoutSource): Promise<boolean> {
     const isPromoteCommand = this.#isPromoteCommand;
     return await promoteOffline(promotion, { ...this.#options, ...without, isPromoteCommand });
   }
 
-  /** Gives leases their true lifetimes, and is done. Errors: as of Promotion.settle. */
+  /** Gives leases their true lifetimes, and is done. Errors: as of CutOver.settle. */
   async settle(state: State, client: EtcdClient, signal: AbortSignal): Promise<void> {
     await this.#promotion?.settle(state, client, signal);
     await this.waitForStop(signal);
@@ -250,7 +250,7 @@ export class Promotions {
     await this.#ended;
   }
 
-  get #promotion(): Promotion | undefined {
+  get #promotion(): CutOver | undefined {
     return this.#stage?.kind === 'begun' ? this.#stage.promotion : undefined;
   }
 
@@ -302,11 +302,11 @@ export class Promotions {
   #new(
     request: PromotionRequest,
     clusterId: bigint,
-    more: Pick<PromotionOptions, 'seatless' | 'diverged' | 'isLate' | 'isLeftOver'> = {},
-  ): Promotion {
+    more: Pick<CutOverOptions, 'seatless' | 'diverged' | 'isLate' | 'isLeftOver'> = {},
+  ): CutOver {
     const { config, environment, logger, errors, pipeline } = this.#options;
     const confirmedIndex = (): number | undefined => pipeline()?.confirmed;
-    const promotion = new Promotion({
+    const promotion = new CutOver({
       ...more,
       request,
       config,
@@ -327,7 +327,7 @@ export class Promotions {
     this.#ended = this.#run(promotion, pipeline);
   }
 
-  async #run(promotion: Promotion, pipeline: Pipeline): Promise<void> {
+  async #run(promotion: CutOver, pipeline: Pipeline): Promise<void> {
     try {
       await promotion.run(pipeline, AbortSignal.any([pipeline.ending, promotion.calledOff]));
       if (promotion.isOpen) pipeline.stop();

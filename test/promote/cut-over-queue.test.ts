@@ -10,7 +10,7 @@ import { SyncerError } from '../../src/ops/errors.ts';
 import { createLogger } from '../../src/ops/logger.ts';
 import { Metrics } from '../../src/ops/metrics.ts';
 import type { Pipeline } from '../../src/pipeline/pipeline.ts';
-import { Promotions } from '../../src/promote/promotions.ts';
+import { CutOverQueue } from '../../src/promote/cut-over-queue.ts';
 import { RaftLeftOver } from '../../src/seat/left-over.ts';
 import { FakeDestination } from '../destination/fake-destination.ts';
 
@@ -31,8 +31,8 @@ function promotionsOf(
   replication?: Partial<Pipeline>,
   errors = new ErrorLog(logger, new Metrics()),
   log = logger,
-): Promotions {
-  return new Promotions({
+): CutOverQueue {
+  return new CutOverQueue({
     config: loadConfig({ dataDir: '/srv/empty', ...flags }, {}),
     environment: {},
     logger: log,

@@ -17,7 +17,7 @@ const HELD_MS = 200;
 const LEAVE_MS = 15_000;
 
 /** What a promotion does with the standby and the source, in this order. */
-export interface Promotable {
+export interface LedStandby {
   readonly clusterId: bigint;
   /** Peer URLs of the real members. */
   readonly members: readonly string[];
@@ -51,9 +51,9 @@ export interface Promotable {
   leave(timeoutMs: number, signal: AbortSignal): Promise<boolean>;
 }
 
-export interface ReplicaPromotionOptions {
+export interface StandbyCutOverOptions {
   readonly request: PromotionRequest;
-  readonly standby: Promotable;
+  readonly standby: LedStandby;
   readonly logger: Logger;
 }
 
@@ -61,9 +61,9 @@ export interface ReplicaPromotionOptions {
  * Has the standby go its own way: the source is asked where it stands, writes wait until the standby has all of it, and a real member leads.
  * Clients that are there already wait for some tenths of a second.
  */
-export class ReplicaPromotion {
+export class StandbyCutOver {
   readonly request: PromotionRequest;
-  readonly #options: ReplicaPromotionOptions;
+  readonly #options: StandbyCutOverOptions;
   readonly #startedMs = performance.now();
   readonly #calledOff = new AbortController();
   #step: Step = 'asking the source';
@@ -79,7 +79,7 @@ export class ReplicaPromotion {
   #hindrances: readonly Remark[] = [];
   #error: SyncerError | undefined;
 
-  constructor(options: ReplicaPromotionOptions) {
+  constructor(options: StandbyCutOverOptions) {
     this.#options = options;
     this.request = options.request;
   }

@@ -6,7 +6,7 @@ import {
   type PromotionRequest,
   type PromotionStatus,
 } from '../promote/types.ts';
-import { type Promotable, ReplicaPromotion } from './promotion.ts';
+import { type LedStandby, StandbyCutOver } from './cut-over.ts';
 
 /** Errors: CONFIG_INVALID for what has no meaning here. */
 function refuseForeign({ check, bumpMargin, leaseGrace }: PromotionRequest): void {
@@ -31,24 +31,24 @@ const FINISH: PromotionRequest = {
   leaseLimit: LEASE_LIMIT_SECONDS,
 };
 
-export interface ReplicaPromotionsOptions {
+export interface StandbyCutOverQueueOptions {
   /** undefined until there is a seat. */
-  readonly standby: () => Promotable | undefined;
+  readonly standby: () => LedStandby | undefined;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
 /** The promotions of a standby that we lead: at most one is under way. */
-export class ReplicaPromotions {
-  readonly #options: ReplicaPromotionsOptions;
-  #current: ReplicaPromotion | undefined;
+export class StandbyCutOverQueue {
+  readonly #options: StandbyCutOverQueueOptions;
+  #current: StandbyCutOver | undefined;
   #running: Promise<void> = Promise.resolve();
 
-  constructor(options: ReplicaPromotionsOptions) {
+  constructor(options: StandbyCutOverQueueOptions) {
     this.#options = options;
   }
 
-  get current(): ReplicaPromotion | undefined {
+  get current(): StandbyCutOver | undefined {
     return this.#current;
   }
 
@@ -68,7 +68,7 @@ export class ReplicaPromotions {
     if (fed === undefined) {
       throw new SyncerError('PROMOTE_SOURCE_SILENT', 'there is no seat in the source yet');
     }
-    const promotion = new ReplicaPromotion({ request, standby: fed, logger });
+    const promotion = new StandbyCutOver({ request, standby: fed, logger });
     this.#current = promotion;
     this.#running = promotion.run(signal);
     return promotion.status;

@@ -1,10 +1,10 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import type { PromotionRequest } from '../../src/promote/types.ts';
-import { type Promotable, ReplicaPromotion } from '../../src/standby/promotion.ts';
+import { type LedStandby, StandbyCutOver } from '../../src/standby/cut-over.ts';
 
 /** A standby that is level with a source, which answers as often as it is told to. */
-class LevelStandby implements Promotable {
+class LevelStandby implements LedStandby {
   readonly clusterId = 1n;
   readonly members = ['http://10.1.0.1:2380'];
   readonly silentMs = 0;
@@ -56,9 +56,9 @@ class LevelStandby implements Promotable {
   }
 }
 
-async function promote(standby: Promotable, acceptLoss = false) {
+async function promote(standby: LedStandby, acceptLoss = false) {
   const request = { dryRun: false, acceptLoss } as PromotionRequest;
-  const promotion = new ReplicaPromotion({ request, standby, logger: pino({ enabled: false }) });
+  const promotion = new StandbyCutOver({ request, standby, logger: pino({ enabled: false }) });
   await promotion.run(new AbortController().signal);
   return promotion.status;
 }

@@ -4,7 +4,7 @@ import type { Destination } from '../pipeline/destination.ts';
 import type { End, GivenUp } from '../source/source.ts';
 
 /** What is promoted: a running replication, or what one that ended has left on the disk. */
-export interface Promotable {
+export interface CutOverPipeline {
   readonly storage: Pick<KeptState, 'state'>;
   readonly destination: Destination;
   /** Last index read from the wire. */

@@ -16,8 +16,8 @@ import type { Phase } from '../pipeline/phase.ts';
 import type { GivenUp } from '../source/source.ts';
 import type { State } from '../state/state.ts';
 import { CutOverLeases, leasesCutShort, raisedLeases } from './cut-over-leases.ts';
+import type { CutOverPipeline } from './cut-over-pipeline.ts';
 import { CutOverRevisions } from './cut-over-revisions.ts';
-import type { Promotable } from './promotable.ts';
 import { type PromotedCheckpoint, PromotedMark } from './promoted-mark.ts';
 import { Outlook } from './promotion-outlook.ts';
 import { highestRevision, isWorkDone, revisionTarget, unapplied } from './revisions.ts';
@@ -44,7 +44,7 @@ const DRY_DRAIN_MS = 10_000;
 /** How long it can be told when clients were let in, beyond the time in which leases are settled: an outage of ours. */
 const WITNESS_RESERVE_SECONDS = 3_600;
 
-export interface PromotionOptions {
+export interface CutOverOptions {
   readonly request: PromotionRequest;
   readonly config: DestinationConfig & ReplicationConfig;
   readonly environment: NodeJS.ProcessEnv;
@@ -67,9 +67,9 @@ export interface PromotionOptions {
  * One cut-over, from the question whether it can be done to the last lease. What it has done is at the
  * destination: after a crash another one goes on (`resume`).
  */
-export class Promotion {
+export class CutOver {
   readonly request: PromotionRequest;
-  readonly #options: PromotionOptions;
+  readonly #options: CutOverOptions;
   readonly #outlook: Outlook;
   readonly #startedMs = performance.now();
   readonly #calledOff = new AbortController();
@@ -89,7 +89,7 @@ export class Promotion {
   #ownLeases: ReadonlyMap<bigint, number> = new Map();
   #error: SyncerError | undefined;
 
-  constructor(options: PromotionOptions) {
+  constructor(options: CutOverOptions) {
     this.#options = options;
     this.request = options.request;
     this.#outlook = new Outlook({
@@ -197,7 +197,7 @@ export class Promotion {
    * Errors: PROMOTE_..., those of the check and the writer, the signal's reason. Replication goes on after one
    * unless `isMarked`.
    */
-  async run(replication: Promotable, signal: AbortSignal): Promise<void> {
+  async run(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     await this.#assess(replication, signal);
     if (this.request.dryRun) {
       this.#enter('done');
@@ -209,7 +209,11 @@ export class Promotion {
   }
 
   /** Goes on with a promotion whose mark is at the destination; a dry run only looks. Errors: as of `run`. */
-  async resume(replication: Promotable, found: Checkpoint, signal: AbortSignal): Promise<void> {
+  async resume(
+    replication: CutOverPipeline,
+    found: Checkpoint,
+    signal: AbortSignal,
+  ): Promise<void> {
     this.#mark = found;
     this.#highest = found.promoted?.highestRevision;
     this.#outlook.note({
@@ -306,7 +310,7 @@ export class Promotion {
    * Finds out whether the cut-over can be done: asks the source, waits for the destination, compares if asked to, and
    * measures how long it takes to raise the revision.
    */
-  async #assess(replication: Promotable, signal: AbortSignal): Promise<void> {
+  async #assess(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { request } = this;
     const limitMs = request.dryRun ? DRY_DRAIN_MS : Number.POSITIVE_INFINITY;
     this.#enter('asking the source');
@@ -351,7 +355,7 @@ export class Promotion {
   }
 
   /** The point of no return: from the mark on nobody replicates. Errors: as of `run`; no entry is taken any more then. */
-  async #endReplication(replication: Promotable, signal: AbortSignal): Promise<void> {
+  async #endReplication(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { request } = this;
     this.#enter('ending replication');
     const { writer } = replication.destination;
@@ -403,7 +407,7 @@ export class Promotion {
    * is told.
    */
   async #settleHeld(
-    replication: Promotable,
+    replication: CutOverPipeline,
     wanted: AuthState,
     signal: AbortSignal,
   ): Promise<void> {
@@ -423,7 +427,7 @@ export class Promotion {
   }
 
   /** After the mark; may be repeated. */
-  async #letClientsIn(replication: Promotable, signal: AbortSignal): Promise<void> {
+  async #letClientsIn(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { config, clusterId, logger } = this.#options;
     const { client } = replication.destination;
     const { confirmed: index, revision } = this.#outlook.standing;
@@ -467,7 +471,7 @@ export class Promotion {
 
   /** What clients must find done when they come. */
   async #prepare(
-    replication: Promotable,
+    replication: CutOverPipeline,
     leases: CutOverLeases,
     seat: Promise<GivenUp>,
     signal: AbortSignal,
@@ -495,7 +499,7 @@ export class Promotion {
     await leases.fallSilent();
   }
 
-  #revisions(replication: Promotable, signal: AbortSignal): CutOverRevisions {
+  #revisions(replication: CutOverPipeline, signal: AbortSignal): CutOverRevisions {
     const { config, clusterId } = this.#options;
     const { client } = replication.destination;
     return new CutOverRevisions({

@@ -8,7 +8,7 @@ import { ApplyLoop } from '../pipeline/apply-loop.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import type { End, GivenUp, LeftOver, LeftOverOptions, OpenLeftOver } from '../source/source.ts';
-import type { Promotable } from './promotable.ts';
+import type { CutOverPipeline } from './cut-over-pipeline.ts';
 
 interface OfflineOptions extends LeftOverOptions {
   readonly errors: ErrorLog;
@@ -18,7 +18,7 @@ interface OfflineOptions extends LeftOverOptions {
 }
 
 /** What a replication has left in the data directory, brought to the destination without the source. */
-export class OfflineReplication implements Promotable {
+export class OfflinePipeline implements CutOverPipeline {
   readonly destination: Destination;
   readonly sourceRate: number | undefined;
   readonly #options: OfflineOptions;
@@ -57,16 +57,13 @@ export class OfflineReplication implements Promotable {
   }
 
   /** Errors: those of `openLeftOver`. */
-  static async open(
-    options: OfflineOptions,
-    openLeftOver: OpenLeftOver,
-  ): Promise<OfflineReplication> {
+  static async open(options: OfflineOptions, openLeftOver: OpenLeftOver): Promise<OfflinePipeline> {
     const { dataDir } = options.config;
     const silentMs = await dataDir.sourceHeard.sinceMs();
     const sinceLevelMs = await dataDir.sourceLevel.sinceMs();
     const rate = await dataDir.sourceLevel.rate();
     const leftOver = await openLeftOver(options);
-    return new OfflineReplication(options, leftOver, silentMs, sinceLevelMs, rate);
+    return new OfflinePipeline(options, leftOver, silentMs, sinceLevelMs, rate);
   }
 
   get storage(): KeptState {

@@ -10,8 +10,8 @@ import { ErrorLog } from '../../src/ops/error-log.ts';
 import { SyncerError, toSyncerError } from '../../src/ops/errors.ts';
 import { createLogger } from '../../src/ops/logger.ts';
 import { Metrics } from '../../src/ops/metrics.ts';
-import type { Promotable } from '../../src/promote/promotable.ts';
-import { Promotion } from '../../src/promote/promotion.ts';
+import { CutOver } from '../../src/promote/cut-over.ts';
+import type { CutOverPipeline } from '../../src/promote/cut-over-pipeline.ts';
 import type { PromotionRequest } from '../../src/promote/types.ts';
 import { MemoryState } from '../apply/memory-state.ts';
 
@@ -19,8 +19,8 @@ const logger = createLogger({ level: 'fatal', format: 'json' });
 
 const filter = keyFilterOf(loadConfig({}, {}));
 
-function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {}): Promotion {
-  return new Promotion({
+function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {}): CutOver {
+  return new CutOver({
     request: {
       dryRun: false,
       acceptLoss: false,
@@ -79,7 +79,7 @@ test('--bump-revision comes too late when clients are in: it is said that the re
   };
   const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
   const { signal } = new AbortController();
-  await promotion.resume(replication as unknown as Promotable, { ...found, promoted }, signal);
+  await promotion.resume(replication as unknown as CutOverPipeline, { ...found, promoted }, signal);
   const notes = promotion.status.warnings.map(({ text }) => text).join();
   expect(notes).toContain("the destination's revision, 70, is not above the source's, 100");
   expect(notes).not.toContain('--bump-revision');
@@ -109,7 +109,7 @@ test('a source that dies before anything of it has come: an empty destination is
   };
   const { signal } = new AbortController();
   const promotion = promotionOf({ acceptLoss: true, dryRun: true });
-  await promotion.run(replication as unknown as Promotable, signal);
+  await promotion.run(replication as unknown as CutOverPipeline, signal);
   const { ready, hindrances, warnings } = promotion.status;
   expect([ready, hindrances.map(({ code }) => code)]).toEqual([false, ['PROMOTE_INCONSISTENT']]);
   const notes = warnings.map(({ text }) => text).join();
@@ -121,7 +121,7 @@ test('a source that dies before anything of it has come: an empty destination is
 function replicationOf(ways: {
   readonly freeze: () => Promise<void>;
   readonly promote: () => Promise<void>;
-}): Promotable {
+}): CutOverPipeline {
   const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 9, writer: '', partsDone: 0 };
   const auth = { users: new Map(), roles: new Map(), enabled: false };
   const replication = {
@@ -144,7 +144,7 @@ function replicationOf(ways: {
       client: highClient(checkpoint),
     },
   };
-  return replication as unknown as Promotable;
+  return replication as unknown as CutOverPipeline;
 }
 
 test('users that a late request may have changed are looked at once more before the mark', async () => {
@@ -171,7 +171,7 @@ test('users that a late request may have changed are looked at once more before 
     filter: { renames: false },
   };
   const running = promotionOf({}).run(
-    { ...replication, destination } as unknown as Promotable,
+    { ...replication, destination } as unknown as CutOverPipeline,
     new AbortController().signal,
   );
   await expect(running).rejects.toThrow('stopped');
@@ -244,7 +244,7 @@ test('a source that dies with what it said to be committed: that is not lost bef
   };
   const { signal } = new AbortController();
   await expect(
-    promotionOf({}).run(replication as unknown as Promotable, signal),
+    promotionOf({}).run(replication as unknown as CutOverPipeline, signal),
   ).rejects.toMatchObject({
     code: 'PROMOTE_SOURCE_SILENT',
   });
@@ -292,7 +292,7 @@ test('leases that nobody has kept alive since a crash are renewed before the rev
   const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
   const { signal } = new AbortController();
   const resumed = promotionOf({}).resume(
-    replication as unknown as Promotable,
+    replication as unknown as CutOverPipeline,
     { ...found, promoted },
     signal,
   );
@@ -338,7 +338,7 @@ test('leases that ran out while nobody kept them alive come back before clients 
   };
   const found = { clusterId: 1n, index: 9, term: 1, revision: 100, writer: '', partsDone: 0 };
   const resumed = promotionOf({}).resume(
-    replication as unknown as Promotable,
+    replication as unknown as CutOverPipeline,
     { ...found, promoted },
     new AbortController().signal,
   );
@@ -391,7 +391,7 @@ test('leases are kept alive while the source is waited for to give up the seat',
   const { signal } = new AbortController();
   const promotion = promotionOf({});
   const resumed = promotion.resume(
-    replication as unknown as Promotable,
+    replication as unknown as CutOverPipeline,
     { ...found, promoted },
     signal,
   );

@@ -8,7 +8,7 @@ import { closeStorage, openStorage } from '../../src/data/storage.ts';
 import { encodeCheckpoint } from '../../src/destination/checkpoint.ts';
 import type { EtcdClient } from '../../src/etcd/etcd-client.ts';
 import { toLong } from '../../src/etcd/int64.ts';
-import { Replica } from '../../src/ha/replica.ts';
+import { Contender } from '../../src/ha/contender.ts';
 import { ErrorLog } from '../../src/ops/error-log.ts';
 import { HttpServer } from '../../src/ops/http/server.ts';
 import { createLogger } from '../../src/ops/logger.ts';
@@ -72,7 +72,7 @@ test.each([
   const errors = new ErrorLog(logger, new Metrics());
   const destination = new Destination();
   destination.leader = `http://127.0.0.1:${http.port}`;
-  const replica = new Replica({
+  const replica = new Contender({
     config,
     clusterId: CLUSTER,
     replicaId: 'r',
@@ -108,7 +108,7 @@ test('nobody leads while the source has another history; whoever is asked to pro
   const ours = { clusterId: CLUSTER, index: 0, term: 0, revision: 1, writer: 'w', partsDone: 0 };
   destination.checkpoint = encodeCheckpoint({ ...ours, diverged: 'entry 5 differs from ours' });
   let isPromoting = false;
-  const replica = new Replica({
+  const replica = new Contender({
     config: loadConfig({ dataDir }, {}),
     clusterId: CLUSTER,
     replicaId: 'r',
