@@ -89,7 +89,7 @@ describe.each(releases)('under attack (etcd $version)', programs => {
     expect([...liar.msgappBytes].every(byte => byte === 0)).toBe(true);
     for (const said of liar.messages) expect(said.term).toBe(term);
     const facts = { version: programs.version, lastIndex: after?.index ?? 0, isPromoted: false };
-    const sent = tap.sent(follower.memberId);
+    const sent = await tap.settled(follower.memberId);
     expect(allForbidden(sent, { ...facts, seat: follower.memberId })).toEqual([]);
   });
 });

@@ -3,6 +3,7 @@ import { FaultLink } from '../kit/fault-link.ts';
 import { type Exchange, header, readExchanges } from '../kit/http-record.ts';
 import { freePort } from '../kit/ports.ts';
 import { readFrames, readMessage, readMsgappFrames, type SeenMessage } from '../kit/raftpb.ts';
+import { until } from '../kit/until.ts';
 
 /** What a seat has sent, as seen from outside of it. */
 export interface Sent {
@@ -55,6 +56,20 @@ export class Wiretap {
   /** The peer URL of the seat. */
   get url(): string {
     return this.#front.url;
+  }
+
+  /**
+   * What the seat has sent, at a moment when no member waits for its version. Members ask every few seconds, and a question that is just
+   * on its way would pass for one that is never answered.
+   */
+  async settled(seat: bigint): Promise<Sent> {
+    const isWaiting = ({ path, status }: Exchange): boolean => path === '/version' && status === 0;
+    let sent = this.sent(seat);
+    await until(() => {
+      sent = this.sent(seat);
+      return !sent.answers.some(isWaiting);
+    }, 'an answer to /version');
+    return sent;
   }
 
   /** What the seat with this ID has sent until now. */

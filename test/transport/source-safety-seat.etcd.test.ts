@@ -64,7 +64,7 @@ describe.each(releases)('a seat in a source of three (etcd $version)', programs 
     await cluster.ready();
     await put('fourth');
     const lastIndex = Math.max(...(await statesOf(cluster)).map(({ index }) => index));
-    sent = tap.sent(follower.memberId);
+    sent = await tap.settled(follower.memberId);
     facts = { seat: follower.memberId, version, lastIndex, isPromoted: false };
   });
 
