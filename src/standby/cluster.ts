@@ -3,24 +3,24 @@ import { errorText, SyncerError } from '../ops/errors.ts';
 import { type ClusterView, fetchMembers } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
 
-/** How our members are called in a standby that we have filled: it says of which source. */
+/** The name of our members in a standby that we have filled: it holds the cluster ID of the source. */
 const OWN_NAME = /^etcd-syncer-of-([0-9a-f]{1,16})-\d+$/;
 
 /** A cluster that can be led: its real members, and ours, which are the majority. */
 export interface StandbyCluster {
   readonly clusterId: bigint;
   readonly real: readonly Member[];
-  /** The first one speaks. */
+  /** Our members; the first one speaks for the leader. */
   readonly own: readonly [Member, ...Member[]];
 }
 
 /**
- * Asks the members of the standby who is in it.
+ * Asks the members of the standby for its list of members.
  *
  * Errors: STANDBY_UNREACHABLE when none answers; STANDBY_MEMBERS, STANDBY_OTHER_SOURCE, STANDBY_REMOVED.
  *
  * @param peers --standby-peers: the real members
- * @param hasEnded the standby is to go its own way, and may do so already
+ * @param hasEnded true = the standby's promotion has begun for good, and it may lead itself already
  */
 export async function meetStandby(
   http: PeerHttp,
@@ -30,7 +30,7 @@ export async function meetStandby(
 ): Promise<StandbyCluster> {
   const answers = await Promise.allSettled(peers.map(url => fetchMembers(http, url)));
   const views = answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : []));
-  // One that was away may list those of before.
+  // The most common list wins: a member that was away may have an old one.
   const [view] = views.toSorted((a, b) => alike(views, b) - alike(views, a));
   if (view === undefined) {
     const reasons = answers.map(answer => ('reason' in answer ? errorText(answer.reason) : ''));
@@ -42,14 +42,14 @@ export async function meetStandby(
   return judgeStandby(view, peers, source, hasEnded);
 }
 
-/** Errors: those of meetStandby but the first. */
+/** Sorts a list of members into real ones and ours, and checks it. Errors: those of meetStandby but the first. */
 export function judgeStandby(
   { clusterId, members }: ClusterView,
   peers: readonly string[],
   source: bigint | undefined,
   hasEnded = false,
 ): StandbyCluster {
-  // Once it was filled our members have names of their own: real ones may have been replaced since.
+  // In a filled standby our members are known by name: real ones may have been replaced since.
   const hasNames = members.some(({ name }) => OWN_NAME.test(name));
   const isReal = ({ name, peerUrls }: Member): boolean =>
     hasNames ? !OWN_NAME.test(name) : peerUrls.some(url => peers.includes(url));
@@ -77,12 +77,12 @@ export function judgeStandby(
   return { clusterId, real, own };
 }
 
-/** Whether we have given it a database: it says of which source. */
+/** Returns true when we have given the standby a database: then the names of our members tell the source. */
 export function isFilled({ own }: StandbyCluster): boolean {
   return own.some(({ name }) => OWN_NAME.test(name));
 }
 
-/** Without a majority real members could be elected. Errors: STANDBY_MEMBERS. */
+/** Requires that our members are the majority, or a real member could be elected. Errors: STANDBY_MEMBERS. */
 export function requireMajority({ real, own }: StandbyCluster): void {
   if (own.length > real.length) return;
   throw unfit(`of its members ${real.length} are real and ${own.length} ours, which must be more`);
@@ -100,7 +100,7 @@ export function refuseEqualIds({ real }: StandbyCluster, source: readonly Member
   throw unfit(text);
 }
 
-/** All members as the standby is to know them: ours with the source in their names. */
+/** Lists all members as the standby is to know them: ours with the source's ID in their names. */
 export function listOf({ real, own }: StandbyCluster, source: bigint): readonly Member[] {
   const named = own.map((member, i) => ({
     ...member,
@@ -109,12 +109,12 @@ export function listOf({ real, own }: StandbyCluster, source: bigint): readonly 
   return [...real, ...named];
 }
 
-/** How many views have the members of this one. */
+/** Counts the views that list the same members as this one. */
 function alike(views: readonly ClusterView[], { members }: ClusterView): number {
   return views.filter(other => isSameSet(other.members, members)).length;
 }
 
-/** Whether two lists name members with the same IDs at the same addresses. */
+/** Returns true when two lists name members with the same IDs at the same addresses. */
 export function isSameSet(some: readonly Member[], others: readonly Member[]): boolean {
   const text = (members: readonly Member[]): string =>
     members

@@ -8,7 +8,7 @@ import {
 } from '../promote/types.ts';
 import { type LedStandby, StandbyCutOver } from './cut-over.ts';
 
-/** Errors: CONFIG_INVALID for what has no meaning here. */
+/** Refuses options that have no meaning with --mode=replica. Errors: CONFIG_INVALID. */
 function refuseForeign({ check, bumpMargin, leaseGrace }: PromotionRequest): void {
   const flags = [
     ...(check ? ['--check'] : []),
@@ -20,7 +20,7 @@ function refuseForeign({ check, bumpMargin, leaseGrace }: PromotionRequest): voi
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
-/** The request that finishes what a former process has begun: there is no way back. */
+/** The request that finishes a promotion that a former process has begun: there is no way back. */
 const FINISH: PromotionRequest = {
   dryRun: false,
   acceptLoss: true,
@@ -52,7 +52,7 @@ export class StandbyCutOverQueue {
     return this.#current;
   }
 
-  /** Begins one, or joins the one under way. Errors: PROMOTE_UNDER_WAY, PROMOTE_SOURCE_SILENT. */
+  /** Begins a promotion, or joins the one under way. Errors: PROMOTE_UNDER_WAY, PROMOTE_SOURCE_SILENT. */
   begin(request: PromotionRequest): PromotionStatus {
     const { standby, logger, signal } = this.#options;
     refuseForeign(request);
@@ -74,7 +74,7 @@ export class StandbyCutOverQueue {
     return promotion.status;
   }
 
-  /** Does what a former process has left to do. */
+  /** Finishes the promotion that a former process has begun. */
   finish(): void {
     if (this.#current === undefined) this.begin(FINISH);
   }

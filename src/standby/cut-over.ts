@@ -16,7 +16,7 @@ const STRAGGLER_MS = 10_000;
 const HELD_MS = 200;
 const LEAVE_MS = 15_000;
 
-/** What a promotion does with the standby and the source, in this order. */
+/** The standby and the source as a promotion uses them; the methods are in the order of use. */
 export interface LedStandby {
   readonly clusterId: bigint;
   /** Peer URLs of the real members. */
@@ -24,26 +24,26 @@ export interface LedStandby {
   readonly silentMs: number | undefined;
   readonly received: number;
   readonly committed: number;
-  /** What a majority of the standby has of the source. */
+  /** The last entry of the source that a majority of the standby has. */
   readonly confirmed: number;
-  /** False = it takes a word of the source to lead the standby, or most of its members are away. */
+  /** False = we need an answer of the source before we can lead the standby, or most of its members are away. */
   readonly isLeading: boolean;
-  /** Our data directory has all that the standby's log speaks of. */
+  /** True when our data directory has all entries of the source that the standby's log refers to. */
   readonly isWhole: boolean;
-  /** A majority of the members has all that is known. */
+  /** True when a majority of the members has all known entries. */
   readonly isSafe: boolean;
-  /** All members that are there have it. */
+  /** True when all connected members have all known entries, too. */
   readonly isLevel: boolean;
-  /** The following has ended for good: in this process, or in one before. */
+  /** True when the standby has stopped following the source for good, in this process or an earlier one. */
   readonly hasEnded: boolean;
-  /** The last entry of the source that the standby gets; undefined = it follows. */
+  /** The last entry of the source that the standby gets; undefined = the standby still follows. */
   readonly endedAt: number | undefined;
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
-  /** Entries behind `index` with which clients wrote to the source, other than through the standby; undefined = not known. */
+  /** Counts clients' writes to the source after `index`, except those through the standby; undefined = not known. */
   writesAfter(index: number): Promise<number | undefined>;
   holdWrites(): void;
   releaseWrites(): void;
-  /** @param isSourceLost it may have given out revisions that never came: they are left out */
+  /** @param isSourceLost true = the source may have given out revisions that never came: they are skipped */
   end(isSourceLost: boolean, signal: AbortSignal): Promise<void>;
   /** Resolves when a real member leads, and ours are gone. */
   giveAway(signal: AbortSignal): Promise<void>;
@@ -58,8 +58,8 @@ export interface StandbyCutOverOptions {
 }
 
 /**
- * Has the standby go its own way: the source is asked where it stands, writes wait until the standby has all of it, and a real member leads.
- * Clients that are there already wait for some tenths of a second.
+ * Promotes the standby: the source is asked for its commit index, writes wait until the standby has all entries, and a
+ * real member leads. Clients that already use the standby wait for some tenths of a second.
  */
 export class StandbyCutOver {
   readonly request: PromotionRequest;
@@ -71,9 +71,9 @@ export class StandbyCutOver {
   /** Undefined = clients are not let in yet. */
   #promotedAt: Date | undefined;
   #seconds: number | undefined;
-  /** The source's own clients still write, and the loss was accepted. */
+  /** True when the source's own clients still write, and the loss was accepted. */
   #isSourceWritten = false;
-  /** Writes that the source took behind the end, until our seat was gone; undefined = not known. */
+  /** Writes that the source took between the end of replication and the removal of our seat; undefined = not known. */
   #missed: number | undefined;
   #seat: string | undefined;
   #hindrances: readonly Remark[] = [];
@@ -88,7 +88,7 @@ export class StandbyCutOver {
     return this.#step === 'done' || this.#step === 'refused';
   }
 
-  /** undefined = that of the standby. */
+  /** The phase to show in the status; undefined = the standby's own phase. */
   get phase(): Phase | undefined {
     if (this.#step === 'refused' || this.request.dryRun) return undefined;
     return this.#promotedAt === undefined ? 'promoting' : 'promoted';
@@ -138,7 +138,7 @@ export class StandbyCutOver {
     return texts.filter(text => text !== false).map(text => ({ text }));
   }
 
-  /** False when the standby has a history of its own, or all is over. */
+  /** Calls the promotion off. Returns false when the standby has a history of its own, or the promotion is over. */
   callOff(): boolean {
     if (this.hasEnded || this.#step === 'ending replication') return false;
     const text = 'called off before the standby went its own way';
@@ -146,7 +146,7 @@ export class StandbyCutOver {
     return true;
   }
 
-  /** Never rejects: how it has ended is in the status. */
+  /** Runs the promotion. Never rejects: the outcome is in the status. */
   async run(until: AbortSignal): Promise<void> {
     const { standby, logger } = this.#options;
     const signal = AbortSignal.any([until, this.#calledOff.signal]);
@@ -179,7 +179,7 @@ export class StandbyCutOver {
     }
   }
 
-  /** Never rejects: the standby leads itself by now. */
+  /** Counts the source's writes that the standby did not get. Never rejects: the standby leads itself by now. */
   async #countMissed(): Promise<void> {
     const { standby, logger } = this.#options;
     if (!this.#isSourceAnswering || standby.endedAt === undefined) return;
@@ -189,7 +189,7 @@ export class StandbyCutOver {
     });
   }
 
-  /** Says what became of our seat in the source. Never rejects: clients are at the standby by now. */
+  /** Gives up our seat in the source, and says how that went. Never rejects: clients are at the standby by now. */
   async #leave(until: AbortSignal): Promise<string> {
     const { standby, logger } = this.#options;
     try {
@@ -200,7 +200,10 @@ export class StandbyCutOver {
     return 'not seen to go: `etcd-syncer leave` gives it up';
   }
 
-  /** Has the standby come to what the source has, with nobody writing there. Errors: PROMOTE_..., the signal's reason. */
+  /**
+   * Waits until the standby has all that the source has, with nobody writing there. Errors: PROMOTE_..., the signal's
+   * reason.
+   */
   async #level(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
     const { acceptLoss, dryRun } = this.request;
@@ -225,7 +228,7 @@ export class StandbyCutOver {
     if (second !== undefined) await this.#reach(second, HELD_MS, signal);
     const last = await standby.readIndex(ASK_MS, signal);
     if (second === undefined || last === undefined) {
-      // It may have acknowledged writes since it answered first.
+      // The source may have acknowledged writes since its first answer.
       this.#isSourceAnswering = false;
       const text = 'the source has fallen silent while it was asked where it stands';
       if (!acceptLoss) throw this.#refused(new SyncerError('PROMOTE_SOURCE_SILENT', text));
@@ -236,7 +239,10 @@ export class StandbyCutOver {
     await this.#refuseWritten(quietUpTo);
   }
 
-  /** Errors: PROMOTE_SOURCE_WRITTEN when the source's own clients have written behind `index`, unless the loss is accepted. */
+  /**
+   * Errors: PROMOTE_SOURCE_WRITTEN when the source's own clients have written after `index`, unless the loss is
+   * accepted.
+   */
   async #refuseWritten(index: number): Promise<void> {
     // Entries that can't be counted any more were many.
     const writes = (await this.#options.standby.writesAfter(index)) ?? 'many';
@@ -247,7 +253,7 @@ export class StandbyCutOver {
     throw this.#refused(new SyncerError('PROMOTE_SOURCE_WRITTEN', text));
   }
 
-  /** Without a word of the source: what is here is all there is. Who does not lead the standby brings it level behind its end. */
+  /** Brings members level with our log while the source is silent. If we do not lead, that is done after `end`. */
   async #levelAlone(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
     if (standby.isLeading) await this.#reach(standby.committed, STRAGGLER_MS, signal);
@@ -259,8 +265,8 @@ export class StandbyCutOver {
   }
 
   /**
-   * Waits until all members have the source's entry `index`; when a majority has it, for the others no longer than so: they may hang, or need a
-   * database that nobody can give them.
+   * Waits until all members have the source's entry `index`. Once a majority has it, the others get no more than
+   * `patienceMs` in all: they may hang, or need a database that nobody can give them.
    */
   async #reach(index: number, patienceMs: number, signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;

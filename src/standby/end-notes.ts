@@ -3,9 +3,9 @@ import type { DataDir } from '../data/data-dir.ts';
 import { errorText, SyncerError } from '../ops/errors.ts';
 
 /**
- * Writes down that the standby is not as the source: whoever starts us again after a failure must not have us go on. What we
- * know of its log goes, so that all members begin anew when somebody removes the note. Returns the error to end with. Never
- * rejects.
+ * Writes down that the standby differs from the source, so that a restart after the failure does not go on. The record
+ * of the standby's log is removed, so that all members begin anew when somebody removes the note. Returns the error to
+ * end with. Never rejects.
  */
 export async function noteDiverged(
   { standby, standbyDiverged }: DataDir,
@@ -26,7 +26,7 @@ export async function notePromoted({ standbyPromoted }: DataDir): Promise<void> 
   await standbyPromoted.write(`promoted at ${new Date().toISOString()}`);
 }
 
-/** Errors: STANDBY_DIVERGED and STANDBY_REMOVED when it was noted, DATA_DIR. */
+/** Refuses to start after a noted divergence or promotion. Errors: STANDBY_DIVERGED, STANDBY_REMOVED, DATA_DIR. */
 export async function refuseEnded({ standbyDiverged, standbyPromoted }: DataDir): Promise<void> {
   for (const [slot, code] of [
     [standbyDiverged, 'STANDBY_DIVERGED'],

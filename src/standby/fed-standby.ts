@@ -36,9 +36,9 @@ import {
   refuseVersions,
 } from './versions.ts';
 
-/** Members may be replaced by others of another line. */
+/** Interval of comparing the releases of both sides: members may be replaced by others of another minor release. */
 const VERSIONS_MS = 5_000;
-/** Between two looks at who is in the standby, and while somebody changes that. */
+/** Intervals of reading the standby's list of members: normally, and while a change of members is under way. */
 const MEMBERS_MS = 10_000;
 const CHANGED_MS = 500;
 const LOOK_MS = 5;
@@ -53,9 +53,9 @@ export interface FedStandbyOptions {
   readonly storage: Storage;
   readonly seat: Seat;
   readonly cluster: StandbyCluster;
-  /** Nothing is heard of the source, nor wanted: all there is to it is our log, which does not change. */
+  /** True when we run without contact to the source: all that we have of it is our log, which does not change. */
   readonly isAlone: boolean;
-  /** Told to stop. */
+  /** Aborted when we are told to stop. */
   readonly signal: AbortSignal;
 }
 
@@ -70,7 +70,7 @@ export class FedStandby implements LedStandby {
   readonly #end = new AbortController();
   /** Aborted when the standby has removed our last member. */
   readonly #removed = new AbortController();
-  /** To members of both sides. */
+  /** HTTP client for the peer ports of both clusters. */
   readonly #http: PeerHttp;
   readonly #members: MembersWatch;
   #lookedMs = performance.now();
@@ -78,9 +78,9 @@ export class FedStandby implements LedStandby {
   #successor: StandbyCluster | undefined;
   #mayDiffer = false;
   #checksNestedRights = false;
-  /** The source can't be told anything on our seat. */
+  /** True when our seat has no connection to the source, so nothing can be sent on it. */
   #isCutOff: boolean;
-  /** What ended it; undefined = it was told to stop. */
+  /** The error that ended the feeding; undefined = we were told to stop. */
   #failure: SyncerError | undefined;
 
   private constructor(options: FedStandbyOptions, record: LeaderRecord | undefined) {
@@ -195,13 +195,13 @@ export class FedStandby implements LedStandby {
     const { config, seat, cluster } = options;
     const of = { source: seat.clusterId, standby: cluster.clusterId };
     const record = await readRecord(config.dataDir.standby, of);
-    // Ours may be removed already when it is being given away.
+    // Our members may be removed already when the standby is being given away.
     if (record?.ended === undefined) requireMajority(cluster);
     if (config.forwardWrites) refuseEqualIds(cluster, seat.others);
     return new FedStandby(options, record);
   }
 
-  /** The standby has other members than it had: it is to be fed anew. */
+  /** The standby with its new members, when they have changed: it is to be fed anew. */
   get successor(): StandbyCluster | undefined {
     return this.#successor;
   }
@@ -294,8 +294,8 @@ export class FedStandby implements LedStandby {
   }
 
   /**
-   * Takes nothing more from the source. A former process of ours may have died before it wrote down how far the source had committed: members have
-   * so much, and may have all that our log holds.
+   * Takes nothing more from the source. A former process of ours may have died before it wrote down how far the source
+   * had committed: members may have been sent all that our log holds, so all of it counts as committed.
    */
   async #cutOff(): Promise<void> {
     const { isAlone, storage } = this.#options;
@@ -307,7 +307,7 @@ export class FedStandby implements LedStandby {
     this.node.committed(storage.log.lastIndex);
   }
 
-  /** Revisions to leave out, by what a former process has heard when nothing was heard in this one. */
+  /** Returns how many revisions to skip; if this process has not heard the source, by what a former one noted. */
   async #revisionsToSkip(): Promise<number> {
     const { rate, sinceLevelMs } = this.link.leaderCommit;
     if (sinceLevelMs !== undefined) return revisionsToSkip(rate, sinceLevelMs / 1_000);
@@ -343,7 +343,7 @@ export class FedStandby implements LedStandby {
       await this.node.giveAway(until);
       while (!removed.aborted) await pause(LOOK_MS, signal);
     } catch (error) {
-      // A former process has come so far, and no member that we have asked knew it yet.
+      // Our members were removed already by a former process, and no member that we asked knew it yet.
       if (!removed.aborted || signal.aborted) throw error;
     }
   }
@@ -356,7 +356,7 @@ export class FedStandby implements LedStandby {
           () => false,
         )
       : await this.link.leave(timeoutMs, signal);
-    // The last step: whoever starts us before does all again that is not done.
+    // This comes last: a restart before it repeats every step that is not done.
     await notePromoted(config.dataDir);
     return isGone;
   }
@@ -366,7 +366,7 @@ export class FedStandby implements LedStandby {
     return this.#lag.lagMs(performance.now()) / 1_000;
   }
 
-  /** Feeds it until told to stop. Errors: what ended it before. */
+  /** Feeds the standby until told to stop. Errors: any failure that ends the feeding earlier. */
   async run(): Promise<void> {
     const { signal, logger, isAlone } = this.#options;
     let comparing: Promise<void> | undefined;
@@ -398,7 +398,7 @@ export class FedStandby implements LedStandby {
     return this.cluster.own[0].id;
   }
 
-  /** What the members of the standby run, as far as they have told. */
+  /** The releases that the members of the standby run, as far as they have told. */
   get #running(): readonly string[] {
     const { versions } = this.standby;
     return this.cluster.real
@@ -475,7 +475,7 @@ export class FedStandby implements LedStandby {
   }
 
   #fail(error: SyncerError): void {
-    // The standby leads itself: whatever ends, our seat first of all, was to end.
+    // The standby leads itself: failures are expected now, first of all the end of our seat.
     if (this.#removed.signal.aborted) return;
     this.#failure ??= error;
     this.#end.abort();

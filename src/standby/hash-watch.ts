@@ -4,7 +4,7 @@ import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
 import { formatId, type PeerHttp, peerUrl } from '../transport/peer-http.ts';
 
-/** Members compact in the background, and know the hash of what is left when that is over. */
+/** Wait after a compaction: members compact in the background, and know the hash only when that is over. */
 const AFTER_COMPACTION_MS = 10_000;
 const LOOK_MS = 1_000;
 /** How long a member of the standby may be behind what is compared. */
@@ -20,28 +20,28 @@ export interface HashWatchOptions {
   readonly http: PeerHttp;
   readonly source: HashedCluster;
   readonly standby: HashedCluster;
-  /** Between two comparisons of all keys; 0 = only what compactions leave is compared. */
+  /** Pause between two comparisons of all keys; 0 = hashes are compared only after compactions. */
   readonly intervalSeconds: number;
   readonly logger: Logger;
-  /** Something that an operator should know of; it goes on. */
+  /** Reports an error that an operator should know of, and that does not stop us. */
   readonly report: (error: SyncerError) => void;
-  /** A member of the standby is not as the source. */
+  /** Called when a member of the standby differs from the source. */
   readonly onDiverged: (error: SyncerError) => void;
   readonly signal: AbortSignal;
 }
 
-/** The hash of all keys up to a revision, without what was compacted before another. */
+/** The hash of all keys up to `revision`, without the history before `compacted`. */
 interface Hash {
   readonly hash: number;
   readonly revision: number;
-  /** The member's newest. */
+  /** The member's current revision. */
   readonly current: number;
   readonly compacted: number;
 }
 
 /**
- * Compares the hashes of source and standby, which etcd's members tell each other at their peer ports. At each compaction they are there
- * already, and cost nothing; in between a member has to read all its keys.
+ * Compares the hashes of source and standby, which etcd's members tell each other at their peer ports. After a
+ * compaction a member has the hash ready, at no cost; in between a member has to read all its keys.
  */
 export class HashWatch {
   readonly #options: HashWatchOptions;
@@ -56,14 +56,14 @@ export class HashWatch {
     this.#options = options;
   }
 
-  /** Comparisons that went through, and when the last one did. */
+  /** The number of successful comparisons, and the time of the last one. */
   get done(): { readonly count: number; readonly at: Date | undefined } {
     return { count: this.#compared, at: this.#lastSuccess };
   }
 
   /**
-   * The newest revision of the standby. Its members read all their keys for it, unless they were compacted since we know them. Errors:
-   * STANDBY_UNREACHABLE when most of them do not tell.
+   * Returns the newest revision of the standby. Its members read all their keys for it, unless they have the hash of a
+   * compaction that we saw. Errors: STANDBY_UNREACHABLE when most of them do not tell.
    */
   async highestRevision(): Promise<number> {
     const { standby } = this.#options;
@@ -80,18 +80,18 @@ export class HashWatch {
     throw new SyncerError('STANDBY_UNREACHABLE', text);
   }
 
-  /** The source's log has a compaction. It may have been refused: then no member has a hash of it. */
+  /** Notes a compaction in the source's log. It may have been refused: then no member has a hash of it. */
   compacted(revision: number): void {
     if (this.#lastCompaction >= revision) return;
     this.#lastCompaction = revision;
-    // Who waits for long has the newest compared, which holds all before it.
+    // At most two compactions wait: the hash of the newest covers all before it.
     this.#compactions = [
       ...this.#compactions.slice(-1),
       { revision, fromMs: performance.now() + AFTER_COMPACTION_MS },
     ];
   }
 
-  /** Until the signal. */
+  /** Compares hashes until the signal is aborted. */
   async run(): Promise<void> {
     const { signal, logger, intervalSeconds } = this.#options;
     while (!signal.aborted) {
@@ -121,11 +121,11 @@ export class HashWatch {
     const hashes: (readonly [Member, Hash])[] = [];
     for (const member of standby.members()) {
       const hash = await this.#ask(standby, member, revision).catch(() => undefined);
-      // A member that computes it now was restarted since, or is not through.
+      // A member without the stored hash was restarted since, or has not finished compacting.
       if (hash !== undefined && isLeft(hash)) hashes.push([member, hash]);
     }
     if (hashes.length === 0) return;
-    // The source is asked only for what the others had ready: it has compacted before them.
+    // The source is asked only for a hash that standby members had ready: it has compacted before them.
     const expected = await this.#askAny(source, revision);
     if (isLeft(expected)) await this.#judge(hashes, expected);
   }
@@ -141,7 +141,7 @@ export class HashWatch {
           hashes.push([member, await this.#ask(standby, member, expected.revision)]);
           break;
         } catch {
-          // It has yet to come so far, or is away.
+          // The member has not reached the revision yet, or is away.
           if (performance.now() >= untilMs) break;
           await pause(LOOK_MS, signal);
         }
@@ -151,7 +151,7 @@ export class HashWatch {
   }
 
   async #judge(hashes: readonly (readonly [Member, Hash])[], expected: Hash): Promise<void> {
-    // Where one has compacted since they have other keys to count.
+    // Hashes with different compact revisions cover different keys.
     const comparable = hashes.filter(([, { compacted }]) => compacted === expected.compacted);
     for (const [{ id, name }, { hash }] of comparable) {
       if (hash === expected.hash || (await this.#isDivided(hash, expected))) continue;
@@ -167,7 +167,7 @@ export class HashWatch {
     this.#options.logger.debug(facts, 'the standby has the hash of the source');
   }
 
-  /** Whether members of the source differ from each other, and one is as the standby. */
+  /** Returns true when members of the source differ from each other, and one has the standby's hash. */
   async #isDivided(hash: number, { revision, compacted }: Hash): Promise<boolean> {
     const { source, report } = this.#options;
     const answers = await Promise.allSettled(

@@ -10,7 +10,7 @@ export interface MembersWatchOptions {
   /** --standby-peers */
   readonly peers: readonly string[];
   readonly source: bigint;
-  /** Whether a member has what we have: others list members of before. */
+  /** Returns true when a member follows our log: other members may have an old list of members. */
   readonly isFollowing: (member: bigint) => boolean;
   readonly logger: Logger;
 }
@@ -23,7 +23,10 @@ export class MembersWatch {
     this.#options = options;
   }
 
-  /** The standby as all its members list it that follow; undefined = it is as we know it, or they do not agree yet. Never rejects. */
+  /**
+   * Returns the standby as all following members list it; undefined = it is unchanged, or they do not agree yet. Never
+   * rejects.
+   */
   async look(): Promise<StandbyCluster | undefined> {
     const { http, cluster, peers, source, isFollowing, logger } = this.#options;
     const asked = cluster.real.filter(({ id }) => isFollowing(id));

@@ -1,17 +1,18 @@
 import { Writer } from '../wire/cursor.ts';
 
-/** A source that died without a word may have given out so many revisions that never came here. */
+/** Fewest revisions to skip: a source that died silently may have given out this many that never came here. */
 const LEAST = 1_000;
-/** Members apply them in some seconds. */
+/** Most revisions to skip: members apply this many in some seconds. */
 const MOST = 100_000;
-/** Who may do all, should auth be on; of what revision the rights were read is no matter when it is the newest. */
+/** The user of these requests, in case auth is on. The highest auth revision is never refused as too old. */
 const ROOT = { name: 'root', authRevision: Number.MAX_SAFE_INTEGER };
 
 /**
- * How many revisions to leave out after the loss of a source: twice what it may have given out since all it had was here.
+ * Returns how many revisions to skip after the loss of a source: twice what it may have given out since we last had all
+ * its entries.
  *
  * @param rate entries a second; undefined = not known
- * @param silentSeconds since it was known to be here
+ * @param silentSeconds time since we were last known to have all its entries
  */
 export function revisionsToSkip(rate = 0, silentSeconds = 0): number {
   return Math.min(MOST, Math.max(LEAST, Math.ceil(2 * rate * (silentSeconds + 1))));
@@ -19,21 +20,22 @@ export function revisionsToSkip(rate = 0, silentSeconds = 0): number {
 
 export interface SkippedRevisions {
   readonly count: number;
-  /** The standby's revision before them, or a little less. */
+  /** The standby's revision before the skip, or a little less. */
   readonly revision: number;
-  /** Is there in between. */
+  /** The key that is put to raise the revision, and deleted at the end. */
   readonly key: Uint8Array;
-  /** Who may have raised an alarm. */
+  /** Members of the source, which may have raised a NOSPACE alarm. */
   readonly sourceMembers: readonly bigint[];
   readonly requestId: () => bigint;
 }
 
 /**
- * Requests that raise the standby's revision by `count`, one each, and compact what was before: whoever comes with a revision of the source that
- * never was here is told so, and reads anew. No old revision is taken for a new one.
+ * Returns requests that raise the standby's revision by `count`, one each, and compact all before: a client that comes
+ * with a revision of the source that never was here is told "compacted", and reads anew. No old revision is taken for a
+ * new one.
  *
- * A source that was out of space has its alarm here, too, and nothing could be written: it is taken back. Members that lack space
- * themselves raise their own.
+ * A source that was out of space has its alarm here, too, which would block all writes: the alarm is cleared. Members
+ * that lack space themselves raise their own.
  */
 export function skipRevisions({
   count,

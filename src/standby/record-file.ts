@@ -13,18 +13,18 @@ const LOGIN_TAG = Buffer.of(0xa2, 0x3f);
 export interface RecordOf {
   readonly source: bigint;
   readonly standby: bigint;
-  /** Ours in the source, by which the standby came to have what it has. */
+  /** Our member ID in the source: the seat through which the standby got its entries. */
   readonly seat: bigint;
-  /** Members of the source, for when it tells none any more. */
+  /** IDs of the source's members, for when the source no longer answers. */
   readonly members: readonly bigint[];
 }
 
-/** What has to be known before both clusters are met. */
+/** The part of the record that is needed before both clusters are contacted. */
 export interface RecordHead {
-  /** undefined = an older release has written it. */
+  /** Our member ID in the source; undefined = an older release has written the record. */
   readonly seat: bigint | undefined;
   readonly members: readonly bigint[];
-  /** The standby was to go its own way: there is no way back. */
+  /** True when the standby's promotion has passed the point of no return. */
   readonly hasEnded: boolean;
 }
 
@@ -41,7 +41,7 @@ export async function readRecordHead(path: string): Promise<RecordHead | undefin
 }
 
 /**
- * Reads what was written down of the standby's log. undefined = there is nothing, or nothing that can be gone on with: a record of other
+ * Reads the record of the standby's log. undefined = there is none, or none that can be used: a record of other
  * clusters, of other rules, or a damaged one. Errors: DATA_DIR when the file can't be read.
  */
 export async function readRecord(
@@ -54,7 +54,7 @@ export async function readRecord(
   return isKnown && isRecord(record) ? record : undefined;
 }
 
-/** undefined = there is none, or it is damaged. Errors: DATA_DIR when the file can't be read. */
+/** undefined = the file is missing or damaged. Errors: DATA_DIR when the file can't be read. */
 async function readJson(path: string): Promise<Record<string, unknown> | undefined> {
   let text: string | undefined;
   try {
@@ -72,7 +72,7 @@ async function readJson(path: string): Promise<Record<string, unknown> | undefin
   }
 }
 
-/** Writes it durably. Errors: DATA_DIR. */
+/** Writes the record durably. Errors: DATA_DIR. */
 export async function writeRecord(path: string, of: RecordOf, record: LeaderRecord): Promise<void> {
   const text = JSON.stringify(
     {
@@ -95,8 +95,8 @@ export async function writeRecord(path: string, of: RecordOf, record: LeaderReco
 }
 
 /**
- * An entry of ours as it is written down. A login holds the token that a client gets: a member that is given an empty entry in its
- * place does not know the token, and has the client log in again.
+ * Returns an entry of ours as it is written down. A login is stored empty, as it holds a client's token: a member that
+ * is given the empty entry does not know the token, and has the client log in again.
  */
 function keptOf(data: Uint8Array): Buffer {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
@@ -106,7 +106,7 @@ function keptOf(data: Uint8Array): Buffer {
   return isLogin ? Buffer.alloc(0) : bytes;
 }
 
-/** A number that is none would be a place. */
+/** Checks the numbers of a record: an invalid one would be used as a place in the log. */
 function isRecord(value: unknown): value is LeaderRecord {
   const { term, places, ended = 0, owed = 0 } = (value ?? {}) as Partial<LeaderRecord>;
   if (!isPlace(term) || !isPlace(ended) || !isPlace(owed)) return false;

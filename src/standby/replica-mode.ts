@@ -44,8 +44,8 @@ type Parts = Pick<FedStandbyOptions, 'source' | 'storage' | 'cluster'>;
 type FedParts = Parts & Pick<FedStandbyOptions, 'seat' | 'isAlone' | 'signal'>;
 
 /**
- * What `run --mode=replica` is: takes the seat, leads the standby and gives it the source's log, until it is told to stop or meets an error that
- * a retry can't fix. Owns the data directory's lock, the HTTP port, metrics and the last errors.
+ * Runs `run --mode=replica`: takes the seat, leads the standby and gives it the source's log, until it is told to stop
+ * or meets an error that a retry can't fix. Owns the data directory's lock, the HTTP port, metrics and the last errors.
  */
 export class ReplicaMode {
   readonly #config: Config;
@@ -120,7 +120,7 @@ export class ReplicaMode {
       const lock = await dataDir.lock();
       try {
         await refuseEnded(dataDir);
-        // The standby needs no word of it: nothing is sent there any more.
+        // The standby need not be told of a lost history: nothing is sent there any more.
         await inOneHistory(
           dataDir,
           () => this.#follow(),
@@ -181,7 +181,7 @@ export class ReplicaMode {
     const identity = await this.#config.dataDir.identity.read();
     const known = identity && head && formerSeat(identity, head.members);
     if (known !== undefined && head?.hasEnded === true) {
-      // What is left to do needs no source, which may be dead.
+      // The rest of the promotion needs no source, which may be dead.
       await this.#feed({ ...parts, seat: known, isAlone: true, signal });
       return;
     }
@@ -189,7 +189,7 @@ export class ReplicaMode {
     if (seat === undefined) return;
     const former = head?.seat ?? identity?.memberId;
     if (former !== undefined) {
-      // Places in the standby's log are counted from entries of the source: it has to be the one that it was.
+      // Places in the standby's log are counted from entries of the source: it has to have the same history as before.
       await retry(() => expectFormerSeat({ ...source, ...this.#config, seat, former, signal }), {
         logger: this.#logger,
         signal,
@@ -201,8 +201,8 @@ export class ReplicaMode {
   }
 
   /**
-   * Takes the seat, as long as that takes. While the source does not answer, the standby can be promoted without it: undefined = it was, and we
-   * were told to stop since.
+   * Takes the seat, as long as that takes. While the source does not answer, the standby can be promoted without it:
+   * undefined = it was promoted, and we were told to stop since.
    *
    * @param known the seat that we had before; undefined = none, or nothing is known of the standby
    */
@@ -228,7 +228,7 @@ export class ReplicaMode {
       const life = this.#feed({ ...parts, seat: known, isAlone: true, signal });
       alone = life.catch((failure: unknown) => seeking.abort(failure));
     };
-    // A seat mostly takes the only place for a learner: not before it can be of use.
+    // A seat mostly takes the only place for a learner: take it only when we can use it.
     const ready = async (): Promise<void> => {
       await stopAlone();
       if (isPromoted()) throw new SyncerError('STANDBY_REMOVED', 'the standby was promoted');
@@ -250,7 +250,7 @@ export class ReplicaMode {
     return undefined;
   }
 
-  /** Until the signal, or an error: whoever is in the standby. */
+  /** Feeds the standby until the signal or an error, and begins anew whenever its members change. */
   async #feed(parts: FedParts): Promise<void> {
     const { signal } = parts;
     let next: StandbyCluster | undefined = parts.cluster;
@@ -322,7 +322,7 @@ export class ReplicaMode {
   }
 }
 
-/** The seat as it was when the source was there last. */
+/** Rebuilds the seat as it was at the last contact with the source. */
 function formerSeat({ clusterId, memberId, peerUrls }: Identity, members: readonly bigint[]): Seat {
   const others = members.map(id => ({
     id,

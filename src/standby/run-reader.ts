@@ -10,7 +10,7 @@ import type { Run } from './core/places.ts';
 import { publishedBy } from './core/proposal.ts';
 import { rewritten } from './core/rewrite.ts';
 
-/** etcd's own leaders send as many bytes at once. */
+/** Bytes read for one append: as many as etcd's own leaders send at once. */
 const BATCH_BYTES = 1024 * 1024;
 const COMPACTION_TAG = 0x3a;
 
@@ -19,9 +19,9 @@ export interface RunReaderOptions {
   readonly log: SegmentedLog;
   /** All members of the standby, real ones and ours. */
   readonly memberIds: readonly bigint[];
-  /** All real members check rights within nested transactions. */
+  /** Returns true when all real members check rights within nested transactions. */
   readonly checksNestedRights: () => boolean;
-  /** Members are given a compaction of the source. */
+  /** Called when a compaction of the source is read for a member. */
   readonly onCompaction: (revision: number) => void;
 }
 
@@ -33,7 +33,10 @@ export class RunReader {
     this.#options = options;
   }
 
-  /** The data of the first entries of a run; undefined = our log begins behind it. Errors: LOG_DAMAGED, STANDBY_ENTRY, STANDBY_VERSION. */
+  /**
+   * The data of the first entries of a run; undefined = our log no longer has them. Errors: LOG_DAMAGED, STANDBY_ENTRY,
+   * STANDBY_VERSION.
+   */
   async read(run: Run): Promise<readonly Uint8Array[] | undefined> {
     if (run.kind === 'own') {
       if (run.type !== EntryType.Normal) return run.data;
@@ -45,7 +48,7 @@ export class RunReader {
     try {
       entries = await log.read(run.from, run.from + run.count - 1, BATCH_BYTES);
     } catch (error) {
-      // It was trimmed, or begins anew behind a snapshot of the source.
+      // The log was trimmed meanwhile, or begins anew after a snapshot of the source.
       if (run.from <= log.base.index) return undefined;
       throw error;
     }
@@ -64,8 +67,8 @@ export class RunReader {
   }
 
   /**
-   * One that was removed has published its name before. Who has got a database since does not know it, and would end by that; for all others it is
-   * of no matter any more.
+   * Returns false for an entry that publishes the name of a member that was removed since. A member that got a database
+   * after the removal does not know that member, and would crash; for all others the entry no longer matters.
    */
   #isOfMember(data: Uint8Array): boolean {
     const named = publishedBy(data);

@@ -32,16 +32,16 @@ export interface StandbyNodeOptions
     Pick<RunReaderOptions, 'onCompaction' | 'checksNestedRights'> {
   /** Our member that speaks. */
   readonly id: bigint;
-  /** Others of ours. */
+  /** Our other members. */
   readonly others: readonly bigint[];
   readonly record: LeaderRecord | undefined;
   readonly write: (record: LeaderRecord) => Promise<void>;
   readonly paths: ReadonlyMap<bigint, MemberPath>;
   /** Proposes a client's write to the source; undefined = it is refused. */
   readonly forward: ((data: Uint8Array) => void) | undefined;
-  /** A new one for each request of ours. */
+  /** Returns a new ID for each request of ours. */
   readonly requestId: () => bigint;
-  /** Something that an operator should know of; it goes on. */
+  /** Reports an error that an operator should know of, and that does not stop us. */
   readonly report: (error: SyncerError) => void;
   readonly onFailed: (error: SyncerError) => void;
   readonly maxLogBytes: number;
@@ -68,7 +68,7 @@ export class StandbyNode {
   readonly #full = new Set<bigint>();
   /** When a change of members was made last. */
   #changedMs = Number.NEGATIVE_INFINITY;
-  /** Writes of clients that wait for what becomes of the standby; undefined = they do not. */
+  /** Clients' writes that wait for the outcome of a promotion; undefined = writes are not held. */
   #held: Entry[] | undefined;
   #handOver: HandOver | undefined;
 
@@ -113,7 +113,7 @@ export class StandbyNode {
     this.leader.disconnected(id);
   }
 
-  /** A change of members may be on its way. */
+  /** True while a change of members may be under way. */
   get isChanging(): boolean {
     return performance.now() - this.#changedMs < CHANGE_MS;
   }
@@ -123,12 +123,12 @@ export class StandbyNode {
     this.#take(this.leader.add([data]));
   }
 
-  /** Has clients' writes wait: nothing more of the standby's gets into the source. */
+  /** Holds clients' writes: none is forwarded to the source any more. */
   holdWrites(): void {
     this.#held ??= [];
   }
 
-  /** They are done where they would have been. */
+  /** Stops holding writes, and handles the held ones as if they came now. */
   releaseWrites(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
@@ -136,7 +136,7 @@ export class StandbyNode {
   }
 
   /**
-   * Ends the following for good; what clients write from now on is the standby's own.
+   * Stops following the source for good; what clients write from now on is the standby's own.
    *
    * @param owed revisions to leave out before that: see `leaveOut`
    */
@@ -161,7 +161,10 @@ export class StandbyNode {
     this.#options.logger.warn(text);
   }
 
-  /** Removes all our members of the standby but the one that speaks, and has a real member lead. It is over when that one was removed, too. */
+  /**
+   * Removes all our members of the standby but the one that speaks, and has a real member lead. The hand-over is
+   * complete when our last member was removed, too.
+   */
   async giveAway(signal: AbortSignal): Promise<void> {
     const { requestId, others } = this.#options;
     this.releaseWrites();
@@ -171,7 +174,7 @@ export class StandbyNode {
       const { isLeading, term } = this.leader;
       if (!isLeading) continue;
       if (asked === leadershipOf(term)) break;
-      // What a former leadership has added may not have come to its members.
+      // Removals that a former leadership has added may not have reached the members.
       asked = leadershipOf(term);
       this.#take(this.leader.leave(others.map(id => removalOf(id, requestId()))));
     }
@@ -179,7 +182,10 @@ export class StandbyNode {
     this.#beginHandOver(members.find(({ match }) => match === end)?.id);
   }
 
-  /** All members have all, or a majority has, and others do not come to it: their disks hang, or nobody can give them a database. */
+  /**
+   * Waits until all members have all entries, or a majority has them and the others don't catch up in time: their disks
+   * hang, or nobody can give them a database.
+   */
   async #untilLevel(signal: AbortSignal): Promise<void> {
     for (let safeMs: number | undefined; this.#handOver === undefined; ) {
       if (this.leader.isEven) return;
@@ -190,7 +196,7 @@ export class StandbyNode {
     }
   }
 
-  /** Real members lead, or are about to: we only vote until ours is removed. */
+  /** Begins the hand-over: real members lead, or are about to, and we only vote until our last member is removed. */
   #beginHandOver(successor: bigint | undefined): void {
     if (this.#handOver !== undefined) return;
     const { id, others, requestId, logger } = this.#options;
@@ -235,7 +241,7 @@ export class StandbyNode {
 
   async #record(record: LeaderRecord): Promise<void> {
     try {
-      // Nobody tells these entries again.
+      // After the end, the source does not send these entries again.
       if (record.ended !== undefined) await this.#options.log.sync();
       await this.#options.write(record);
     } catch (error) {
@@ -285,7 +291,7 @@ export class StandbyNode {
     if (own.length > 0) this.#take(this.leader.add(own));
   }
 
-  /** It applies what the source has all the same, and raises the alarm with each entry. */
+  /** Reports a member above its quota, once. It still applies the source's entries, and raises the alarm with each. */
   #lacksSpace(member: bigint): void {
     if (this.#full.has(member)) return;
     this.#full.add(member);
@@ -294,8 +300,9 @@ export class StandbyNode {
   }
 
   /**
-   * Somebody wants to add, remove or move a member. Who is given a database at the time would not learn of it, and a second change may rest on the
-   * first: so one at a time, when all follow. FedStandby sees when members have it, and begins anew with them.
+   * Handles a request to add, remove or move a member. A member that is being given a database would miss the change,
+   * and a second change may rest on the first: so changes are made one at a time, when all members follow. FedStandby
+   * sees when members have applied one, and begins anew with them.
    */
   #changeMembers(data: Uint8Array): void {
     const { others, id, members, report, logger } = this.#options;
@@ -317,7 +324,7 @@ export class StandbyNode {
 
   /** Takes a write of a client of the standby. Its member answers it when the entry comes back with the log. */
   #write(entry: Entry): void {
-    // None may get a revision that the source has given out.
+    // No write may get a revision that the source has given out.
     if (this.leader.owed > 0 && this.#handOver === undefined) this.holdWrites();
     if (this.#held !== undefined) this.#held.push(entry);
     else if (this.#handOver !== undefined) this.#handOver.hold([entry]);
@@ -326,7 +333,10 @@ export class StandbyNode {
     else this.#refusals.add(entry.data);
   }
 
-  /** Questions that come while one is under way have to be asked again: writes may have been acknowledged meanwhile. */
+  /**
+   * Answers ReadIndex requests by asking the source. Requests that come meanwhile need a new question: writes may have
+   * been acknowledged since the last.
+   */
   async #answerReads(): Promise<void> {
     if (this.#isAsking) return;
     this.#isAsking = true;
@@ -377,7 +387,7 @@ export class StandbyNode {
     }
   }
 
-  /** All members that are there follow, and no database is on its way. */
+  /** True when all connected members follow, and no database is on its way. */
   get #isSettled(): boolean {
     const { members } = this.leader;
     return (
@@ -386,16 +396,16 @@ export class StandbyNode {
     );
   }
 
-  /** Frees what no member needs that is there: databases, and entries when the log is half full. */
+  /** Frees what no connected member needs: databases, and entries when the log is half full. */
   async #tidy(): Promise<void> {
     const { seeder, log, maxLogBytes } = this.#options;
-    // Whoever lacks entries when the following has ended can't be given a database of the source.
+    // After the end of following, a member that lacks entries can't be given a database of the source.
     if (!this.leader.isLeading || this.leader.hasEnded) return;
     try {
       if (this.#isSettled && seeder.newest !== undefined) await seeder.clear();
       const share = log.sizeBytes / maxLogBytes;
       if (share > FULL_SHARE) {
-        // A full log takes nothing more for anybody. Who hangs, or takes its database for long, gets another one.
+        // A full log stalls all members. A member that hangs, or is slow to take its database, gets a new database.
         await log.trim(this.leader.confirmed);
       } else if (share > TIDY_SHARE && this.#isSettled) {
         await log.trim(this.leader.neededFrom - 1);

@@ -16,7 +16,7 @@ export interface ReplicaStatusOptions {
   readonly promotion: StandbyCutOver | undefined;
 }
 
-/** The answer of /status with --mode=replica: what only the other mode has is zero. */
+/** The answer of /status with --mode=replica: fields that only the other mode has are zero. */
 export function replicaStatus(options: ReplicaStatusOptions): Status {
   const { phase, uptimeSeconds, errors, throughput, fed, promotion } = options;
   const empty = statusOf(phase, uptimeSeconds, errors, undefined, throughput);

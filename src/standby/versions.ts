@@ -8,7 +8,7 @@ import { Writer } from '../wire/cursor.ts';
 const FIRST_MINOR = 5;
 const LAST_MINOR = 7;
 
-/** Where members of the standby may differ from those of the source all the same: it is not theirs to decide, or changes no key. */
+/** Semantics in which standby and source may differ: the standby's members don't decide them, or no key changes. */
 const NO_MATTER: ReadonlySet<string> = new Set<keyof Semantics>([
   'stripTopLevelRanges',
   'updateNodeKeepsLearner',
@@ -17,16 +17,16 @@ const NO_MATTER: ReadonlySet<string> = new Set<keyof Semantics>([
   'v2Requests',
 ]);
 
-/** N.N, of which no member runs an older one. */
+/** Returns the oldest minor release among these versions, as N.N. */
 export function oldestLine(versions: readonly string[]): string {
   return `3.${Math.min(LAST_MINOR, ...versions.map(minorOf))}`;
 }
 
 /**
- * Whether members of the standby can apply what those of the source have in their log: they run the same line, or the next one, as while
- * first the standby is upgraded and then the source. Errors: STANDBY_VERSION.
+ * Ensures that members of the standby can apply the source's log: they must run the same minor release, or the next
+ * one, as during an upgrade that begins with the standby. Errors: STANDBY_VERSION.
  *
- * @param source what the source's members run, none as long as that is not known
+ * @param source the releases of the source's members; empty while they are not known
  */
 export function refuseVersions(source: readonly string[], standby: readonly string[]): void {
   const [theirs, ours] = [source, standby].map(versions => versions.map(minorOf)) as [
@@ -41,12 +41,15 @@ export function refuseVersions(source: readonly string[], standby: readonly stri
   throw new SyncerError('STANDBY_VERSION', text);
 }
 
-/** Whether all these releases check the rights of what a nested transaction does. */
+/** Returns true when all these releases check the rights of what a nested transaction does. */
 export function checkNestedRights(versions: readonly string[]): boolean {
   return versions.every(version => semanticsOf(version).nestedTxnAuth);
 }
 
-/** Whether some requests may come out otherwise at the standby: with auth on, and when the source is out of space. */
+/**
+ * Returns true when some requests may end differently at the standby: with auth on, and when the source is out of
+ * space.
+ */
 export function mayDiffer(source: readonly string[], standby: readonly string[]): boolean {
   const ways = [...source, ...standby].map(version =>
     JSON.stringify(Object.entries(semanticsOf(version)).filter(([name]) => !NO_MATTER.has(name))),
@@ -55,8 +58,8 @@ export function mayDiffer(source: readonly string[], standby: readonly string[])
 }
 
 /**
- * The cluster version that the members of a standby can have, when that is above the one that they do have: it is for their leader to raise
- * it. undefined = nothing is to be done.
+ * Returns the cluster version that the members of a standby can have, when it is above their current one: their leader
+ * has to raise it. undefined = nothing is to be done.
  *
  * @param current N.N.N, as members tell it
  */

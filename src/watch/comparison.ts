@@ -12,7 +12,7 @@ import type { Questions } from './questions.ts';
 import { RangeReader } from './range-reader.ts';
 import type { StepLog } from './step-log.ts';
 
-/** Between two questions whether the source was written to. */
+/** Pause between two checks for a new write at the source. */
 const NEXT_WRITE_MS = 500;
 
 export interface ComparisonOptions {
@@ -24,13 +24,13 @@ export interface ComparisonOptions {
   readonly snapshots: PendingSnapshots;
   readonly leases: LeaseBook;
   readonly questions: Questions;
-  /** What the destination has; 0 = nothing that is known. */
+  /** The revision that the destination has reached; 0 = none is known. */
   readonly reached: () => number;
-  /** The source rests at this revision and the state differs from it, which only a later revision can mend. */
+  /** Called when the source is idle at this revision and the state differs: only a later revision can mend that. */
   readonly onDifferent: (revision: number) => void;
 }
 
-/** A look at all keys of the source, which brings what is missing here while the watches tell what goes on. */
+/** Reads all keys of the source and fetches those that are missing here, while the watches deliver new events. */
 export class Comparison {
   readonly #options: ComparisonOptions;
   readonly #reader: RangeReader;
@@ -46,9 +46,9 @@ export class Comparison {
   }
 
   /**
-   * Chooses the revision that keys are read at. What was read takes the place of a state that is older: so it has to lie behind
-   * all that our log tells, if need be behind the source's next write. The watches have to begin where the log ends then.
-   * undefined = nothing is missing after all. Errors: the signal's reason, permanent ones of the client.
+   * Chooses the revision that keys are read at. The keys replace only a state that is older, so the revision has to be
+   * newer than all in our log; if need be, this waits for the source's next write. The watches then have to begin where
+   * the log ends. undefined = nothing is missing after all. Errors: the signal's reason, permanent ones of the client.
    */
   static async begin(
     options: ComparisonOptions,
@@ -60,7 +60,7 @@ export class Comparison {
     return comparison;
   }
 
-  /** Waits until the source has a newer revision than we have. False = it rests, and the state is equal to it. */
+  /** Waits until the source has a newer revision than we have. False = it is idle, and the state equals it. */
   async #untilNewer(): Promise<boolean> {
     const { client, log, state, reached, onDifferent } = this.#options;
     for (let isCompared = false; ; await pause(NEXT_WRITE_MS, this.#signal)) {
@@ -104,19 +104,19 @@ export class Comparison {
     const { log } = this.#options;
     const isBlank = this.#isBlank;
     await this.#ask(this.#reader);
-    // Events up to there may be missing in the log. Nobody is told of them until all keys were read.
+    // Events up to that revision may be missing in the log. Nothing is passed on until all keys were read.
     if (isBlank) await log.reset(this.#reader.first);
     else log.append([], this.#reader.first);
   }
 
-  /** How far it is. */
+  /** Keys read so far, and their total. */
   get progress(): PictureProgress {
     const seconds = (performance.now() - this.#startedMs) / 1_000;
     const index = this.#reader.last;
     return { step: 'reading', index, done: this.#done, total: this.#total, seconds };
   }
 
-  /** @param kept resolves when the log has all up to a revision. Errors: as of makePicture */
+  /** @param kept resolves when the log has all events up to a revision. Errors: those of makePicture */
   async run(kept: (revision: number) => Promise<void>): Promise<MadePicture> {
     const { state } = this.#options;
     return await makePicture({
@@ -134,7 +134,7 @@ export class Comparison {
     });
   }
 
-  /** Nothing is known of the source yet. */
+  /** True when there is neither a state nor a pending snapshot yet. */
   get #isBlank(): boolean {
     const { state, snapshots } = this.#options;
     return state.confirmed.index === 0 && snapshots.find() === undefined;

@@ -8,18 +8,18 @@ import type { PictureWriter } from '../snapshot/picture-file.ts';
 import { encodeKeyValue } from '../wire/backend-encode.ts';
 import { fieldsOf, type KeyWalkOptions, keyWalk } from './key-walk.ts';
 
-/** Values that are fetched one by one at a time. */
+/** Most reads of single values that run at the same time. */
 const FETCHES = 32;
-/** Where more than one key of so many has changed, whole pages are cheaper than single values. */
+/** When more than one key in this many has changed, whole pages are cheaper than single values. */
 const CHANGED_SHARE = 8;
 const LEAST_SEEN = 2_000;
 
 export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry'> {
   readonly ranges: readonly KeyRange[];
   readonly picture: Pick<PictureWriter, 'add'>;
-  /** What is here already, of whatever revision: only what differs is fetched. undefined = nothing. */
+  /** The keys that we hold, of whatever revision: only those that differ are fetched. undefined = we hold none. */
   readonly held: Pick<StateReader, 'getKeyHead' | 'getKey'> | undefined;
-  /** Told how many keys were copied, and of how many. */
+  /** Called with the number of keys copied, and their total. */
   readonly onProgress: (keys: number, total: number) => void;
   readonly signal: AbortSignal;
 }
@@ -27,16 +27,16 @@ export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry'> {
 export interface Copied {
   /** IDs of the leases that keys name. */
   readonly leases: ReadonlySet<bigint>;
-  /** Keys whose values were fetched. */
+  /** Number of keys whose values were fetched. */
   readonly fetched: number;
-  /** The record that was written last. */
+  /** The fetched record with the highest mod revision. */
   readonly newest: Uint8Array | undefined;
 }
 
 /**
- * Copies all keys of some ranges into a picture. The revision of a key says whether we have it already: revisions are never
- * given twice. Errors: SOURCE_HISTORY_DIVERGED where what is here is newer; those of `retry` and the file system; the signal's
- * reason.
+ * Copies all keys of some ranges into a picture. The mod revision of a key says whether we have it already: revisions
+ * are never given twice. Errors: SOURCE_HISTORY_DIVERGED when our copy of a key is newer; those of `retry` and the file
+ * system; the signal's reason.
  */
 export async function copyKeys(options: CopyOptions): Promise<Copied> {
   const copy = new KeyCopy(options);
@@ -91,7 +91,7 @@ class KeyCopy implements Copied {
     this.fetched += rows.length;
   }
 
-  /** Rows without values: those that are here as they are there need none. */
+  /** Adds rows that were read without values: only keys that differ from our copy are fetched. */
   async #addChanged(rows: readonly Uint8Array[]): Promise<void> {
     const { held, picture } = this.#options;
     const changed: ByteString[] = [];
@@ -112,7 +112,7 @@ class KeyCopy implements Copied {
     await this.#addAll(await this.#fetch(changed));
   }
 
-  /** One that is gone by now is left out: the watch tells of it. */
+  /** Fetches keys with their values. A key deleted meanwhile is left out: the watch reports its deletion. */
   async #fetch(keys: readonly ByteString[]): Promise<readonly Uint8Array[]> {
     const { reader, retry } = this.#options;
     const fetched: Uint8Array[] = [];
@@ -125,7 +125,7 @@ class KeyCopy implements Copied {
   }
 }
 
-/** A key that was written since can't be as it was before, but where a backup was restored. */
+/** The error for a key whose mod revision went down, which happens only when a backup was restored. */
 function wentBack(revision: number, held: KeyHead): SyncerError {
   const text = `a key of the source was written last at revision ${revision}, and at ${held.modRevision} before`;
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);

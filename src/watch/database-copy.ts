@@ -36,14 +36,15 @@ interface Database {
   readonly landmark: Landmark | undefined;
 }
 
-/** Whether all keys are watched. For a part of them the whole database would be fetched in vain, and others' keys kept here. */
+/** True when all keys are watched. For a part of them the whole database is a waste, and puts others' keys on our disk. */
 export function isEverything([range]: readonly KeyRange[]): boolean {
   return range?.start === '' && range.end === undefined;
 }
 
 /**
- * A first copy by the source's database (Maintenance.Snapshot), which members give to root, and to everybody while auth is off. It costs
- * the source less than pages of keys do, and brings all leases, users and password hashes of one revision. The watches begin behind it.
+ * A first copy by the source's database (Maintenance.Snapshot), which members give to root, and to everybody while auth
+ * is off. That costs the source less than pages of keys do, and brings all leases, users and password hashes of one
+ * revision. The watches begin after that revision.
  */
 export class DatabaseCopy {
   readonly #options: DatabaseCopyOptions;
@@ -55,15 +56,16 @@ export class DatabaseCopy {
     this.#options = options;
   }
 
-  /** Bytes that have come, and of how many. */
+  /** Bytes received so far, and the size of the database. */
   get progress(): PictureProgress {
     const seconds = (performance.now() - this.#startedMs) / 1_000;
     return { step: 'saving', index: 0, done: this.#done, total: this.#total, seconds };
   }
 
   /**
-   * Makes the database a pending snapshot, at whose revision our log begins. undefined = it can't be had, and keys have to be read in pages.
-   * Errors: the signal's reason, permanent ones of the client, those of the log and the file system.
+   * Makes the database a pending snapshot, at whose revision our log begins. undefined = the database can't be fetched,
+   * and keys have to be read in pages. Errors: the signal's reason, permanent ones of the client, those of the log and
+   * the file system.
    */
   async run(signal: AbortSignal): Promise<MadePicture | undefined> {
     const { log, snapshots, leases, questions, logger } = this.#options;
@@ -88,7 +90,7 @@ export class DatabaseCopy {
     return { revision, keys: rows, fetched: rows, landmark };
   }
 
-  /** @param least where the source stood before: a member that is cut off from the others sends an older database */
+  /** @param least the source's revision before the fetch: a member cut off from the others sends an older database */
   async #fetch(least: number, signal: AbortSignal): Promise<Database> {
     const onProgress = (bytes: number, ofBytes: number): void => {
       this.#done = bytes;

@@ -8,13 +8,13 @@ import type { RangeReader } from './range-reader.ts';
 
 const MOST_KEYS = 4_000;
 const FIRST_KEYS = 64;
-/** A page is asked for by count, which follows the size of the last one, to about so many bytes. */
+/** Target size of a page. Pages are asked for by count, which is derived from the size of the last page. */
 const PAGE_BYTES = 1024 * 1024;
 const NO_KEY = '' as ByteString;
 
 export interface KeyWalkOptions {
   readonly reader: RangeReader;
-  /** Asked for each page: values are not wanted. */
+  /** Called for each page; true = values are not wanted. */
   readonly keysOnly: () => boolean;
   /** Repeats an attempt while the source is away. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
@@ -25,8 +25,8 @@ export interface WalkedPage extends RangePage {
 }
 
 /**
- * All keys of a range, ascending, in pages of bounded size: each is asked for while its caller is busy with the one before.
- * Errors: those of `retry`.
+ * Yields all keys of a range, ascending, in pages of bounded size: each is asked for while the caller is busy with the
+ * one before. Errors: those of `retry`.
  */
 export async function* keyWalk(
   range: KeyRange,
@@ -37,7 +37,7 @@ export async function* keyWalk(
   while (next !== undefined) {
     const page = await next;
     next = walk.page();
-    // Whoever awaits it is told of a failure; until then it must not count as unhandled.
+    // The next round awaits this page and sees its failure; until then that must not count as unhandled.
     next?.catch(() => undefined);
     if (page.rows.length > 0) yield page;
   }
@@ -56,7 +56,7 @@ class Walk {
     this.#start = range.start;
   }
 
-  /** The next page; undefined = the one before was the last. To be called when that has come. */
+  /** Asks for the next page; undefined = there is none. Call it only after the previous page has come. */
   page(): Promise<WalkedPage> | undefined {
     return this.#start === undefined ? undefined : this.#read(this.#start);
   }
@@ -69,7 +69,7 @@ class Walk {
     const isKeysOnly = keysOnly();
     const page = await retry('read keys', () => {
       attempts += 1;
-      // Large values behind small ones: the answer may have been too much for us, or for the time that it has.
+      // Large values may follow small ones: the answer may have been too large for us, or too slow for its timeout.
       if (attempts > 1) asked = Math.ceil(asked / 2);
       return reader.read({ start, end }, asked, isKeysOnly);
     });

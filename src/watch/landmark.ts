@@ -9,18 +9,18 @@ import { fieldsOf, keyOf } from './key-walk.ts';
 import { readRangePage } from './messages.ts';
 import { rowsIn } from './step-data.ts';
 
-/** How long a source that seems to lack a revision is given to say otherwise: it may have just started. */
+/** Pause before a source that seems to lack a revision is asked again: it may have just started. */
 const AGAIN_MS = 2_000;
 
-/** What the source had at one revision. History does not change, so it has it there for ever, or compacts it. */
+/** A key as the source had it at one revision. History does not change, so this holds until it is compacted. */
 export interface Landmark {
   readonly key: ByteString;
   readonly revision: number;
-  /** SHA-256 of its numbers and its value. */
+  /** SHA-256 of the key's revisions, version and value. */
   readonly hash: string;
 }
 
-/** The last put of a revision that it does not delete again; undefined = it has none. Errors: WireError. */
+/** The last put of a revision that the same revision does not delete; undefined = there is none. Errors: WireError. */
 export function landmarkOf(revision: number, events: Uint8Array): Landmark | undefined {
   const deleted = new Set<ByteString>();
   for (const { bytes, isPut } of [...rowsIn(events)].reverse()) {
@@ -36,8 +36,8 @@ export function landmarkAt(revision: number, row: Uint8Array): Landmark {
 }
 
 /**
- * Ensures that the source still has the history that a landmark is of: one that was restored from a backup, and was written to
- * since, has other keys at its revisions. Where the revision is compacted nothing is said.
+ * Ensures that the source still has the history that a landmark comes from: a source that was restored from a backup,
+ * and written to since, has other keys at the same revisions. A compacted revision passes the check.
  *
  * Errors: SOURCE_HISTORY_DIVERGED, those of the client, the signal's reason.
  */
@@ -68,7 +68,7 @@ async function isThere(
   }
 }
 
-/** Without the lease: a release may name it in one answer and not in the other. */
+/** Hashes a row without its lease: a release may name the lease in one answer and not in another. */
 function hashOf(row: Uint8Array): string {
   const { createRevision, modRevision, version, valueStart, valueEnd } = fieldsOf(row);
   return createHash('sha256')

@@ -1,38 +1,38 @@
 import type { RevisionPart } from './messages.ts';
 
-/** What one watch has shown. */
+/** The progress of one watch, and its revisions that wait for the other watches. */
 interface Lane {
   /** Revision of the last event that came. */
   seen: number;
-  /** All its events up to this revision are here, as far as the source says. */
+  /** All events of the watch up to this revision are here, as far as the source says. */
   shown: number;
   readonly waiting: RevisionPart[];
 }
 
-/** What goes on. */
+/** The revisions that `take` passes on. */
 export interface Released {
-  /** Revisions behind all that were released before, in order, each once. */
+  /** Revisions newer than all that were released before, in order, each once. */
   readonly whole: readonly RevisionPart[];
-  /** What belongs to revisions that went on without it. */
+  /** Parts of revisions that were already released without them. */
   readonly late: readonly RevisionPart[];
 }
 
 /**
  * Brings the revisions of several watches, each of one range of keys, into one order. A source transaction over several
- * ranges is one revision, of which each watch tells its part when it likes: a revision is whole when every watch has shown
- * as much. Pure.
+ * ranges is one revision, of which each watch sends its part at its own time: a revision is whole when every watch has
+ * reached it. Pure.
  */
 export class Lanes {
   readonly #lanes: readonly Lane[];
   #released: number;
 
-  /** @param from the revision that all watches begin behind */
+  /** @param from all watches begin after this revision */
   constructor(count: number, from: number) {
     this.#lanes = Array.from({ length: count }, () => ({ seen: from, shown: from, waiting: [] }));
     this.#released = from;
   }
 
-  /** All up to this revision has gone on. */
+  /** The revision up to which everything was released. */
   get released(): number {
     return this.#released;
   }
@@ -42,12 +42,12 @@ export class Lanes {
     return Math.max(...this.#lanes.map(({ shown }) => shown));
   }
 
-  /** All events of a watch up to this revision are here. */
+  /** Returns the revision up to which all events of a watch are here. */
   shownBy(lane: number): number {
     return this.#laneAt(lane).shown;
   }
 
-  /** Watches that have shown less than a revision. */
+  /** Returns the watches that have not reached a revision. */
   behind(revision: number): readonly number[] {
     return this.#lanes.flatMap(({ shown }, i) => (shown < revision ? [i] : []));
   }
@@ -55,7 +55,7 @@ export class Lanes {
   /**
    * Takes what a watch has sent. Revisions that it has sent before are dropped, as some releases send them again.
    *
-   * @param progress a revision up to which it has nothing else to tell
+   * @param progress a revision up to which the watch has no other events
    */
   add(lane: number, parts: readonly RevisionPart[], progress = 0): void {
     const to = this.#laneAt(lane);
@@ -68,9 +68,9 @@ export class Lanes {
   }
 
   /**
-   * What may go on.
+   * Releases the revisions that every watch has reached.
    *
-   * @param mayWait false = all that is here goes, and what belongs to it may be late
+   * @param mayWait false = release all that is here; other parts of these revisions may then come late
    */
   take(mayWait = true): Released {
     const upTo = mayWait ? Math.min(...this.#lanes.map(({ shown }) => shown)) : this.highest;
@@ -95,7 +95,7 @@ export class Lanes {
   }
 }
 
-/** In order, with the parts of one revision put together. */
+/** Sorts parts by revision, and joins those of one revision. */
 function joined(parts: readonly RevisionPart[]): RevisionPart[] {
   const whole: RevisionPart[] = [];
   for (const part of parts.toSorted((a, b) => a.revision - b.revision)) {

@@ -12,26 +12,26 @@ export interface LeaseBookOptions {
 }
 
 /**
- * What is known of the source's leases. A watch names the lease of a key and nothing else of it: its TTL is asked for once.
- * Errors of all methods: those of `retry`.
+ * The known leases of the source. A watch gives only the ID of a key's lease, so the TTL is asked for once. Errors of
+ * all methods: those of `retry`.
  */
 export class LeaseBook {
   readonly #options: LeaseBookOptions;
   /** TTLs in seconds. */
   readonly #ttls = new Map<bigint, number>();
-  /** Leases that our log, or the state behind it, has: who goes on from there knows them. */
+  /** Leases that our log or the state already has: a restart from there knows them. */
   readonly #told = new Set<bigint>();
 
   constructor(options: LeaseBookOptions) {
     this.#options = options;
   }
 
-  /** All that are known, with their TTLs. */
+  /** All known leases, with their TTLs. */
   get all(): Iterable<LeaseNews> {
     return this.#ttls;
   }
 
-  /** The state has them. */
+  /** Notes leases that the state or a pending snapshot already has. */
   know(leases: Iterable<LeaseNews>): void {
     for (const [id, ttl] of leases) {
       this.#ttls.set(id, ttl);
@@ -39,7 +39,7 @@ export class LeaseBook {
     }
   }
 
-  /** What has to be told in the log before keys name them. One that has ended by now is left out: its keys go next. */
+  /** Returns the leases that the log must get before keys name them. An ended one is left out: its keys go next. */
   async news(ids: ReadonlySet<bigint>): Promise<readonly LeaseNews[]> {
     const untold = [...ids].filter(id => !this.#told.has(id));
     if (untold.length === 0) return [];
@@ -48,7 +48,7 @@ export class LeaseBook {
     return news;
   }
 
-  /** TTLs of those that live. */
+  /** Returns the TTLs of these leases; a lease that the source no longer has is left out. */
   async ttls(ids: Iterable<bigint>): Promise<readonly LeaseNews[]> {
     const wanted = [...ids];
     const asked = await this.#ask(wanted.filter(id => !this.#ttls.has(id)));
@@ -59,7 +59,7 @@ export class LeaseBook {
     });
   }
 
-  /** Those that have ended. */
+  /** Asks the source about these leases, and returns and forgets those that have ended. */
   async ended(ids: readonly bigint[]): Promise<readonly bigint[]> {
     const over = (await this.#ask(ids)).filter(([, ttl]) => ttl === 0).map(([id]) => id);
     for (const id of over) {
@@ -69,7 +69,7 @@ export class LeaseBook {
     return over;
   }
 
-  /** TTL 0 = it has ended. */
+  /** Asks the source for the granted TTLs; 0 = the lease has ended. */
   async #ask(ids: readonly bigint[]): Promise<readonly LeaseNews[]> {
     const { client, retry } = this.#options;
     const answers: LeaseNews[] = [];

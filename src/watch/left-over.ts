@@ -6,11 +6,12 @@ import { type RevisionStep, StepLog } from './step-log.ts';
 
 const READ_BYTES = 256 * 1024;
 
-/** What becomes of our place at a source that is watched. */
+/** The text that says what becomes of our place at a watched source. */
 export const NO_PLACE = 'there is none: a source keeps nothing for a watch';
 
 /**
- * What a watch has left: the revisions that had come, and the destination may not have. Nobody knows what the source wrote last.
+ * Opens what a watch has left on disk: revisions that had come, which the destination may lack. The source's last
+ * revision is not known.
  */
 export const openLeftOver: OpenLeftOver = async ({ config, clusterId }) => {
   const { dataDir, logMaxSize } = config;
@@ -19,7 +20,7 @@ export const openLeftOver: OpenLeftOver = async ({ config, clusterId }) => {
   const log = await StepLog.open(dataDir.watch, clusterId, logMaxSize);
   const standing = await readStanding(dataDir.watch);
   const reached = Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
-  // Behind a hole there is nothing to go on with: keys would come that had gone before.
+  // The log is useless after a hole: keys would come that had gone before.
   const isUsable = standing?.isBroken !== true && log.base <= reached;
   const committed = isUsable ? Math.max(log.last, reached) : reached;
   return {

@@ -2,8 +2,8 @@ import { KeyValueFields } from '../wire/backend.ts';
 import { Reader, WireError } from '../wire/cursor.ts';
 
 /*
- * What a source says, read without taking it apart: events and rows stay bytes until somebody asks for them. They go to
- * our disk as they came.
+ * Readers for the source's answers that decode little: events and rows stay bytes until they are needed, and go to our
+ * disk as they came.
  *
  *   WatchResponse   1 header, 2 watch_id, 3 created, 4 canceled, 5 compact_revision, 6 cancel_reason, 7 fragment, 11 events*
  *   Event           1 type (0 put, 1 delete), 2 kv, 3 prev_kv
@@ -11,7 +11,7 @@ import { Reader, WireError } from '../wire/cursor.ts';
  *   ResponseHeader  1 cluster_id, 2 member_id, 3 revision, 4 raft_term
  */
 
-/** The tag of an event in a WatchResponse, and in what we keep of it. */
+/** The tag of an event in a WatchResponse, and in a revision in our log. */
 export const EVENT_TAG = 0x5a;
 
 export interface Header {
@@ -30,7 +30,7 @@ export interface WatchMessage {
   readonly header: Header;
   readonly isCreated: boolean;
   readonly isCanceled: boolean;
-  /** Above 0 where a watch can't begin as far back as it was asked to. */
+  /** Above 0 when the watch's next revision is compacted. */
   readonly compactRevision: number;
   readonly cancelReason: string;
   /** More of the last revision, or of later ones, follows in the next message. */
@@ -83,7 +83,7 @@ class PartReader {
     if (revision < this.#revision) {
       throw new WireError(`revision ${revision} behind ${this.#revision}`, start);
     }
-    // Another field may stand in between, or the next revision begin.
+    // A new part begins with the next revision, or when another field stands between two events.
     if (revision !== this.#revision || start !== this.#end) {
       this.#close();
       this.#start = start;

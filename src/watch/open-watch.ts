@@ -17,7 +17,7 @@ import { StepLog } from './step-log.ts';
 import { type OpenWatch, WatchSource } from './watch-source.ts';
 import { Worth } from './worth.ts';
 
-/** Which cluster answers at the client URLs of the source. Errors: those of openSourceClient and the client. */
+/** Finds out which cluster answers at the client URLs of the source. Errors: those of openSourceClient and the client. */
 export const meetByClientUrls: MeetSource = async (config, environment, logger) => {
   const client = await openSourceClient(config, environment, logger);
   try {
@@ -29,7 +29,7 @@ export const meetByClientUrls: MeetSource = async (config, environment, logger) 
   }
 };
 
-/** None where our user may not ask for them. */
+/** Returns the IDs of the source's members; none when our user may not list them. */
 async function memberIdsOf(client: EtcdClient): Promise<readonly bigint[]> {
   const { members } = await client.memberList().catch(() => ({ members: [] }));
   return (members ?? []).map(({ ID }) => toId(ID));
@@ -80,18 +80,18 @@ export async function openWatch(
   }
 }
 
-/** Whether a data directory has revisions of a watch, and no entries of a learner. */
+/** Returns true when a data directory has revisions of a watch, and no entries of a learner. */
 export async function wasWatched(dataDir: DataDir): Promise<boolean> {
   return (await readStanding(dataDir.watch)) !== undefined;
 }
 
-/** Whether a data directory has the keys that are to be watched: of others no events have come. Errors: DATA_DIR. */
+/** Returns false when the data directory has watched other ranges: it lacks events of the new ones. Errors: DATA_DIR. */
 export async function watchesSameKeys(config: Config): Promise<boolean> {
   const standing = await readStanding(config.dataDir.watch);
   return standing === undefined || areSameRanges(standing.ranges, rangesOf(config));
 }
 
-/** What is watched: what is replicated. */
+/** Returns the ranges to watch: those of the replicated prefixes. */
 function rangesOf(config: Config): readonly KeyRange[] {
   return keyFilterOf(config).sourcePrefixes.map(start => ({ start, end: prefixEnd(start) }));
 }

@@ -10,13 +10,14 @@ import { errorText, SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { readStanding } from './standing.ts';
 
-/** Asked for in place of prefixes, with --source=watch. */
+/** The value of --prefix that stands for all readable prefixes, with --source=watch. */
 const AUTO = 'auto';
 const WRITE_ONLY = 1;
 
 /**
- * The configuration with the prefixes that --prefix=auto stands for: those that our user may read. While the source does not
- * answer, those that were watched last. Errors: CONFIG_INVALID where there are none, those of the client, DATA_DIR.
+ * Returns the configuration with the prefixes that --prefix=auto stands for: those that our user may read. While the
+ * source does not answer, the prefixes that were watched last are taken. Errors: CONFIG_INVALID where there are none,
+ * those of the client, DATA_DIR.
  */
 export async function withOwnPrefixes(
   config: Config,
@@ -42,7 +43,10 @@ export async function withOwnPrefixes(
   }
 }
 
-/** [''] = all keys. Errors: CONFIG_INVALID when there are none, those of the client. */
+/**
+ * Returns the prefixes that our user may read; [''] = all keys. Errors: CONFIG_INVALID when there are none, those of
+ * the client.
+ */
 async function readablePrefixes(
   client: EtcdClient,
   logger: Logger,
@@ -68,7 +72,7 @@ async function readablePrefixes(
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
-/** The prefixes among what may be read, ascending, none within another, and where all else begins. Pure. */
+/** Returns the readable prefixes, ascending, none within another, and the first keys of other readable ranges. Pure. */
 export function prefixesIn(permissions: readonly Permission[]): {
   readonly prefixes: readonly ByteString[];
   readonly others: readonly ByteString[];

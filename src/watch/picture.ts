@@ -18,30 +18,30 @@ const READ_BYTES = 1024 * 1024;
 export interface PictureOptions
   extends Pick<CopyOptions, 'held' | 'onProgress' | 'retry' | 'signal'> {
   readonly ranges: readonly KeyRange[];
-  /** It has begun at a revision behind which the log has all events. */
+  /** A reader that has begun at a revision after which the log has all events. */
   readonly reader: RangeReader;
   readonly log: StepLog;
-  /** Resolves when the log has all up to a revision. */
+  /** Resolves when the log has all events up to a revision. */
   readonly kept: (revision: number) => Promise<void>;
   readonly leases: LeaseBook;
   readonly auth: AuthState;
   readonly snapshots: PendingSnapshots;
 }
 
-/** What was made, and how. */
+/** Summary of a finished picture. */
 export interface MadePicture {
   readonly revision: number;
   readonly keys: number;
-  /** Keys whose values had to be fetched. */
+  /** Number of keys whose values had to be fetched. */
   readonly fetched: number;
   /** undefined = there are no keys. */
   readonly landmark: Landmark | undefined;
 }
 
 /**
- * Makes a picture of the source, which becomes a pending snapshot. Keys are read at one revision as long as the source has
- * it. Where a compaction passes it, the rest is newer than the beginning: then all events in between are put behind the
- * rows, and who goes through them in order comes to the last revision. Errors: those of the client, the disk and the log.
+ * Makes a picture (a file with all watched keys) of the source, which becomes a pending snapshot. Keys are read at one
+ * revision until that is compacted, and the rest at a newer one. In that case all events in between are appended to the
+ * rows, so that applying the file in order gives the last revision. Errors: those of the client, the disk and the log.
  */
 export async function makePicture(options: PictureOptions): Promise<MadePicture> {
   const { ranges, reader, log, kept, leases, snapshots } = options;

@@ -20,15 +20,15 @@ export interface QuestionsOptions {
   readonly readable: ByteString;
   readonly errors: ErrorLog;
   readonly logger: Logger;
-  /** Ends attempts. */
+  /** Ends retries. */
   readonly signal: AbortSignal;
 }
 
-/** What the source is asked about itself: where it stands, what it has compacted, what its watches can be trusted with. */
+/** Asks the source about itself: its revision, what it has compacted, and the known faults of its watches. */
 export class Questions {
   readonly #options: QuestionsOptions;
   #version: string | undefined;
-  /** The member that told it. */
+  /** The endpoint of the member that was asked for its version. */
   #versionOf: string | undefined;
   #heardMs: number | undefined;
 
@@ -36,12 +36,12 @@ export class Questions {
     this.#options = options;
   }
 
-  /** Since the source said anything; undefined = nothing yet. */
+  /** Milliseconds since the source said anything; undefined = it has said nothing yet. */
   get silentMs(): number | undefined {
     return this.#heardMs === undefined ? undefined : performance.now() - this.#heardMs;
   }
 
-  /** It said something, asked or not. */
+  /** Notes that the source said something, asked or not. */
   heard(): void {
     this.#heardMs = performance.now();
   }
@@ -51,12 +51,12 @@ export class Questions {
     return this.#version;
   }
 
-  /** What that release can't be trusted with; undefined = it was not asked yet. */
+  /** The known faults of that release; undefined = the member was not asked yet. */
   get faults(): ReleaseFaults | undefined {
     return this.#versionOf === undefined ? undefined : faultsOf(this.#version);
   }
 
-  /** Errors: those of a connection; a member that refuses to tell has no faults. */
+  /** Asks the current member for its release; one that refuses counts as free of faults. Errors: those of a connection. */
   async learnVersion(): Promise<void> {
     const { client } = this.#options;
     const { endpoint } = client;
@@ -70,7 +70,7 @@ export class Questions {
     this.#versionOf = endpoint;
   }
 
-  /** Where the source stands. Errors: those of the client, SOURCE_CLUSTER_MISMATCH. */
+  /** Returns the source's current revision. Errors: those of the client, SOURCE_CLUSTER_MISMATCH. */
   async revision(): Promise<number> {
     const { client, clusterId, readable } = this.#options;
     const header = await readHeader(client, readable);
@@ -83,7 +83,7 @@ export class Questions {
     return toNumber(header.revision);
   }
 
-  /** Whether nobody can be told any more what the source had at a revision. Errors: those of the client. */
+  /** Returns true when the source has compacted this revision. Errors: those of the client. */
   async isCompacted(revision: number): Promise<boolean> {
     const { client, readable } = this.#options;
     const key = fromByteString(readable);

@@ -6,8 +6,8 @@ import { FROM_KEY, type KeyRange } from '../model/ranges.ts';
 import { type RangePage, readRangePage } from './messages.ts';
 
 /**
- * Reads the source at one revision for as long as it has it. When a compaction has passed it, it goes on at a newer one:
- * what was read before may be older than what comes after, and what happened in between has to be told by a watch.
+ * Reads the source at one revision until that is compacted, and then goes on at a newer one. Earlier pages may then be
+ * older than later ones, and a watch has to supply the events in between.
  */
 export class RangeReader {
   readonly #client: Pick<EtcdClient, 'rangeBytes'>;
@@ -24,18 +24,19 @@ export class RangeReader {
     return this.#first;
   }
 
-  /** The newest one, that of the next read. */
+  /** The newest revision, which the next read uses. */
   get last(): number {
     return this.#revision;
   }
 
-  /** How often a compaction has passed what was being read. */
+  /** Counts the compactions that have overtaken the revision being read. */
   get compactions(): number {
     return this.#count;
   }
 
   /**
-   * Asks the source where it stands: whoever answers has applied all that was committed before.
+   * Asks the source for its revision, and reads at it from now on. The member that answers has applied all that was
+   * committed before.
    *
    * @param readable a key that our user may read, whether it exists or not
    */

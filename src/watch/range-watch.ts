@@ -11,20 +11,20 @@ import type { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { type Header, type RevisionPart, readWatchMessage } from './messages.ts';
 import { WholeRevisions } from './whole-revisions.ts';
 
-/** A watch that was asked for and of which nothing is heard is asked for anew after so long. */
+/** A watch whose creation the source has not confirmed within this time is opened anew. */
 const CREATED_MS = 10_000;
 const MAX_DELAY_MS = 2_000;
 
 export interface RangeWatchOptions {
   readonly client: Pick<EtcdClient, 'watchBytes' | 'failOver' | 'endpoint' | 'dropTokenAfter'>;
   readonly range: KeyRange;
-  /** All up to this revision is here: a watch begins behind it, each time that it has to be opened anew. */
+  /** Returns the revision up to which all events are here: each new stream begins after it. */
   readonly shown: () => number;
-  /** Ensures, before anything that a new watch tells is believed, that it comes of the source that we know. */
+  /** Ensures that the source still has the history that we know, before any event of a new stream is believed. */
   readonly prove: () => Promise<void>;
-  /** Told of whole revisions, in order; `progress` is a revision up to which there is nothing else. */
+  /** Called with whole revisions, in order; `progress` is a revision up to which there is nothing else. */
   readonly onRevisions: (parts: readonly RevisionPart[], progress: number, header: Header) => void;
-  /** The source has compacted what comes next: it can't be told any more. */
+  /** Called when the source has compacted the next revision, so that the watch can't go on. */
   readonly onCompacted: (compactRevision: number) => void;
   readonly onTrouble: (error: SyncerError) => void;
   readonly logger: Logger;
@@ -47,7 +47,7 @@ export class RangeWatch {
     this.#options = options;
   }
 
-  /** The source has begun to tell. */
+  /** True once the source has confirmed the watch on the current stream. */
   get isOpen(): boolean {
     return this.#isCreated;
   }
@@ -67,12 +67,12 @@ export class RangeWatch {
     }
   }
 
-  /** Asks how far the watch is: the answer comes behind all events up to its revision. */
+  /** Requests a progress notification, which comes after all events up to its revision. */
   askForProgress(): void {
     if (this.#isCreated) this.#stream?.write({ progress_request: {} });
   }
 
-  /** Leaves what comes at the source: it tells it later. */
+  /** Stops reading the stream: events stay at the source, which sends them later. */
   pause(): void {
     this.#isPaused = true;
     this.#stream?.pause();
@@ -84,7 +84,7 @@ export class RangeWatch {
     this.#stream?.resume();
   }
 
-  /** One stream, from its beginning to its end. True = there is no use in another one. */
+  /** Follows one stream from its beginning to its end. True = there is no use in another stream. */
   async #follow(): Promise<boolean> {
     const { client, range, shown, signal } = this.#options;
     const { endpoint } = client;
@@ -132,14 +132,14 @@ export class RangeWatch {
     }
   }
 
-  /** What has come meanwhile waits. Errors: those of `prove`. */
+  /** Holds back the stream's events until `prove` has passed. Errors: those of `prove`. */
   async #proveFirst(stream: Stream): Promise<void> {
     stream.pause();
     await this.#options.prove();
     if (!this.#isPaused) stream.resume();
   }
 
-  /** True = the source can't go on where we are. */
+  /** Handles one message of the stream. True = the source has compacted the next revision. */
   #take(bytes: Uint8Array, whole: WholeRevisions): boolean {
     const { onRevisions, onCompacted } = this.#options;
     const message = readWatchMessage(bytes);
@@ -150,7 +150,7 @@ export class RangeWatch {
     }
     if (message.isCreated) {
       this.#isCreated = true;
-      // What its header says is where the source stands, not what was told.
+      // This header has the source's current revision, not the progress of the watch.
       onRevisions([], 0, message.header);
       return false;
     }
@@ -167,7 +167,7 @@ export class RangeWatch {
   }
 }
 
-/** A watch that the source ends with a reason: mostly that we may not read there. */
+/** The error for a watch that the source cancels, mostly because we may not read the range. */
 function canceled(reason: string): SyncerError {
   const code = reason.toLowerCase().includes('permission denied')
     ? 'SOURCE_PERMISSION'

@@ -2,9 +2,9 @@ import { numbersOf } from '../model/versions.ts';
 
 /** The known faults of a release's watches. */
 export interface ReleaseFaults {
-  /** It can lose events without a word, when a compaction overtakes a watch (etcd #17529, #18089, #19179). */
+  /** The release can lose events silently, when a compaction overtakes a watch (etcd #17529, #18089, #19179). */
   readonly losesEvents: boolean;
-  /** A progress that was asked for may overtake events (etcd #15220). */
+  /** A requested progress notification may overtake events (etcd #15220). */
   readonly progressOvertakes: boolean;
 }
 
@@ -12,7 +12,7 @@ const EVENTS_KEPT_FROM = ['3.4.36', '3.5.18'];
 const PROGRESS_TRUE_FROM = ['3.4.25', '3.5.8'];
 
 /**
- * @param version of the member that we watch; undefined = it does not tell ours, as releases do that have all this mended
+ * @param version of the member that we watch; undefined = it does not tell our user, as only releases with all fixes do
  */
 export function faultsOf(version: string | undefined): ReleaseFaults {
   return {
@@ -21,7 +21,7 @@ export function faultsOf(version: string | undefined): ReleaseFaults {
   };
 }
 
-/** Whether a release is older than the patch of its line that has a fix. Lines behind the last one have it. */
+/** Returns true when a release is older than its line's patch with the fix. Lines after the last listed have it. */
 function isBefore(version: string | undefined, fixes: readonly string[]): boolean {
   if (version === undefined) return false;
   const [major = 0, minor = 0, patch = 0] = numbersOf(version);

@@ -8,13 +8,13 @@ import { toSyncerError } from '../ops/errors.ts';
 import { SnapshotFile } from '../snapshot/snapshot-file.ts';
 import { encodeAuth } from '../state/meta-codec.ts';
 
-/** Between two questions whether anything has changed: a raft entry of the source each. */
+/** Pause between two AuthStatus calls, each of which costs the source a raft entry. */
 const ASK_MS = 10_000;
-/** A release that does not tell is read anew: an entry for each user and role. */
+/** Pause between two full reads from a release without AuthStatus: each costs an entry per user and role. */
 const READ_MS = 60_000;
-/** And does not tell either when a password changes. */
+/** Pause between two fetches of the passwords from such a release, which does not show that one has changed. */
 const PASSWORDS_MS = 3_600_000;
-/** Passwords are in the database alone: to fetch it takes at most one of so many parts of the time. */
+/** Passwords are in the database alone: fetching it may take at most 1/FETCH_SHARE of the time. */
 const FETCH_SHARE = 50;
 
 export interface SourceAuthOptions {
@@ -31,7 +31,7 @@ export interface SourceAuthOptions {
 /** Users, roles and rights of the source, as far as our user may read them. */
 export class SourceAuth {
   readonly #options: SourceAuthOptions;
-  /** What told of the last change. */
+  /** The auth status, or without one the encoded users and roles, at the last change that was read. */
   #seen = '';
   #isReadable = true;
   #tellsChanges = true;
@@ -53,9 +53,10 @@ export class SourceAuth {
   }
 
   /**
-   * Users and roles when they may have changed since they were read last. Errors: those of the client and `saveDatabase`.
+   * Returns users and roles when they may have changed since they were read last. Errors: those of the client and
+   * `saveDatabase`.
    *
-   * @param isUrgent the database is fetched however recently that was done
+   * @param isUrgent true = fetch the database if needed, however recent the last fetch is
    */
   async read(isUrgent = false): Promise<AuthState | undefined> {
     const { client } = this.#options;
@@ -80,7 +81,7 @@ export class SourceAuth {
     }
   }
 
-  /** What our state has, if nothing has changed since: after a restart, or a first copy by the database. */
+  /** Returns the state's users and roles if they are current, as after a restart or a first copy by the database. */
   #heldAt({ enabled, revision }: Pick<AuthState, 'enabled' | 'revision'>): AuthState | undefined {
     const held = this.#options.held();
     return held.revision === revision && held.enabled === enabled ? held : undefined;
@@ -104,7 +105,7 @@ export class SourceAuth {
   }
 }
 
-/** What leads from the users and roles that the state has to those of the source. */
+/** Returns the changes that turn the users and roles of the state into those of the source. */
 export function authChanges(held: AuthState, wanted: AuthState): readonly Change[] {
   return authDifference(held, wanted, held).map(mutation => ({
     kind: 'auth',
@@ -114,8 +115,8 @@ export function authChanges(held: AuthState, wanted: AuthState): readonly Change
 }
 
 /**
- * What makes the users and roles of the destination those of the source, whatever was done to them there since it held these:
- * whom the source has is added once more, by which he loses what he has there beside that.
+ * Returns the changes that give the destination the source's users and roles, whatever was done to them there since it
+ * had `held`: each user and role of the source is added once more, which takes away anything extra that it has there.
  */
 export function authAnew(held: AuthState, wanted: AuthState): readonly Change[] {
   const without = <T>(from: ReadonlyMap<ByteString, T>, others: ReadonlyMap<ByteString, unknown>) =>

@@ -8,15 +8,15 @@ import type { Landmark } from './landmark.ts';
 const FILE = 'standing.json';
 const FORMAT = 1;
 
-/** What the log and the state of a watch source are worth. */
+/** The record on disk of how far the log and the state of a watch source are complete, and of which history. */
 export interface Standing {
-  /** What is watched. */
+  /** The watched ranges. */
   readonly ranges: readonly KeyRange[];
   /** Up to this revision nothing is missing. */
   readonly whole: number;
-  /** Behind `whole` events are known to be missing: all has to be compared before anything goes on. */
+  /** True when events after `whole` are known to be missing: all keys must be compared before anything goes on. */
   readonly isBroken: boolean;
-  /** Tells its history from that of a source that was restored; undefined = no key was put yet. */
+  /** Tells the source's history from that of a restored source; undefined = no key was put yet. */
   readonly landmark: Landmark | undefined;
 }
 

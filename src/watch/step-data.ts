@@ -8,7 +8,7 @@ import { Reader, WireError, Writer } from '../wire/cursor.ts';
 import { EVENT_TAG } from './messages.ts';
 
 /*
- * What we keep of a revision, on disk too: fields in any order and number, as a message of protobuf.
+ * The format of a revision, in memory and on disk: fields in any order and number, as in a protobuf message.
  *
  *   1   Lease { 1 ID, 2 TTL }   a lease that the revision is the first to name
  *   11  Event                   as the source sent it
@@ -61,12 +61,12 @@ export function* rowsIn(
   }
 }
 
-/** What a revision did. */
+/** The effect of a revision on the state. */
 export interface Decided {
   readonly applied: Applied;
   /**
-   * A key did not have the version before that it must have had: an event that came before is missing. What this
-   * revision did is right all the same.
+   * True when a key's version does not follow from the one that we hold: an earlier event is missing. The changes of
+   * this revision are right all the same.
    */
   readonly isAfterGap: boolean;
   /** Leases that lost a key, and may have ended. */
@@ -77,8 +77,8 @@ export interface Decided {
 const fields = new KeyValueFields();
 
 /**
- * What the events of a revision did to the state before it. A revision can have several events of one key, as when a
- * transaction deletes a range and puts a key in it: the last one counts. Pure. Errors: WireError.
+ * Returns the changes that the events of a revision make to the state before it. A revision can have several events of
+ * one key, as when a transaction deletes a range and puts a key in it: the last one counts. Pure. Errors: WireError.
  */
 export function decide(revision: number, data: Uint8Array, before: StateReader): Decided {
   const written = new Map<ByteString, Written>();
@@ -109,7 +109,7 @@ export function decide(revision: number, data: Uint8Array, before: StateReader):
   return { applied: { outcome: { kind: outcome }, changes: all }, isAfterGap, leasesLeft };
 }
 
-/** What a revision has left of a key. */
+/** A key as it is at the end of a revision. */
 interface Written {
   /** 0 = it was deleted. */
   readonly version: number;
@@ -137,7 +137,7 @@ function changesOf(
   const left = new Set<bigint>();
   for (const [key, { record }] of written) {
     const head = before.getKeyHead(key);
-    // It is here already, when what differed was read once more.
+    // The state has this put already when a comparison has fetched the key.
     if (record !== undefined && head?.modRevision === record.modRevision) continue;
     const previousLease = attachedLease(before, key, head);
     if (previousLease !== 0n && previousLease !== record?.lease) left.add(previousLease);

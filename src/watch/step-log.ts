@@ -6,29 +6,30 @@ import type { RevisionPart } from './messages.ts';
 /*
  * An entry of the log holds revisions that came together, integers big-endian:
  *
- *   n x { u48 revision, u48 length, data }      see step-data.ts; no data = nothing of ours happened up to there
+ *   n x { u48 revision, u48 length, data }      see step-data.ts; no data = no watched key changed up to there
  *
- * Its index is only its number, and its term the last revision in it: so the log finds a revision as raft finds a term.
+ * An entry's index is only its number, and its term the last revision in it: so the log finds a revision as raft finds
+ * a term.
  */
 const FIELDS_BYTES = 12;
-/** What is read or put into an entry at once; one revision may be larger. */
+/** Target size of an entry; a single revision may be larger. */
 const ENTRY_BYTES = 64 * 1024;
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Disk space is freed by whole segments, so a small log gets small segments. */
 const SEGMENTS_OF_FULL_LOG = 8;
 const TYPE = 0;
-/** More than those hold nothing but keys that were deleted very rarely. */
+/** Entries at the end of the log that are searched for a landmark: so many very rarely hold only deletes. */
 const NEWEST_ENTRIES = 4;
 
 /** A revision of the source, as the pipeline takes it: its index is the revision. */
 export interface RevisionStep extends Entry {
-  /** See step-data.ts; `data` is for requests, of which a watch tells nothing. */
+  /** The revision's leases and events, see step-data.ts. `data` stays empty: a watch does not show requests. */
   readonly events: Uint8Array;
 }
 
 /**
- * The revisions that have come and the destination does not have yet, on disk: whatever the source compacts meanwhile, and
- * however long the destination is away.
+ * The revisions that have come and the destination does not have yet. They are safe on disk whatever the source
+ * compacts meanwhile, and however long the destination is away.
  */
 export class StepLog {
   readonly #log: SegmentedLog;
@@ -51,12 +52,12 @@ export class StepLog {
     return new StepLog(await SegmentedLog.open(options), maxBytes);
   }
 
-  /** It holds what came behind this revision. */
+  /** The log holds the revisions after this one. */
   get base(): number {
     return this.#log.base.term;
   }
 
-  /** Last revision that it tells of. */
+  /** Last revision that the log covers. */
   get last(): number {
     return this.#log.lastTerm;
   }
@@ -84,8 +85,8 @@ export class StepLog {
   }
 
   /**
-   * Adds revisions in order, all behind the last one, and that nothing else came up to `upTo`. The bytes are copied.
-   * Errors: LOG_WRITE.
+   * Appends revisions in order, all newer than the last one, and notes that nothing else came up to `upTo`. The bytes
+   * are copied. Errors: LOG_WRITE.
    */
   append(parts: readonly RevisionPart[], upTo: number): void {
     const last = parts.at(-1)?.revision ?? this.last;
@@ -110,7 +111,7 @@ export class StepLog {
     await this.#log.sync();
   }
 
-  /** The first revisions from `from` up to `to`, at least one, which must be here. Errors: LOG_DAMAGED. */
+  /** Reads the first revisions from `from` up to `to`, at least one; the log must cover them. Errors: LOG_DAMAGED. */
   async read(from: number, to: number, maxBytes: number): Promise<readonly RevisionStep[]> {
     const first = this.#log.terms.firstIndexOfTerm(from);
     const steps: RevisionStep[] = [];
@@ -120,7 +121,7 @@ export class StepLog {
         const start = at + FIELDS_BYTES;
         at = start + uint48At(data, at + 6);
         if (index > to) {
-          // Nothing of ours came between the last one and `to`.
+          // No watched key changed between the last revision and `to`.
           if (steps.length === 0) steps.push(stepOf(to, NOTHING));
           return steps;
         }
@@ -130,7 +131,7 @@ export class StepLog {
     return steps;
   }
 
-  /** The last revisions that it tells of, newest first; none where it begins anew. Errors: LOG_DAMAGED. */
+  /** Returns the last revisions of the log, newest first; none after a reset. Errors: LOG_DAMAGED. */
   async newest(): Promise<readonly RevisionStep[]> {
     const { lastIndex, base } = this.#log;
     if (lastIndex <= base.index) return [];
@@ -139,12 +140,12 @@ export class StepLog {
     return (await this.read(first, this.last, Number.POSITIVE_INFINITY)).toReversed();
   }
 
-  /** What came up to this revision is not needed any more. */
+  /** Frees the revisions up to this one, which are not needed any more. */
   async trim(revision: number): Promise<void> {
     await this.#log.trim(this.#log.terms.firstIndexOfTerm(revision + 1) - 1);
   }
 
-  /** Drops everything, and begins behind a revision. */
+  /** Drops everything, and begins anew after a revision. */
   async reset(revision: number): Promise<void> {
     await this.#log.reset({ index: this.#log.lastIndex, term: revision });
   }

@@ -6,12 +6,12 @@ import { pause } from '../ops/pause.ts';
 import type { LeaseBook } from './lease-book.ts';
 import { authAnew, authChanges, type SourceAuth } from './source-auth.ts';
 
-/** Between two looks at all leases, at least; many take as many times longer to be listed. */
+/** Shortest pause between two listings of all leases; with many it is 1 ms for every LEASES_A_MS leases. */
 const LEASES_MS = 5_000;
 const LEASES_A_MS = 2;
-/** Between two looks whether users and roles are due by now. */
+/** Pause between two checks of `isAuthDue`. */
 const DUE_MS = 500;
-/** What ends together is asked for together. */
+/** Wait before asking about leases that may have ended, so that those that end together are asked for together. */
 const DOUBTS_MS = 100;
 
 export interface UnwatchedOptions {
@@ -24,31 +24,31 @@ export interface UnwatchedOptions {
   readonly auth: SourceAuth;
   /** False while another replica writes and sees to users and roles, and until the first copy is there, which may bring them. */
   readonly isAuthDue: () => boolean;
-  /** Other replicas may have written since our state was what the destination holds. */
+  /** True when other replicas may have written to the destination since it matched our state. */
   readonly isShared: boolean;
-  /** Where the source stands now. */
+  /** Asks the source for its current revision. */
   readonly askRevision: () => Promise<number>;
-  /** `take` has something. */
+  /** Called when `take` has something. */
   readonly onNews: () => void;
   readonly onTrouble: (error: SyncerError) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * What a watch does not tell: leases that have no keys or have lost them, users and roles. The source is asked for them, and
- * what differs from the state is a change that belongs to no revision.
+ * Polls the source for what a watch does not show: leases that have no keys or have lost them, users and roles. Each
+ * difference from the state becomes a change that belongs to no revision.
  */
 export class Unwatched {
   readonly #options: UnwatchedOptions;
   readonly #granted = new Map<bigint, number>();
-  /** Leases that are gone, with a revision by which all that they had done is done. */
+  /** Leases that have ended, each with a revision by which all its keys are deleted. */
   readonly #ended = new Map<bigint, number>();
   /** Leases that may have ended: they have lost a key. */
   readonly #doubts = new Set<bigint>();
   #asking: Promise<void> | undefined;
   #reading: Promise<void> = Promise.resolve();
   #auth: AuthState | undefined;
-  /** The users and roles of our state are those of the destination. */
+  /** True when the users and roles of our state are those of the destination. */
   #knowsAuth: boolean;
   #mayListLeases = true;
 
@@ -57,28 +57,28 @@ export class Unwatched {
     this.#knowsAuth = !options.isShared;
   }
 
-  /** All leases can be seen, and not only those of keys. */
+  /** True when all leases can be listed, and not only those that keys name. */
   get seesLeases(): boolean {
     return this.#mayListLeases;
   }
 
-  /** Users and roles can be read. */
+  /** True when our user may read users and roles. */
   get seesAuth(): boolean {
     return this.#options.auth.isReadable;
   }
 
-  /** Looks until the signal is aborted. */
+  /** Polls until the signal is aborted. */
   async run(): Promise<void> {
     await Promise.all([this.#lookAtLeases(), this.#lookAtAuth()]);
     await Promise.all([this.#asking, this.#reading]);
   }
 
-  /** Looks at once, for a cut-over: no later look would count. Errors: those of the client. */
+  /** Polls at once, for a cut-over: a later poll would be too late. Errors: those of the client. */
   async lookNow(): Promise<void> {
     await Promise.all([this.#compareLeases(), this.#readAuth(true)]);
   }
 
-  /** Leases that have lost a key. */
+  /** Takes leases that have lost a key, and asks the source whether they have ended. */
   left(ids: readonly bigint[]): void {
     if (ids.length === 0) return;
     for (const id of ids) this.#doubts.add(id);
@@ -87,7 +87,7 @@ export class Unwatched {
     });
   }
 
-  /** What is to be changed, judged by the state as it is; undefined = nothing. */
+  /** Returns the changes that are due, judged by the current state; undefined = none. */
   take(): Applied | undefined {
     if (this.#granted.size + this.#ended.size === 0 && this.#auth === undefined) return undefined;
     const changes = [...this.#leaseChanges(), ...this.#authChanges()];
@@ -101,10 +101,10 @@ export class Unwatched {
     }
     this.#granted.clear();
     for (const [id, revision] of this.#ended) {
-      // Its keys go first, by events of their own.
+      // The lease's keys go first, by events of their own.
       if (state.resolved.index < revision) continue;
       this.#ended.delete(id);
-      // One that has keys by now was granted anew under its ID.
+      // A lease that still has keys was granted anew under the same ID.
       if (state.getLease(id) !== undefined && isEmpty(state, id))
         yield { kind: 'lease-revoke', id };
     }
@@ -132,7 +132,7 @@ export class Unwatched {
     }
   }
 
-  /** Returns how many there are. */
+  /** Compares the source's leases with those of the state, and returns their number. */
   async #compareLeases(): Promise<number> {
     const { client, state, leases, onNews } = this.#options;
     const there = await this.#listLeases(client);
@@ -148,7 +148,7 @@ export class Unwatched {
     return there.size;
   }
 
-  /** undefined = our user may not see them: some release refuses it for one key that he may not read. */
+  /** Lists the source's leases; undefined = refused, as some releases do when our user may not read one of their keys. */
   async #listLeases(client: EtcdClient): Promise<ReadonlySet<bigint> | undefined> {
     try {
       const ids = new Set(await leaseIds(client));
@@ -178,7 +178,7 @@ export class Unwatched {
         onNews();
       }
     } catch (error) {
-      // The next look at all leases finds them again.
+      // The next listing of all leases finds these leases again.
       if (!signal.aborted) this.#failed(error);
     }
   }

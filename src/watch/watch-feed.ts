@@ -9,15 +9,15 @@ import { RangeWatch, type RangeWatchOptions } from './range-watch.ts';
 import { leasesIn, stepData } from './step-data.ts';
 import type { StepLog } from './step-log.ts';
 
-/** Between two fsyncs: on a disk that it shares with the source's, that would wait for ours. */
+/** Pause between two fsyncs: on a disk shared with the source, the source's fsyncs would wait for ours. */
 const SYNC_MS = 10;
-/** What may wait in memory for our disk, or for the TTL of a lease. */
+/** Most bytes that may wait in memory for our disk, or for the TTL of a lease. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
-/** How long a revision waits for the other ranges where no progress tells that they have nothing of it. */
+/** Time that a revision waits for its parts in other ranges, when progress notifications can't be trusted. */
 const TOGETHER_MS = 1_000;
-/** What a progress may have overtaken has come by then. */
+/** Time after which the events that a progress notification may have overtaken have come. */
 const OVERTAKEN_MS = 1_000;
-/** A question for the progress is repeated so often: a member drops it while the watch is behind, and says nothing. */
+/** Interval of repeating a progress request: a member drops it silently while the watch is behind. */
 const ASK_AGAIN_MS = 250;
 
 export interface WatchFeedOptions
@@ -28,23 +28,23 @@ export interface WatchFeedOptions
   readonly ranges: readonly KeyRange[];
   readonly log: StepLog;
   readonly leases: LeaseBook;
-  /** Whether a progress that was asked for comes behind all events that it covers. */
+  /** Returns true when a requested progress notification comes after all events that it covers. */
   readonly isProgressTrue: () => boolean;
-  /** No progress counts beyond this revision: events up to there may be lost. */
+  /** Returns the highest revision that a progress notification counts for: later events may have been lost. */
   readonly mostProgress: () => number;
-  /** Something came of the source. */
+  /** Called for each message of the source. */
   readonly onHeard: () => void;
-  /** The log has all up to this revision, with these parts. */
+  /** Called when the log has all events up to this revision, with the parts just appended. */
   readonly onKept: (revision: number, parts: readonly RevisionPart[]) => void;
-  /** The log has reached its size: events stay at the source until there is room. */
+  /** Called when the log is full: events stay at the source until there is room. */
   readonly onFull: () => void;
-  /** Parts of revisions that went on without them. */
+  /** Called with parts of revisions that were already released without them. */
   readonly onLate: (parts: readonly RevisionPart[]) => void;
-  /** Nothing more is kept. */
+  /** Called with an error after which nothing more goes into the log. */
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** Watches all ranges and keeps what they tell in the log, whole revisions in order. */
+/** Watches all ranges and appends their events to the log, whole revisions in order. */
 export class WatchFeed {
   readonly #options: WatchFeedOptions;
   readonly #lanes: Lanes;
@@ -59,29 +59,29 @@ export class WatchFeed {
   #wake: (() => void) | undefined;
   #together: NodeJS.Timeout | undefined;
   readonly #timers = new Set<NodeJS.Timeout>();
-  /** Woken whenever the log has more, and at the end. */
+  /** Callers of `kept` that wait: they are woken whenever the log grows, and at the end. */
   #awaitsKept: (() => void)[] = [];
   #isPaused = false;
   #receivedBytes = 0;
 
-  /** @param from the revision that the log ends with: the watches begin behind it */
+  /** @param from the revision that the log ends with: the watches begin after it */
   constructor(options: WatchFeedOptions, from: number) {
     this.#options = options;
     this.#lanes = new Lanes(options.ranges.length, from);
     this.#watches = options.ranges.map((range, lane) => this.#watchOf(range, lane));
   }
 
-  /** All up to here has come. */
+  /** The revision up to which all events have come. */
   get released(): number {
     return this.#lanes.released;
   }
 
-  /** The last answer's: who gives it, and where the source stood. */
+  /** The header of the last message: the member that sent it, and the source's revision. */
   get header(): Header | undefined {
     return this.#header;
   }
 
-  /** Every range is being told. */
+  /** True when the watches of all ranges are open. */
   get isOpen(): boolean {
     return this.#watches.every(({ isOpen }) => isOpen);
   }
@@ -110,7 +110,7 @@ export class WatchFeed {
     await keeping;
   }
 
-  /** Asks those that have not shown this revision how far they are. */
+  /** Requests a progress notification from the watches that have not reached this revision. */
   askForProgress(revision: number): void {
     this.#wanted = Math.max(this.#wanted, revision);
     for (const lane of this.#lanes.behind(revision)) {
@@ -120,7 +120,7 @@ export class WatchFeed {
     }
   }
 
-  /** Resolves when the log has all up to a revision. Errors: the signal's reason. */
+  /** Resolves when the log has all events up to a revision. Errors: the signal's reason. */
   async kept(revision: number): Promise<void> {
     const { log, signal } = this.#options;
     this.askForProgress(revision);
@@ -130,7 +130,7 @@ export class WatchFeed {
     }
   }
 
-  /** The log has room again, or the state has moved on. */
+  /** Resumes paused watches if the log and the memory have room again. */
   roomMade(): void {
     if (!this.#isPaused || this.#isFull) return;
     this.#isPaused = false;
@@ -160,7 +160,7 @@ export class WatchFeed {
     else this.#together ??= setTimeout(() => this.#release(false), TOGETHER_MS);
   }
 
-  /** Believes a progress that may have overtaken events, when they have had time to come. */
+  /** Accepts a progress notification that may have overtaken events, once those have had time to come. */
   #progressed(lane: number, progress: number): void {
     const timer = setTimeout(() => {
       this.#timers.delete(timer);
@@ -191,7 +191,7 @@ export class WatchFeed {
     return log.isFull || this.#waitingBytes + log.unwrittenBytes >= MAX_WAITING_BYTES;
   }
 
-  /** Puts what has come into the log. Errors: LOG_WRITE. */
+  /** Appends released revisions to the log. Errors: LOG_WRITE. */
   async #keep(): Promise<void> {
     const { log, signal, onKept } = this.#options;
     signal.addEventListener('abort', () => {
@@ -222,7 +222,7 @@ export class WatchFeed {
           syncing = undefined;
           this.roomMade();
         });
-      // What comes meanwhile shares the next entry of the log.
+      // Revisions that come meanwhile share the next entry of the log.
       await yieldTurn();
     }
     await syncing;
@@ -240,7 +240,7 @@ export class WatchFeed {
     await log.sync();
   }
 
-  /** All that waits, each revision with what has to be known of the leases that it names first. */
+  /** Takes all waiting revisions, and puts in front of each the TTLs of the leases that it is the first to name. */
   async #take(): Promise<readonly RevisionPart[]> {
     const parts = this.#waiting;
     this.#waiting = [];

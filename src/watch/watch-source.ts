@@ -39,32 +39,33 @@ import { WatchFeed } from './watch-feed.ts';
 import type { Reason, Worth } from './worth.ts';
 
 const READ_BYTES = 256 * 1024;
-/** A cut-over does not wait longer for where the source stands after its end. */
+/** Longest wait of a cut-over for the source's revision, after replication has ended. */
 const LAST_LOOK_MS = 5_000;
 const POLL_MS = 50;
 
 export interface OpenWatch {
   readonly client: EtcdClient;
   readonly clusterId: bigint;
-  /** What is watched, ascending, none within another. */
+  /** The watched ranges, ascending, none within another. */
   readonly ranges: readonly KeyRange[];
   readonly log: StepLog;
   readonly worth: Worth;
   readonly state: State;
   readonly snapshots: PendingSnapshots;
   readonly saveDatabase: SaveDatabase;
-  /** One of several replicas may have written since we did. */
+  /** True when there are several replicas: another may have written to the destination since we did. */
   readonly isShared: boolean;
   readonly errors: ErrorLog;
   readonly logger: Logger;
 }
 
 /**
- * An etcd cluster that is followed by watches of its client port: the source for who can't have a learner's seat.
+ * An etcd cluster that is followed by watches of its client port: the kind of source to use when a learner's seat can't
+ * be had.
  *
- * Events go to our log as soon as they come, and are read from there. Keys are read where there is nothing yet, and where
- * events are missing: then only what differs. Read WatchFeed for how events come, DatabaseCopy and makePicture for how keys
- * do, `decide` for what a revision does.
+ * Events go to our log as soon as they come, and are read from there. All keys are read for the first copy; when events
+ * are missing, only the keys that differ are fetched. See WatchFeed for how events come, DatabaseCopy and makePicture
+ * for how keys come, `decide` for what a revision does.
  */
 export class WatchSource implements SourceStream {
   readonly kind = 'watch';
@@ -81,15 +82,15 @@ export class WatchSource implements SourceStream {
   /** Ends the watches that run. */
   #epoch = new AbortController();
   #committed = 0;
-  /** A look at all keys that is under way. */
+  /** The read of all keys that is under way. */
   #reading: Comparison | DatabaseCopy | undefined;
-  /** Part of a revision came too late while all keys were compared. */
+  /** True when part of a revision came too late while all keys were compared. */
   #isLate = false;
   /** The revision at which all keys were compared or read last. */
   #comparedAt = 0;
-  /** Where the source stood at the last look, which found nothing missing. */
+  /** The source's revision at the last `#look` that found no events missing. */
   #lookedAt = 0;
-  /** The revision behind one at which the state is known to differ: until it has come, nothing counts as caught up. */
+  /** The revision after one at which the state is known to differ: until it has come, we are not caught up. */
   #needed = 0;
   #comparisons = 0;
   #receivedBytes = 0;
@@ -177,7 +178,7 @@ export class WatchSource implements SourceStream {
     const isOpen = this.#feed?.isOpen === true || this.#reading instanceof DatabaseCopy;
     return {
       cluster_id: this.clusterId.toString(16),
-      // We are none.
+      // A watch is no member of the source.
       member_id: '0',
       leader: server,
       term: 0,
@@ -229,7 +230,7 @@ export class WatchSource implements SourceStream {
 
   holds({ index }: Position): boolean {
     const { log, worth } = this.#options;
-    // Where events are missing there is a hole.
+    // Missing events leave a hole in the log.
     return worth.broken === undefined && index >= log.base && index <= log.last;
   }
 
@@ -253,14 +254,15 @@ export class WatchSource implements SourceStream {
       await this.#questions.learnVersion();
       await this.#unwatched.lookNow();
       const revision = await this.#questions.revision();
-      // A cut-over must not end between a loss and the look that finds it, nor before it is known whether keys differ.
+      // A cut-over must not end between a loss of events and the check that finds it, nor before it is known whether
+      // keys differ.
       await this.#hasLost();
       const isInDoubt = (): boolean =>
         worth.broken !== undefined &&
         !this.isPictureComing &&
         Math.max(revision, this.#needed) <= log.last;
       while (isInDoubt()) await pause(POLL_MS, late);
-      // Its last writes may be of keys that we do not watch.
+      // The source's last writes may be of keys that we do not watch.
       this.#feed?.askForProgress(revision);
       if (this.#needed > revision) this.#asked.answered(this.#needed, askedMs);
       return Math.max(revision, this.#needed);
@@ -283,7 +285,7 @@ export class WatchSource implements SourceStream {
     return undefined;
   }
 
-  /** Follows the source until the end, on watches that begin anew where it can't tell what comes next. */
+  /** Follows the source until we stop. The watches begin anew whenever events are missing. */
   async #follow(): Promise<void> {
     const { signal } = this.#context;
     void this.#asked.run();
@@ -303,7 +305,7 @@ export class WatchSource implements SourceStream {
     await besides;
   }
 
-  /** One run of the watches, and beside them a look at all keys where that is needed. */
+  /** Runs the watches once, and reads all keys when that is needed. */
   async #watch(signal: AbortSignal): Promise<void> {
     const { worth, ranges } = this.#options;
     if (worth.broken === 'first copy' && isEverything(ranges)) await this.#copyDatabase(signal);
@@ -380,14 +382,14 @@ export class WatchSource implements SourceStream {
     return new WatchFeed(options, log.last);
   }
 
-  /** Brings what is missing, while the watches tell what goes on. */
+  /** Fetches the missing keys, while the watches deliver new events. */
   async #compare(comparison: Comparison, feed: WatchFeed): Promise<void> {
     this.#isLate = false;
     await this.#readAll(comparison, () => comparison.run(revision => feed.kept(revision)));
     if (this.#isLate) this.#lost('events lost');
   }
 
-  /** Has all keys read, and tells the pipeline of the picture if one comes of it. */
+  /** Runs a read of all keys, and tells the pipeline of the picture if the read makes one. */
   async #readAll(
     reading: Comparison | DatabaseCopy,
     run: () => Promise<MadePicture | undefined>,
@@ -421,18 +423,18 @@ export class WatchSource implements SourceStream {
     this.#context.onCommitted(revision);
   }
 
-  /** Parts of a revision came when it was in the log without them. */
+  /** Handles parts of a revision that came after the revision had gone to the log without them. */
   #late(): void {
-    // What is being compared may have been read before it.
+    // A comparison under way may have read its keys before the late revision.
     if (this.#options.worth.broken === undefined) this.#lost('events lost');
     else this.#isLate = true;
   }
 
-  /** Events are missing: the watches begin anew, and all keys are compared. */
+  /** Handles missing events: the watches begin anew, and all keys are compared. */
   #lost(reason: Reason): void {
     const { worth } = this.#options;
     if (this.#epoch.signal.aborted) return;
-    // A comparison that is under way has to begin anew, too: nothing tells what happened behind its keys.
+    // A comparison that is under way has to begin anew, too: no events tell how the keys it has read have changed.
     worth.broken ??= reason;
     const text = 'events of the source are missing: its keys are compared with what is here';
     this.#options.errors.report(new SyncerError('SOURCE_EVENTS_LOST', text, { reason }));
@@ -444,14 +446,14 @@ export class WatchSource implements SourceStream {
     this.#unwatched.left(leasesLeft);
     if (!isAfterGap || index <= this.#comparedAt) return applied;
     this.#lost('events lost');
-    // Whoever goes on behind this step has to know that something is missing before it.
+    // A process that restarts after this step has to know that events are missing before it.
     return this.#options.worth.note().then(() => applied);
   }
 
   /**
-   * Asks the source where it stands, and whether something can be missing. What it had compacted at the last look had come
-   * to us before; if that is still so, all that is compacted by now had come, too. Some releases lose what was compacted
-   * before it had come, and don't say so.
+   * Asks the source for its revision, and checks whether events can be missing. If the revision that our log had at the
+   * last look is not compacted yet, all compacted events had come to us before. Some releases lose events that are
+   * compacted before they were sent, and don't say so.
    */
   async #look(): Promise<number | undefined> {
     const { errors } = this.#options;
@@ -473,13 +475,13 @@ export class WatchSource implements SourceStream {
     }
   }
 
-  /** Where a release may lose events: whether it has, as far as the last look says. */
+  /** Returns true when a release that may lose events has compacted past the revision known to be whole. */
   async #hasLost(): Promise<boolean> {
     const { log, worth } = this.#options;
     if (worth.broken !== undefined || this.#questions.faults?.losesEvents !== true) return false;
     const released = log.last;
     const isCompacted = await this.#questions.isCompacted(worth.whole);
-    // Another look has found it meanwhile.
+    // Another check has found the loss meanwhile.
     if (worth.broken !== undefined) return true;
     if (isCompacted) {
       this.#lost('events lost');
@@ -490,7 +492,7 @@ export class WatchSource implements SourceStream {
     return false;
   }
 
-  /** The destination has what the source had told at this revision: one that stands lower was restored. */
+  /** Fails us when the source is below this revision, which the destination has: the source was restored. */
   async #expectRevision(revision: number): Promise<void> {
     const { onFailed, signal } = this.#context;
     try {
@@ -502,7 +504,10 @@ export class WatchSource implements SourceStream {
     }
   }
 
-  /** Where events may be missing, we must not come to stand where the source does: who compares then begins behind us. */
+  /**
+   * The highest progress that counts. Where events may be lost, our log must not reach the source's revision unchecked:
+   * a comparison needs a revision newer than the log's last.
+   */
   get #mostProgress(): number {
     return this.#questions.faults?.losesEvents === false
       ? Number.POSITIVE_INFINITY
@@ -510,7 +515,7 @@ export class WatchSource implements SourceStream {
   }
 }
 
-/** A source that stands where it stood before has lost what it told since: it was restored. */
+/** The error for a source whose revision went down: it was restored, and has lost events that it had sent. */
 function wentBack(revision: number, before: number): SyncerError {
   const text = `the source stands at revision ${revision}, and was at ${before} before`;
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);

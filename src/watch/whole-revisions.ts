@@ -1,8 +1,8 @@
 import type { RevisionPart, WatchMessage } from './messages.ts';
 
 /**
- * Puts revisions together that a source sent in pieces. A source never splits one but by fragments, of which the last
- * says that it is the last: until then the newest revision may go on in the next message.
+ * Joins revisions that the source sent in pieces. The source splits a revision only across fragments, and marks the
+ * last one: until that comes, the newest revision may go on in the next message.
  */
 export class WholeRevisions {
   #open: RevisionPart[] = [];

@@ -5,24 +5,24 @@ import type { RevisionPart } from './messages.ts';
 import { readStanding, writeStanding } from './standing.ts';
 import type { StepLog } from './step-log.ts';
 
-/** Why all keys are read: there is nothing yet, or events are missing that nobody can tell any more. */
+/** Why all keys are read: there is nothing yet, or events are missing that the source can't send any more. */
 export type Reason = 'first copy' | 'compacted' | 'events lost';
 
 export interface WorthOptions {
-  /** Where it is written down. */
+  /** The directory of standing.json. */
   readonly dir: string;
   readonly ranges: readonly KeyRange[];
   readonly log: StepLog;
-  /** What the state has, or a picture that waits for it; 0 = nothing. */
+  /** The revision of the state, or of a newer pending snapshot; 0 = there is neither. */
   readonly position: number;
 }
 
-/** What our log and state are worth, written down for the next start: how far they are whole, and of which history. */
+/** Tracks how far our log and state are complete, and of which history, and writes that down for the next start. */
 export class Worth {
   readonly #options: WorthOptions;
   /** Up to this revision nothing is missing. */
   whole: number;
-  /** Events are missing, or nothing is here: nothing may be read from the log until all keys were compared. */
+  /** Set when events are missing or nothing is here yet: the log may not be read until all keys were compared. */
   broken: Reason | undefined;
   #landmark: Landmark | undefined;
   /** The revision that the next landmark is made of. */
@@ -46,7 +46,7 @@ export class Worth {
       landmark = newer;
       break;
     }
-    // Without a note, a learner has come so far.
+    // Without standing.json, a learner has brought the state to this position, and nothing is missing.
     const worth = new Worth(options, standing?.whole ?? position, landmark);
     if (position === 0) worth.broken = 'first copy';
     else if (standing?.isBroken === true) worth.broken = 'events lost';
@@ -54,12 +54,12 @@ export class Worth {
     return worth;
   }
 
-  /** The log has these. */
+  /** Notes revisions that were appended to the log: the newest gives the next landmark. */
   told(parts: readonly RevisionPart[]): void {
     this.#newest = parts.at(-1) ?? this.#newest;
   }
 
-  /** All was read up to a revision. Errors: DATA_DIR. */
+  /** Notes that all keys were read at a revision, so nothing is missing up to it. Errors: DATA_DIR. */
   async mended(revision: number, landmark: Landmark | undefined): Promise<void> {
     this.whole = revision;
     this.broken = undefined;
@@ -67,13 +67,13 @@ export class Worth {
     await this.note();
   }
 
-  /** Ensures that the source has the history that all this is of. Errors: those of expectLandmark. */
+  /** Ensures that the source still has the history that our log and state come from. Errors: those of expectLandmark. */
   async prove(client: Pick<EtcdClient, 'rangeBytes'>, signal: AbortSignal): Promise<void> {
     this.#makeLandmark();
     if (this.#landmark !== undefined) await expectLandmark(client, this.#landmark, signal);
   }
 
-  /** Writes it down, one after the other. Errors: DATA_DIR. */
+  /** Writes standing.json, one write at a time. Errors: DATA_DIR. */
   async note(): Promise<void> {
     const { dir, ranges } = this.#options;
     const write = async (): Promise<void> => {
@@ -85,7 +85,7 @@ export class Worth {
     await this.#writing;
   }
 
-  /** Waits for what is being written. */
+  /** Waits for the writes under way. */
   async idle(): Promise<void> {
     await this.#writing.catch(() => undefined);
   }

@@ -1,27 +1,30 @@
 import { type Message, MessageType } from '../../wire/types.ts';
 import { nextLeadership } from './terms.ts';
 
-/** Between two questions to a member. Less than its election timeout. */
+/** Pause between two questions to a member. Less than its election timeout. */
 const ASK_MS = 250;
-/** Members that follow somebody ignore who asks for votes. After a former life of ours that lasts for their election timeout. */
+/**
+ * Time without a vote after which members count as following another leader. Members with a leader ignore vote
+ * requests; after a former process of ours that lasts only for their election timeout.
+ */
 const FOLLOWED_MS = 10_000;
-/** Further than any log reaches. */
+/** An index beyond the end of any log. */
 const BEYOND = 2 ** 47;
 
-/** The end of a log; undefined = of one that is to take the place of what the members have. */
+/** The end of our log; undefined = a new log is to replace what the members have. */
 export type LogEnd = { readonly index: number; readonly logTerm: number } | undefined;
 
 export type Question = Partial<Message> & Pick<Message, 'type'>;
 
-/** How we come to lead: the real members are asked for their terms, and then for their votes in a term above these. */
+/** Our election as leader: the real members are asked for their terms, and then for their votes in a term above these. */
 export class Election {
   readonly #size: number;
   readonly #heard = new Map<bigint, number>();
   readonly #votes = new Map<bigint, boolean>();
-  /** That we campaign in; undefined = in none. */
+  /** The term that we campaign in; undefined = we don't campaign. */
   #term: number | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
-  /** When we had an answer last, or have said that there is none. */
+  /** Time of the last answer, or of our last report that none comes. */
   #answeredMs = 0;
 
   /** @param size number of real members */
@@ -33,7 +36,7 @@ export class Election {
     return this.#term !== undefined;
   }
 
-  /** Enough members have told their term, so one of them knows the newest that was voted for. */
+  /** True when a majority has told its terms, so one of them knows the newest term that was voted in. */
   get knowsTerms(): boolean {
     return this.isMajority(this.#heard.size);
   }
@@ -62,14 +65,14 @@ export class Election {
     this.#answeredMs = nowMs;
   }
 
-  /** Somebody leads, we or another. Who wants to campaign again has to ask for terms again. */
+  /** Ends the campaign, as we or another lead. A new campaign has to ask for the terms again. */
   end(): void {
     this.#term = undefined;
     this.#heard.clear();
     this.#askedMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** What a member is asked now; none between two questions. */
+  /** Returns the questions to send to members now; none until ASK_MS after the last ones. */
   questions(nowMs: number, members: readonly bigint[], log: LogEnd): [bigint, Question][] {
     if (nowMs - this.#askedMs < ASK_MS) return [];
     this.#askedMs = nowMs;
@@ -79,15 +82,15 @@ export class Election {
       ...(log ?? { index: BEYOND, logTerm: (term ?? 0) - 1 }),
     };
     return members.flatMap((id): [bigint, Question][] => [
-      // Whatever its term is, a member answers this with it, and changes nothing.
+      // A member answers this PreVote with its own term, whatever that is, and changes nothing.
       [id, { type: MessageType.PreVote, term: 1 }],
       ...(term === undefined || this.#votes.has(id) ? [] : [[id, vote] as [bigint, Question]]),
     ]);
   }
 
   /**
-   * Takes a vote. `refused`: nobody else is voted for in our term, so a majority has what our log has not. It has not voted yet, and can
-   * be asked again.
+   * Takes a vote. `refused`: nobody else is voted for in our term, so a majority has entries that our log lacks. Those
+   * members have not voted yet, and can be asked again.
    */
   voted({ from, term, reject }: Message): 'won' | 'refused' | undefined {
     if (term !== this.#term) return undefined;
@@ -99,7 +102,7 @@ export class Election {
     return 'refused';
   }
 
-  /** `outdated`: members are past our term. `ignored`: they are there, and follow somebody else. */
+  /** `outdated`: members are past our term. `ignored`: they are connected, and follow somebody else. */
   judge(nowMs: number): 'outdated' | 'ignored' | undefined {
     if (Math.max(...this.#heard.values()) > (this.#term ?? 0)) return 'outdated';
     if (this.#votes.size > 0 || !this.knowsTerms) this.#answeredMs = nowMs;

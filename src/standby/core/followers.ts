@@ -5,12 +5,12 @@ import type { Places } from './places.ts';
 import { Progress } from './progress.ts';
 
 const PROBE_MS = 500;
-/** Where each log begins: a member that is asked for it answers with the last entry that it has committed. */
+/** The index where each log begins: a member that is probed there answers with its commit index. */
 const START = 0;
-/** Further than any log reaches, and no number that a member can't take: one that is asked for it answers with its last entry. */
+/** An index beyond any log that members still accept: a member that is probed there answers with its last index. */
 const BEYOND = 2 ** 47;
 
-/** What the members are to follow. */
+/** The log that the members are to follow. */
 export interface LeadersLog {
   /** undefined while a new log is to begin. */
   readonly places: Places | undefined;
@@ -18,7 +18,7 @@ export interface LeadersLog {
   readonly end: number;
   /** The term of messages. */
   readonly term: number;
-  /** The first place of this leadership: a majority that has it has all before it for good. */
+  /** The first place of this leadership: once a majority has it, all entries before it are committed, too. */
   readonly since: number;
 }
 
@@ -28,11 +28,11 @@ export interface FollowersOptions {
   readonly members: readonly bigint[];
   readonly log: () => LeadersLog;
   readonly send: (message: Message) => void;
-  /** A member has committed what is not in our log. */
+  /** Called when a member has committed entries that are not in our log. */
   readonly onUnknownHistory: (member: bigint) => void;
 }
 
-/** The dialogue with the real members: how far the log of each is ours, and what a majority has. */
+/** The dialogue with the real members: how far the log of each matches ours, and what a majority has. */
 export class Followers {
   readonly #options: FollowersOptions;
   readonly #members: ReadonlyMap<bigint, Progress>;
@@ -43,7 +43,7 @@ export class Followers {
     this.#members = new Map(options.members.map(id => [id, new Progress(id)]));
   }
 
-  /** How much of the log a majority has. */
+  /** The last place that a majority has. */
   get commit(): number {
     return this.#commit;
   }
@@ -52,7 +52,7 @@ export class Followers {
     return [...this.#members.values()];
   }
 
-  /** Those that have streams to us. */
+  /** The members that have streams to us. */
   get there(): readonly Progress[] {
     return this.all.filter(({ state }) => state !== 'away');
   }
@@ -61,7 +61,7 @@ export class Followers {
     return this.#members.get(id);
   }
 
-  /** What was known of the members was known under another leader. */
+  /** Greets all connected members anew: their progress dates from another leadership. */
   greetAll(): void {
     for (const member of this.there) this.greet(member);
   }
@@ -80,14 +80,14 @@ export class Followers {
     }
   }
 
-  /** A new log has begun: members that had told the end of theirs are compared with it. */
+  /** Compares a log that has just begun with those of the members that were asked for their last index. */
   begun(): void {
     for (const member of this.all) {
       if (member.state === 'probing' && member.probe === BEYOND) this.#compare(member);
     }
   }
 
-  /** The log is given up: members are asked for the end of theirs, so that another can begin behind it. */
+  /** Gives up the log: members are asked for their last index, so that a new log can begin after it. */
   forget(): void {
     for (const member of this.all) {
       member.end = undefined;
@@ -95,7 +95,7 @@ export class Followers {
     }
   }
 
-  /** Takes an answer of a member that is there. */
+  /** Takes an answer of a connected member. */
   answered(member: Progress, answer: Message): void {
     if (answer.type === MessageType.HeartbeatResp) {
       const isOfNow = compareBytes(answer.context, contextOf(member)) === 0;
@@ -104,19 +104,19 @@ export class Followers {
     else if (member.state === 'probing') this.#probed(member, answer);
   }
 
-  /** An append behind `index`, without entries. */
+  /** Returns an append after `index`, without entries. */
   append(member: Progress, index: number): Message {
     const logTerm = this.#options.log().places?.termAt(index) ?? 0;
     return this.#message(member, { type: MessageType.App, commit: this.#commit, index, logTerm });
   }
 
-  /** One that names more than a member has would end it, and its disk may have been lost. */
+  /** Sends a heartbeat. A commit index beyond the member's log would crash it, and its disk may have been lost. */
   #heartbeat(member: Progress): void {
     const commit = member.state === 'following' ? Math.min(member.match, this.#commit) : 0;
     this.#send(member, { type: MessageType.Heartbeat, commit, context: contextOf(member) });
   }
 
-  /** Asks a member that has told what it has committed for the end of our log, or for that of its own. */
+  /** Probes a member whose commit index is known: at the end of our log, or without a log for the end of its own. */
   #compare(member: Progress): void {
     const { places, end } = this.#options.log();
     if (places === undefined) this.#ask(member, BEYOND);
@@ -152,7 +152,7 @@ export class Followers {
     }
   }
 
-  /** The entry that a member was asked for is not ours. What it has committed has to be, or lies before our log. */
+  /** Handles a rejected probe. The member's committed entries have to match ours, or lie before our log. */
   #mismatched(member: Progress, places: Places, { index, rejectHint, logTerm }: Message): void {
     const { committed, id } = member;
     if (index <= committed) {
@@ -176,7 +176,7 @@ export class Followers {
     }
   }
 
-  /** What a majority has is committed, and all are told. */
+  /** Commits the entries that a majority has, and tells the members. */
   #advance(): void {
     const { since, end } = this.#options.log();
     const matches = this.all.map(({ match }) => match).sort((a, b) => b - a);
@@ -200,7 +200,7 @@ export class Followers {
   }
 }
 
-/** Comes back with the answer to a heartbeat. */
+/** The context of a heartbeat: the member's session, which comes back with the answer. */
 function contextOf({ session }: Progress): Uint8Array {
   return Uint8Array.of(session >>> 24, session >>> 16, session >>> 8, session);
 }

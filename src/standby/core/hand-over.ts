@@ -14,11 +14,14 @@ export interface HandOverOptions {
   /** Position of the last entry that we know all members to have. */
   readonly end: Position;
   readonly term: number;
-  /** Who is to lead; undefined = whoever stands for election. */
+  /** The member that is to lead; undefined = whoever stands for election. */
   readonly successor: bigint | undefined;
-  /** Our other members, which may not be removed yet. They go first: without our last one real members could not remove them any more. */
+  /**
+   * Our other members, which may still be in the standby. They are removed first: without the vote of our last member,
+   * real members could not remove them.
+   */
   readonly others: readonly bigint[];
-  /** A new one for each request: members end by one that has none. */
+  /** Returns a new ID for each request: a request without one crashes members. */
   readonly requestId: () => bigint;
 }
 
@@ -29,8 +32,9 @@ export function removalOf(nodeId: bigint, id: bigint): Uint8Array {
 }
 
 /**
- * The end of our lead: a real member is asked to stand for election, gets the vote of our last member, and removes it. Until then that one is
- * counted, so it follows as any member does, but keeps nothing: the real members do.
+ * The end of our lead: a real member is asked to stand for election, gets the vote of our last member, and removes it.
+ * Until then our member counts for the majority, so it follows as any member does, but keeps nothing: the real members
+ * do.
  */
 export class HandOver {
   readonly #options: HandOverOptions;
@@ -41,7 +45,7 @@ export class HandOver {
   #leader = NOBODY;
   #heardMs = Number.NEGATIVE_INFINITY;
   #askedMs = Number.NEGATIVE_INFINITY;
-  /** What clients wanted to write while nobody led. */
+  /** Clients' writes that came while nobody led. */
   #held: Entry[] = [];
   readonly #others: Set<bigint>;
   /** Removals that the leader has shown, by their places, until they are committed. */

@@ -8,37 +8,37 @@ import { Places, type PlacesRecord, type Run } from './places.ts';
 import type { Progress } from './progress.ts';
 import { leadershipOf } from './terms.ts';
 
-/** etcd's own default: a member that hears nothing for ten times as long looks for another leader. */
+/** Heartbeat interval, etcd's default: a member that hears nothing for ten times as long looks for another leader. */
 const BEAT_MS = 100;
-/** Spans that are kept for members that are away. */
+/** Most spans that are kept for members that are away. */
 const MAX_SPANS = 1_000;
 
-/** What has to be on the disk before it counts. */
+/** The leader's state that has to be on disk before it takes effect. */
 export interface LeaderRecord {
-  /** The highest that we have campaigned in, or led. */
+  /** The highest term that we have campaigned in, or led. */
   readonly term: number;
   /** undefined = not known: the members need a database. */
   readonly places: PlacesRecord | undefined;
   /** The last entry of the source that the standby gets: it has a history of its own from then on. */
   readonly ended?: number;
-  /** Revisions to leave out behind that entry: the source may have given them out before it was lost. */
+  /** Revisions to leave out after that entry: the source may have given them out before it was lost. */
   readonly owed?: number;
 }
 
 export type LeaderEvent =
   | { readonly kind: 'leading'; readonly term: number }
-  /** Another leads, or a member was on its own for a day. */
+  /** Another process leads, or a member was on its own for a day. */
   | { readonly kind: 'stepped-down'; readonly term: number }
-  /** A majority of the members is there, and follows somebody else. */
+  /** A majority of the members is connected, and follows somebody else. */
   | { readonly kind: 'led-elsewhere' }
-  /** The standby was given away, and real members lead it: ours do no more than vote. */
+  /** The standby was given away, and real members lead it: our members only vote. */
   | { readonly kind: 'given-away' }
-  /** What members have committed is not in our log: all begin anew with a database. */
+  /** Members have committed entries that are not in our log: all begin anew with a database. */
   | { readonly kind: 'unknown-history'; readonly member: bigint | undefined }
   | { readonly kind: 'read-index'; readonly member: bigint; readonly context: Uint8Array }
   | { readonly kind: 'proposal'; readonly member: bigint; readonly entries: readonly Entry[] };
 
-/** What the shell must do after a step: write `record` and call `recorded`, send `messages`, then look what `next` gives. */
+/** The shell's work after a step: write `record` and call `recorded`, send `messages`, then call `next`. */
 export interface LeaderReady {
   readonly record: LeaderRecord | undefined;
   readonly messages: readonly Message[];
@@ -60,14 +60,14 @@ export interface LeaderOptions {
   /** The real members. They alone vote, and they alone decide what is committed. */
   readonly members: readonly bigint[];
   readonly record: LeaderRecord | undefined;
-  /** A number from 0 to 1 by chance. */
+  /** Returns a random number from 0 to 1. */
   readonly chance: () => number;
 }
 
 interface Own {
   readonly type: number;
   readonly data: Uint8Array;
-  /** With it all revisions are left out that are owed. */
+  /** True for the entries that leave out the owed revisions. */
   readonly isPayment?: boolean;
 }
 
@@ -81,8 +81,9 @@ interface Read {
 /**
  * The only possible leader of the standby: it gives its members the source's log. Pure, as Learner is.
  *
- * It is raft among the real members, with a leader who has no vote and keeps no log, for it can tell each entry at any time. So what
- * raft promises holds here: what a majority of them has, each later leader has, too, or is not voted for.
+ * It is raft among the real members, with a leader that has no vote and keeps no log, for it can derive each entry at
+ * any time. So what raft promises holds here: what a majority of them has, each later leader has, too, or is not voted
+ * for.
  *
  * 1. Nothing is sent but in terms that a majority has voted for us in, and after the record of them is on the disk.
  * 2. A term and an index name one entry, and all before it, whoever has sent it (terms.ts, places.ts).
@@ -97,9 +98,9 @@ export class Leader {
   #isLeading = false;
   #term: number;
   #places: Places | undefined;
-  /** We have no log, or one that members did not vote for. */
+  /** True when we have no log, or one that members did not vote for: we campaign to replace theirs. */
   #claims: boolean;
-  /** What the source has committed and we hold. */
+  /** The last entry that the source has committed and we hold. */
   #source = 0;
   /** The source's commit index when it was last asked; undefined = it has to be asked before we stand for election. */
   #floor: number | undefined;
@@ -112,10 +113,10 @@ export class Leader {
   #ended: number | undefined;
   #owed: number;
   #isEnding = false;
-  /** Others of our members are being removed: real ones may be elected from now on. */
+  /** True once our other members are being removed: real ones may be elected from then on. */
   #isLeaving = false;
   #reads: Read[] = [];
-  /** What the record that is being written makes true. */
+  /** Puts into effect the record that is being written, once it is on disk. */
   #pending: (() => void) | undefined;
   #beatMs = Number.NEGATIVE_INFINITY;
 
@@ -165,12 +166,12 @@ export class Leader {
     return { index: this.end, term: this.#places?.termAt(this.end) ?? this.#term };
   }
 
-  /** How much of it a majority has. */
+  /** The last place that a majority has. */
   get commit(): number {
     return this.#followers.commit;
   }
 
-  /** A majority has applied, or is about to, what the source has up to this entry. */
+  /** The last entry of the source that a majority has applied, or is about to. */
   get confirmed(): number {
     return this.#places?.sourceAt(this.commit) ?? 0;
   }
@@ -183,12 +184,12 @@ export class Leader {
     return this.#isLeading && this.#followers.get(id)?.state === 'following';
   }
 
-  /** Nothing more of the source goes into the standby's log. */
+  /** True when nothing more of the source goes into the standby's log. */
   get hasEnded(): boolean {
     return this.#ended !== undefined;
   }
 
-  /** The last entry of the source that the standby gets; undefined = it follows. */
+  /** The last entry of the source that the standby gets; undefined = the standby still follows. */
   get endedAt(): number | undefined {
     return this.#ended;
   }
@@ -198,42 +199,42 @@ export class Leader {
     return this.#owed;
   }
 
-  /** A majority of the members has all that we have. */
+  /** True when a majority of the members has our whole log. */
   get isSafe(): boolean {
     const isIdle = this.#pending === undefined && this.#own.length === 0;
     return this.#isLeading && isIdle && this.commit === this.end;
   }
 
-  /** All members that are there have all that we have. */
+  /** True when all connected members have our whole log, and are a majority. */
   get isEven(): boolean {
     const { there } = this.#followers;
     const areEven = there.every(({ state, match }) => state === 'following' && match === this.end);
     return areEven && this.isSafe;
   }
 
-  /** The newest entry of the source that it takes to tell the standby's log; undefined = that is not known at all. */
+  /** The newest source entry that we must hold to derive the standby's log; undefined = that log is not known. */
   get newestSource(): number | undefined {
     return this.#places?.newestSource;
   }
 
-  /** The source is to be asked where it stands: see `floor`. */
+  /** True when the source has to be asked for its commit index: see `floor`. */
   get needsFloor(): boolean {
     return this.#floor === undefined;
   }
 
-  /** A new log is to begin, with a database that is given to `begin`. */
+  /** True when a new log is to begin, with a database that is given to `begin`. */
   get needsBase(): boolean {
     if (!this.#isLeading || this.#places !== undefined || this.#pending !== undefined) return false;
     const { there } = this.#followers;
     return this.#election.isMajority(there.length) && there.every(({ end }) => end !== undefined);
   }
 
-  /** Entries of the source from here on may be asked for by members that are connected. */
+  /** The first entry of the source that connected members may still need. */
   get neededFrom(): number {
     return (this.#places?.sourceAt(this.#least) ?? this.#assigned) + 1;
   }
 
-  /** The last place that all members have with which we are. */
+  /** The last place that all following members have. */
   get #least(): number {
     const following = this.#followers.all.filter(({ state }) => state === 'following');
     return Math.min(this.end, ...following.map(({ match }) => match));
@@ -264,7 +265,7 @@ export class Leader {
     this.#floor ??= index;
   }
 
-  /** Adds entries of our own behind all that has a place; without effect when we do not lead. */
+  /** Adds entries of our own at the end of the standby's log; without effect when we do not lead. */
   add(data: readonly Uint8Array[], type: number = EntryType.Normal): LeaderReady {
     if (this.#isLeading && this.#places !== undefined) {
       this.#own.push(...data.map(each => ({ type, data: each })));
@@ -274,9 +275,10 @@ export class Leader {
   }
 
   /**
-   * Ends the standby's following for good, with what has a place now. There is no way back once it is written down.
+   * Ends the standby's following for good, after the entries that have a place now. There is no way back once it is
+   * written down.
    *
-   * @param owed revisions to leave out behind it, with `pay`
+   * @param owed revisions to leave out after the end, with `pay`
    */
   close(owed = 0): LeaderReady {
     this.#isEnding = true;
@@ -285,7 +287,7 @@ export class Leader {
     return this.#ready();
   }
 
-  /** Adds entries that leave out what is owed: a life that ends before they are written down leaves that to the next one. */
+  /** Adds entries that leave out the owed revisions. If we die before they are on disk, the next process does it. */
   pay(data: readonly Uint8Array[]): LeaderReady {
     const type = EntryType.Normal;
     if (this.#isLeading && this.#owed > 0) {
@@ -295,13 +297,13 @@ export class Leader {
     return this.#ready();
   }
 
-  /** Removes others of our members, by these changes: then real members can be elected. After `close`. */
+  /** Removes our other members by these changes: then real members can be elected. Call it after `close`. */
   leave(removals: readonly Uint8Array[]): LeaderReady {
     this.#isLeaving = true;
     return this.add(removals, EntryType.ConfChange);
   }
 
-  /** The standby's log begins anew behind a database that is as the source after entry `source`. */
+  /** Begins the standby's log anew after a database that has the source's state at entry `source`. */
   begin(source: number): LeaderReady {
     if (this.needsBase) {
       const ends = this.#followers.all.map(({ end = 0, committed }) => Math.max(end, committed));
@@ -312,8 +314,8 @@ export class Leader {
   }
 
   /**
-   * A database that is as the source after entry `source` is about to be sent to a member. Returns where it stands; undefined when a
-   * newer one is needed, since the member has committed more, or our log begins behind it.
+   * Notes that a database with the source's state at entry `source` is about to be sent to a member. Returns its
+   * position; undefined when a newer one is needed, since the member has committed more, or our log begins after it.
    */
   install(id: bigint, source: number): Position | undefined {
     const member = this.#followers.get(id);
@@ -324,14 +326,14 @@ export class Leader {
     return position;
   }
 
-  /** It has arrived, or broke off. */
+  /** Notes that a member's database has arrived, or that the transfer broke off. */
   installed(id: bigint): LeaderReady {
     const member = this.#followers.get(id);
     if (member?.state === 'installing') this.#followers.greet(member);
     return this.#ready();
   }
 
-  /** What a member is to be sent now. The shell reads some of it, and then calls `sending`. */
+  /** Returns the entries to send to a member now. The shell reads some of them, and then calls `sending`. */
   next(id: bigint): Batch | undefined {
     const member = this.#followers.get(id);
     if (member?.state !== 'following' || !this.#isLeading || !member.hasRoom) return undefined;
@@ -352,7 +354,7 @@ export class Leader {
     return this.#followers.append(member, batch.first - 1);
   }
 
-  /** The entries that a member lacks are not there any more. */
+  /** Notes that our log no longer has the entries that a member lacks. */
   lost(id: bigint): void {
     const member = this.#followers.get(id);
     if (member?.state === 'following') member.state = 'behind';
@@ -393,7 +395,7 @@ export class Leader {
     return this.#ready();
   }
 
-  /** False when the message is of another leadership, or has told all that there is to it. */
+  /** Returns false when the message is of another leadership, or needs no handling beyond its term. */
   #admitTerm({ type, from, term }: Message): boolean {
     // A member asks for votes in a term that is not there yet; it gets none.
     if (type === MessageType.PreVote) return false;
@@ -411,7 +413,7 @@ export class Leader {
       // A member of 3.4 that heard nothing for a while has stood for election, in vain, in terms that are ours.
       this.#term = term;
     }
-    // Proposals and questions have none.
+    // Proposals and ReadIndex requests have no term.
     return term === 0 || leadershipOf(term) === leadershipOf(this.#term);
   }
 
@@ -453,7 +455,7 @@ export class Leader {
     }
   }
 
-  /** We hold all that a former leader can have sent, and all that our own log speaks of. */
+  /** True when we hold all that a former leader can have sent, and all source entries that our own log refers to. */
   get #mayCampaign(): boolean {
     if (this.#ended !== undefined) return this.#election.knowsTerms;
     const least = Math.max(
@@ -476,13 +478,13 @@ export class Leader {
     this.#election.end();
     this.#events.push({ kind: 'leading', term: this.#term });
     if (this.#claims) this.#places = undefined;
-    // What raft's leaders begin with: what was there before counts as committed with it.
+    // A raft leader begins with an empty entry: committing it commits all entries before it.
     else this.#own = [{ type: EntryType.Normal, data: EMPTY_BYTES }];
     this.#followers.greetAll();
     this.#writeNext();
   }
 
-  /** Members have what clients wrote to them: nothing of that is ever replaced by ours. */
+  /** Stops leading for good: members hold clients' own writes, which our entries must never replace. */
   #giveAway(): void {
     this.#isLeading = false;
     this.#own = [];
@@ -506,7 +508,7 @@ export class Leader {
     this.#pending = apply;
   }
 
-  /** What waits to be written down, one after the other. */
+  /** Asks for the next record that waits to be written, one at a time. */
   #writeNext(): void {
     const places = this.#places;
     if (places === undefined || this.#pending !== undefined) return;
@@ -521,7 +523,10 @@ export class Leader {
     this.#write(Math.max(this.#term, places.lastTerm), places, apply, ended);
   }
 
-  /** Gives places to what the source has committed. Entries of our own that are being written down have theirs before. */
+  /**
+   * Gives places to what the source has committed. Entries of our own that are being written down get their places
+   * first.
+   */
   #assign(): void {
     if (this.#pending !== undefined || this.#ended !== undefined) return;
     this.#assigned = Math.max(this.#assigned, this.#source);
@@ -551,7 +556,7 @@ export class Leader {
   #replaceLog(places: Places, since: number, source: number): void {
     const { lastTerm: term } = places;
     this.#write(term, places, () => {
-      // Somebody else may lead by now. What is written down stays right: nobody was sent any of it.
+      // Somebody else may lead by now. The record stays right: nobody was sent any of it.
       this.#places = places;
       this.#claims = false;
       if (!this.#isLeading || leadershipOf(this.#term) !== leadershipOf(term)) return;
@@ -564,7 +569,7 @@ export class Leader {
     });
   }
 
-  /** All members begin anew. */
+  /** Gives up our log: all members begin anew, unless the following has ended. */
   #giveUpLog(member: bigint): void {
     if (this.#ended !== undefined) {
       this.#giveAway();

@@ -6,18 +6,19 @@ import {
 import { WireError } from '../../wire/cursor.ts';
 import type { ConfChange } from '../../wire/types.ts';
 
-/** IDs of who is in the standby. */
+/** IDs of the standby's members. */
 export interface StandbyMembers {
   readonly real: readonly bigint[];
   readonly own: readonly bigint[];
 }
 
-/** The ID in the JSON of a change, which is beyond what JSON.parse takes. */
+/** The ID in the JSON of a change, which is too large for JSON.parse. */
 const ID = /^\s*\{\s*"id"\s*:\s*(\d{1,20})\b/;
 
 /**
- * Why a change of members that somebody asks for at the standby can't be made; undefined = it can. Ours have to stay the majority, or real
- * members could elect a leader beside us. So one that is to be replaced has to be removed first.
+ * Returns why a change of members that was asked for at the standby can't be made; undefined = it can. Our members have
+ * to stay the majority, or real members could elect a leader beside us. So a member that is to be replaced has to be
+ * removed first.
  */
 export function flawOfChange(data: Uint8Array, members: StandbyMembers): string | undefined {
   try {
@@ -39,7 +40,7 @@ function flawOf(change: ConfChange, { real, own }: StandbyMembers): string | und
     return others.length === 0 ? 'it is the only real member' : undefined;
   }
   if (type === ConfChangeType.AddLearnerNode) return 'a learner would get nothing here';
-  // Members end by a change that names two.
+  // A change whose context names another member than its node ID crashes members.
   const [, named] = ID.exec(new TextDecoder().decode(context)) ?? [];
   if (named === undefined || BigInt(named) !== nodeId) return 'it names no member';
   const { isPromote, isLearner, peerUrls } = decodeConfChangeContext(context);

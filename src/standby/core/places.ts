@@ -15,13 +15,13 @@ export interface Span {
   readonly source: number;
 }
 
-/** What a new life has to know of those before. */
+/** The places as they are written down for the next process. */
 export interface PlacesRecord {
   readonly base: Position;
   readonly spans: readonly Span[];
 }
 
-/** What stands at a place, and at those behind it that can be sent with it. */
+/** The entry at a place, and the following ones that can be sent with it. */
 export type Run =
   | {
       readonly kind: 'own';
@@ -32,17 +32,18 @@ export type Run =
   | {
       readonly kind: 'source';
       readonly term: number;
-      /** Index at the source of the first. */
+      /** The source's index of the first entry. */
       readonly from: number;
       readonly count: number;
     };
 
 /**
- * Which entry stands where in the standby's log, as a function of the source's log and of few numbers. Each span has a term that
- * no other process uses, so whoever holds an entry of a term holds what stands here before it.
+ * Maps the places (indexes) of the standby's log to entries, from the source's log and a few numbers. Each span has a
+ * term that no other process uses, so a member that holds an entry of that term holds the same entries before it as
+ * this map.
  */
 export class Places {
-  /** The place before the first span: what was before it is in databases only. */
+  /** The place before the first span: earlier entries are in databases only. */
   #base: Position;
   /** Ascending; never empty. */
   #spans: Span[];
@@ -52,7 +53,7 @@ export class Places {
     this.#spans = [...spans];
   }
 
-  /** The log of a standby whose members begin with a database at `base`, which is as the source after entry `source`. */
+  /** The log of a standby whose members begin with a database at `base`, which has the source's state at entry `source`. */
   static behind(base: Position, source: number): Places {
     return new Places({
       base,
@@ -77,7 +78,7 @@ export class Places {
     return this.#last.term;
   }
 
-  /** The source's entry after which the last span began: one that knows of less does not know how the log ends. */
+  /** The source's entry after which the last span began: a process with fewer entries can't derive the log's end. */
   get newestSource(): number {
     return this.#last.source;
   }
@@ -87,7 +88,7 @@ export class Places {
     return placeIn(this.#last, source);
   }
 
-  /** A span behind `end(source)`, which goes on from there. */
+  /** Returns a span that begins after `end(source)`. */
   next(term: number, own: readonly Uint8Array[], source: number, type: number = NORMAL): Span {
     if (term <= this.lastTerm || source < this.newestSource) {
       throw new RangeError(`term ${term} from ${source} behind ${this.lastTerm}`);
@@ -100,13 +101,13 @@ export class Places {
     return new Places({ base: this.#base, spans: [...this.#spans, span] });
   }
 
-  /** undefined before the base. */
+  /** The term of the entry at a place; undefined before the base. */
   termAt(place: number): number | undefined {
     if (place < this.#base.index) return undefined;
     return this.#spanAt(place)?.term ?? this.#base.term;
   }
 
-  /** undefined up to the base: such an entry can't be sent. */
+  /** The run that begins at a place; undefined up to the base: such an entry can't be sent. */
   runAt(place: number): Run | undefined {
     const at = this.#spans.findLastIndex(({ first }) => first <= place);
     const span = this.#spans[at];
@@ -118,7 +119,7 @@ export class Places {
     return { kind: 'source', term, from: source + skipped - own.length + 1, count: end - place };
   }
 
-  /** Where a database stands that is as the source after entry `source`; undefined = before the base. */
+  /** The position of a database with the source's state at entry `source`; undefined = before the base. */
   positionOf(source: number): Position | undefined {
     const span = this.#spans.findLast(each => each.source < source);
     if (span !== undefined) return { index: placeIn(span, source), term: span.term };

@@ -2,14 +2,14 @@
 const WINDOW_BYTES = 16 * 1024 * 1024;
 
 /**
- * How far we are with a member:
+ * The state of our dialogue with a member:
  *
  *   away        it has no streams to us
- *   greeting    it has, and has not answered on them yet: what comes may be of its life before
+ *   greeting    it has streams, and has not answered on them yet: messages may be from before its restart
  *   probing     it is asked whether its log has one of our entries
- *   following   it has all before `next`, or will
+ *   following   it has all entries before `next`, or they are on their way
  *   behind      it needs a database
- *   installing  that is on its way
+ *   installing  its database is on its way
  */
 export type ProgressState = 'away' | 'greeting' | 'probing' | 'following' | 'behind' | 'installing';
 
@@ -19,16 +19,16 @@ export class Progress {
   state: ProgressState = 'away';
   /** Grows with each connection, and with each database. */
   session = 0;
-  /** Up to here its log was proven to be ours. */
+  /** The last place up to which the member's log was proven to match ours. */
   match = 0;
   /** The next entry to send. */
   next = 0;
   /** The entry before an empty append that waits for an answer. */
   probe = 0;
   probedMs = Number.NEGATIVE_INFINITY;
-  /** It has said that it has committed so much, whatever it is. */
+  /** The commit index that the member has reported, whether its entries are ours or not. */
   committed = 0;
-  /** The last entry of its log, for a log that is to begin behind it. */
+  /** The last index of the member's log, after which a new log can begin. */
   end: number | undefined;
   #underWay: { readonly last: number; readonly bytes: number }[] = [];
   #underWayBytes = 0;
@@ -41,7 +41,7 @@ export class Progress {
     return this.#underWayBytes < WINDOW_BYTES;
   }
 
-  /** Nothing is known of it any more. */
+  /** Forgets all that is known of the member, and begins a new session. */
   reset(state: 'away' | 'greeting'): void {
     this.state = state;
     this.session += 1;
@@ -51,7 +51,7 @@ export class Progress {
     this.#clear();
   }
 
-  /** Its log is asked for the entry at `place`. */
+  /** Begins to probe the member's log for the entry at `place`. */
   ask(place: number): void {
     this.state = 'probing';
     this.probe = place;
@@ -59,7 +59,7 @@ export class Progress {
     this.#clear();
   }
 
-  /** Its log is ours up to `place`, and ends there for all that we know. */
+  /** Notes that the member's log matches ours up to `place`, and ends there for all that we know. */
   follow(place: number): void {
     this.state = 'following';
     this.match = place;

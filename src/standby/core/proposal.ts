@@ -22,7 +22,7 @@ const NO_SPACE = 1;
 const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 
 /**
- * What becomes of an entry that a real member proposes.
+ * The verdict on an entry that a real member proposes.
  *
  *   own      it goes into the standby's log, among the source's
  *   write    a client wants to change something: that is up to the source
@@ -31,7 +31,7 @@ const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
  */
 export type ProposalKind = 'own' | 'write' | 'alarm' | 'refused';
 
-/** @param from who proposes */
+/** @param from the member that proposes */
 export function judgeProposal({ type, data }: Entry, from: bigint): ProposalKind {
   if (type !== EntryType.Normal || data.length === 0) return 'refused';
   let payload: Payload;
@@ -43,16 +43,16 @@ export function judgeProposal({ type, data }: Entry, from: bigint): ProposalKind
   }
   if (payload.kind === 'empty') return 'refused';
   if (payload.kind === 'v2') {
-    // Attributes of a member that is not there would end all members, at each start.
+    // Attributes of a member that is not in the cluster would crash all members, at each start.
     const [, member] = ATTRIBUTES.exec(payload.path) ?? [];
     const isPublic = payload.method === 'PUT' && member !== undefined;
     return isPublic && BigInt(`0x${member}`) === from ? 'own' : 'refused';
   }
-  // A member ends by a request without a number.
+  // A request without an ID crashes a member.
   return payload.header.id === 0n ? 'refused' : judgeRequest(payload.request, from);
 }
 
-/** The member whose name an entry of ours publishes; undefined = it does something else. Errors: WireError. */
+/** The member whose name an entry of ours publishes; undefined = the entry does something else. Errors: WireError. */
 export function publishedBy(data: Uint8Array): bigint | undefined {
   const payload = decodePayload(data, { v2Requests: true });
   if (payload.kind === 'v2') {

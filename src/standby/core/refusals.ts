@@ -2,7 +2,7 @@ import { EMPTY_BYTES } from '../../model/bytes.ts';
 import { Writer } from '../../wire/cursor.ts';
 import { decodePayload } from '../../wire/internal-raft-request.ts';
 
-/** Each batch begins a term and is written down, which holds up the source's entries for an fsync. */
+/** Pause between two batches: each begins a term and is written down, which delays the source's entries by an fsync. */
 const BETWEEN_BATCHES_MS = 250;
 const MAX_BATCH = 32;
 /** Fields of InternalRaftRequest. */

@@ -4,8 +4,8 @@ import { decodePayload } from '../../wire/internal-raft-request.ts';
 import { type Entry, EntryType } from '../../wire/types.ts';
 
 /**
- * The number of the rules below. Members may hold entries as older rules made them: where these differ, all begin anew with a
- * database, for one term and index may name one entry only.
+ * The version of the rules below. Members may hold entries as older rules made them: when the versions differ, all
+ * begin anew with a database, for one term and index may name one entry only.
  */
 export const RULES = 1;
 
@@ -15,7 +15,10 @@ const TXN_TAG = 0x32;
 const LAST_KV_TAG = 0x5a;
 const HEADER_TAG = 0x322;
 
-/** The standby's own affair: who its members are, and what they run. And logins: a token that comes twice ends every member. */
+/**
+ * Requests that the standby does not get: those about the source's members and their versions, and logins, since a
+ * token that comes twice crashes every member.
+ */
 const LEFT_OUT: ReadonlySet<string> = new Set([
   'cluster-member-attr-set',
   'cluster-version-set',
@@ -40,14 +43,15 @@ export function rewritten({ type, data }: Entry): Uint8Array {
 }
 
 /**
- * A transaction that fails wherever it failed for the client. Up to 3.6 a member at which nobody waits for the outcome drops the reads
- * at its top level (server.go, removeNeedlessRangeReqs), and so never meets the error of a read, by which the member that was
- * asked refused the whole. In a transaction within it they stay.
+ * Rewrites a transaction so that it fails at the standby whenever it failed for the client. Up to 3.6 a member at which
+ * nobody waits for the outcome drops the reads at its top level (server.go, removeNeedlessRangeReqs), and so never
+ * meets the error of a read, by which the member that was asked refused the whole. Reads in a nested transaction are
+ * kept, so they are moved into one.
  */
 function withReadsDeeper(data: Uint8Array): Uint8Array {
   const reader = new Reader(data);
   const writer = new Writer(data.length + 64);
-  // With auth on each read may be refused, else those at a revision.
+  // With auth on any read may fail; without it only a read at a given revision.
   const isForUser = hasUser(data);
   let isChanged = false;
   while (!reader.done) {

@@ -1,6 +1,6 @@
 /*
- * Who leads the standby has terms of its own, and more than one: the first it is voted for, each of the others begins with
- * entries of our own.
+ * Each leadership of the standby has a range of terms of its own: it is voted for in the first, and each of the others
+ * begins with entries of our own.
  *
  *   term = leadership * 2^16 + number
  *
@@ -8,11 +8,12 @@
  * all before it, whoever has sent it: raft's own check, at each append, is then a check of the whole history.
  */
 
-/** Terms that a leadership has. */
+/** Number of terms that a leadership has. */
 export const TERMS = 2 ** 16;
 /**
- * Two that campaign at once may have heard the same, and speak for the same member: chance keeps them apart. Both would have
- * to reach the members, which only who listens at the member's address does.
+ * Range of the random step between leaderships. Two processes that campaign at once may have heard the same terms, and
+ * speak for the same member: chance keeps them apart. Both would also have to reach the members, which only the process
+ * that listens at that member's address does.
  */
 const SPREAD = 2 ** 12;
 /** No follower of ours takes terms from here on, and a promoted standby may be followed. */

@@ -21,16 +21,17 @@ export interface MemberLinkOptions {
   readonly stats: TransportStats;
   readonly logger: Logger;
   readonly onMessage: (message: Message) => void;
-  /** The member has dialed both streams, or one of them anew. */
+  /** Called when the member has dialed both streams, or one of them anew. */
   readonly onConnected: () => void;
   readonly onDisconnected: () => void;
-  /** The member says that ours was removed from the cluster. */
+  /** Called when the member says that our member was removed from the cluster. */
   readonly onRemoved: () => void;
 }
 
 /**
- * The streams between a real member of the standby and our member that leads. What we say goes on those that the member has dialed and on
- * nothing else: they lead to whoever listens at the address in the list of members, so there is one who can lead.
+ * The streams between a real member of the standby and our member that leads. We send only on the streams that the
+ * member has dialed: they reach the process that listens at the address in the list of members, so only one process can
+ * lead.
  */
 export class MemberLink {
   readonly #options: MemberLinkOptions;
@@ -60,7 +61,7 @@ export class MemberLink {
   }
 
   start(): void {
-    // It ends when stopped, and handles all that it meets.
+    // The reader ends when stopped, and handles all its errors.
     void this.#reader.run();
   }
 
@@ -86,7 +87,7 @@ export class MemberLink {
     else if (this.#served.message?.send(message) === true) this.#options.stats.sentMessages += 1;
   }
 
-  /** @param term of the entries, which follow on `head.index`, as `type` is */
+  /** @param term the term of all entries, which follow `head.index`; `type` is that of all entries, too */
   append(head: Message, term: number, entries: readonly Uint8Array[], type?: number): void {
     if (this.#served.msgapp === undefined) return;
     this.#options.stats.sentMessages += 1;

@@ -16,19 +16,19 @@ export interface OwnRoutesOptions {
   /** Our members of the standby. */
   readonly own: ReadonlySet<bigint>;
   readonly isMember: (id: bigint) => boolean;
-  /** What the real members run, as they say it at /version; undefined = none has said it yet. */
+  /** The release of the real members, as they say it at /version; undefined = none has said it yet. */
   readonly version: () => { readonly server: string; readonly body: string } | undefined;
-  /** Passes a question about a lease on to who knows of it; undefined = nobody does now, or may be asked. */
+  /** Passes a question about a lease on to the source's leader; undefined = there is none now, or it may not be asked. */
   readonly askLeases: (path: string, question: Uint8Array) => Promise<Uint8Array | undefined>;
   readonly logger: Logger;
-  /** A member's request begins; the result is called when it is over. */
+  /** Called when a member's request begins; the returned function is called when it is over. */
   readonly serveMember: (socket: Socket) => () => void;
   readonly onStream: (from: bigint, to: bigint, kind: StreamKind, response: ServerResponse) => void;
 }
 
 /**
- * What our members of the standby answer on their peer ports. As at the source (transport/routes.ts) two statuses are never sent, since they
- * shut a member down: 403 to a message and 410 to a stream.
+ * The HTTP routes on the peer ports of our members of the standby. As at the source (transport/routes.ts) two statuses
+ * are never sent, since they shut a member down: 403 to a message and 410 to a stream.
  */
 export class OwnRoutes {
   readonly #options: OwnRoutesOptions;
@@ -101,7 +101,7 @@ export class OwnRoutes {
     }
   }
 
-  /** Read and passed over. Members post only while they have no stream of ours, and say all of it again. */
+  /** Reads a posted message and drops it. Members post only while they have no stream of ours, and repeat all of it. */
   #message(request: IncomingMessage, response: ServerResponse): void {
     if (request.method !== 'POST') refuse(response, 405, 'Method Not Allowed');
     else if (!this.#isSameCluster(request)) refuse(response, 412, 'cluster ID mismatch');

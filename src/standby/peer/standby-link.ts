@@ -79,7 +79,7 @@ export class StandbyLink {
       onStream: (from, to, kind, response) => {
         this.#isDialed = true;
         if (to === speaker.id) this.links.get(from)?.attach(kind, response);
-        // The others are there to be counted. Their streams say no more than that they are alive.
+        // Our other members only make the majority. Their streams say no more than that they are alive.
         else new ServedStream(kind, response, () => undefined);
       },
     });
@@ -96,7 +96,7 @@ export class StandbyLink {
       throw new SyncerError('STANDBY_UNREACHABLE', text);
     }
     await this.#server.listen(this.#options.listenUrls);
-    // It ends when stopped.
+    // The polling of versions ends when stopped.
     void this.versions.run();
     for (const link of this.links.values()) link.start();
     this.#dialing = setTimeout(() => {

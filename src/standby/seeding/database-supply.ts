@@ -6,7 +6,7 @@ import type { Logger } from '../../ops/logger.ts';
 import type { Leader, LeaderReady } from '../core/leader.ts';
 import type { Seeder } from './seeder.ts';
 
-/** Time that the source is given to say where it stands. */
+/** Time that the source is given to tell its commit index. */
 export const READ_MS = 5_000;
 /** The pause between two attempts, at first and at most: a snapshot costs the source more than it costs us. */
 const AGAIN_MS = 1_000;
@@ -33,7 +33,7 @@ export interface DatabaseSupplyOptions {
 /** The shell that drives the leader. */
 interface Host {
   readonly take: (ready: LeaderReady) => void;
-  /** A change of members may be on its way, of which a database would not tell. */
+  /** Returns true while a change of members may be under way, which a database would not have. */
   readonly isChanging: () => boolean;
   readonly fail: (error: SyncerError) => void;
 }
@@ -61,7 +61,7 @@ export class DatabaseSupply {
   }
 
   get #needsDatabase(): boolean {
-    // The source has gone on without it: whoever leads next gives it one of the standby.
+    // After the end the source has gone on without the standby: the next leader sends a database of the standby.
     if (this.#leader.hasEnded || this.#host.isChanging()) return false;
     return this.#leader.needsBase || this.#leader.members.some(({ state }) => state === 'behind');
   }
@@ -112,7 +112,10 @@ export class DatabaseSupply {
     }
   }
 
-  /** Has a snapshot that is not older than entry `floor`. Errors: those of Seeder.save, STANDBY_SNAPSHOT_OLD. */
+  /**
+   * Ensures that we hold a snapshot that is not older than entry `floor`. Errors: those of Seeder.save,
+   * STANDBY_SNAPSHOT_OLD.
+   */
   async #save(floor: number): Promise<void> {
     const { seeder } = this.#options;
     if ((seeder.newest ?? 0) >= floor) return;
@@ -139,7 +142,7 @@ export class DatabaseSupply {
     const { seeder, log, logger } = this.#options;
     const { id } = member;
     const { newest = 0 } = seeder;
-    // Our log has yet to come so far. A newer snapshot would have it wait for longer.
+    // Our log has not reached the snapshot yet. A newer snapshot would make the member wait longer.
     const isAhead = newest > log.lastIndex;
     const joinsOn = newest >= log.base.index && !isAhead;
     const position = joinsOn ? this.#leader.install(id, newest) : undefined;

@@ -21,7 +21,7 @@ export interface SeederOptions {
   /** Client of the source. */
   readonly client: EtcdClient;
   readonly sizes: DatabaseSizes;
-  /** Those that the leader of the source has sent, and those that we have asked for. */
+  /** The snapshots that the leader of the source has sent, and those that we have asked for. */
   readonly snapshots: PendingSnapshots;
   readonly http: PeerHttp;
   /** All members of the standby, as they are to know each other. */
@@ -45,19 +45,19 @@ interface Written {
 /** Databases for members of the standby: what the source holds, as a member of the standby would have it. */
 export class Seeder {
   readonly #options: SeederOptions;
-  /** The last one that was made: all members get the same. */
+  /** The last database that was written: all members get the same one. */
   #written: Written | undefined;
 
   constructor(options: SeederOptions) {
     this.#options = options;
   }
 
-  /** The source's entry at which the newest snapshot stands that is here. */
+  /** The source's index of the newest snapshot that we hold. */
   get newest(): number | undefined {
     return this.#options.snapshots.find()?.position.index;
   }
 
-  /** The source's revision there; 0 = there is none. Errors: those of SnapshotFile. */
+  /** The source's revision in the newest snapshot; 0 = there is no snapshot. Errors: those of SnapshotFile. */
   async newestRevision(): Promise<number> {
     const pending = this.#options.snapshots.find();
     if (pending === undefined) return 0;
@@ -69,7 +69,7 @@ export class Seeder {
   async save(): Promise<void> {
     const { client, sizes, snapshots, logger, signal } = this.#options;
     const { dir } = snapshots;
-    // Nor is the source asked in vain.
+    // Check the room first, so that the source is not asked in vain.
     await requireRoom(dir, 2 * Number((await client.status()).dbSize ?? 0));
     const file = await saveSnapshot({ client, sizes, dir, onProgress: () => undefined, signal });
     await leaveForRun(snapshots, await checkSnapshot(file, logger, true));
@@ -90,7 +90,7 @@ export class Seeder {
     await sendSnapshot(http, headers(), snapshot, signal);
   }
 
-  /** No member needs one: frees the room. */
+  /** Removes all snapshots and the written database, when no member needs them. */
   async clear(): Promise<void> {
     const { snapshots } = this.#options;
     if (this.#written !== undefined) await rm(this.#written.file, { force: true });
@@ -104,7 +104,7 @@ export class Seeder {
     const isSame = last?.position.index === position.index && last.position.term === position.term;
     if (last !== undefined && isSame && last.source === source) return last;
     const { snapshots, members, clusterVersion, signal } = this.#options;
-    // What breaks off is removed at the next start.
+    // A file with this prefix that is left over is removed at the next start.
     const file = join(snapshots.dir, `${RECEIVING}for-standby.db`);
     this.#written = undefined;
     try {
@@ -129,7 +129,10 @@ export class Seeder {
   }
 }
 
-/** The log is on the same disk: when that is full, nothing is received any more. Errors: SNAPSHOT_WRITE. */
+/**
+ * Requires free room. The log is on the same disk: when that is full, nothing is received any more. Errors:
+ * SNAPSHOT_WRITE.
+ */
 async function requireRoom(dir: string, bytes: number): Promise<void> {
   const lack = await lackOfRoom(dir, bytes);
   if (lack !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${lack}`);

@@ -21,8 +21,9 @@ export interface SnapshotToSend {
 }
 
 /**
- * Sends a member a MsgSnap with its database (etcd rafthttp/snapshot_sender.go): u64 length, message, database. Resolves when it has the
- * file and has told its raft. Errors: PEER_UNREACHABLE and others of a connection, the signal's reason.
+ * Sends a member a MsgSnap with its database (etcd rafthttp/snapshot_sender.go): u64 length, message, database.
+ * Resolves when the member has the file and has told its raft. Errors: PEER_UNREACHABLE and others of a connection, the
+ * signal's reason.
  */
 export async function sendSnapshot(
   http: PeerHttp,
@@ -47,7 +48,7 @@ export async function sendSnapshot(
   throw new SyncerError(refusalCode(status, text), `${url} answers with status ${status}: ${text}`);
 }
 
-/** Every line takes it without the fields that are zero. */
+/** Encodes the MsgSnap. Every release accepts it without the fields that are zero. */
 function encodeSnapshotMessage(snapshot: SnapshotToSend): Uint8Array {
   const { from, to, term, position, voters, store } = snapshot;
   const confState = new Writer();

@@ -7,16 +7,16 @@ import type { Page } from '../../snapshot/bbolt/page.ts';
 import { BucketName } from '../../snapshot/schema.ts';
 import type { SnapshotFile } from '../../snapshot/snapshot-file.ts';
 
-/** What a database of the source has to say of the cluster that it goes to. */
+/** The facts about the standby that replace those of the source in a database. */
 export interface StandbyIdentity {
   readonly members: readonly Member[];
   /** N.N.0 */
   readonly clusterVersion: string;
-  /** Where it stands in the standby's log. */
+  /** The position of the database in the standby's log. */
   readonly position: Position;
 }
 
-/** In the bucket `meta`, beside what compactions and the storage have written there. */
+/** The keys of the bucket `meta` that are replaced; those that compactions and the storage have written stay. */
 const OF_THE_LOG: ReadonlySet<string> = new Set(['confState', 'consistent_index', 'term']);
 
 /**
@@ -84,7 +84,7 @@ async function metaElements(
   return sorted(elements);
 }
 
-/** As etcd writes them (membership.Member); their IDs are beyond what JSON.stringify takes. */
+/** Encodes members as etcd does (membership.Member); their IDs are too large for JSON.stringify. */
 function memberElements(members: readonly Member[]): readonly Element[] {
   const elements = members.map(({ id, name, peerUrls, clientUrls, isLearner }) => {
     const rest = JSON.stringify({

@@ -10,12 +10,12 @@ interface V2Node {
   readonly Children: Readonly<Record<string, V2Node>> | null;
 }
 
-/** What Go writes for no time. */
+/** Go's zero time, which means no expiry. */
 const NEVER = '0001-01-01T00:00:00Z';
 
 /**
- * The v2 store of a cluster, which comes with each MsgSnap: 3.4 and 3.5 take their members and the cluster version from it, and later lines
- * compare it with their own. Text for decodeV2Members.
+ * The v2 store of a cluster, which comes with each MsgSnap: 3.4 and 3.5 take their members and the cluster version from
+ * it, and later releases compare it with their own. decodeV2Members reads this text.
  */
 export function encodeV2Store(members: readonly Member[], clusterVersion: string): string {
   const listed = members.map(member => [member.id.toString(16), memberNode(member)] as const);
