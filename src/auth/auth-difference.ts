@@ -6,7 +6,7 @@ import type { AuthMutation, AuthState, Permission, Role, User } from '../model/c
  * switched on at the end and off at the beginning: while it is on, root can't go. A password that is 'unknown' before
  * is set again.
  *
- * @param ours users and roles that go when the other store lacks them; of others nobody knows whose they are
+ * @param ours the users and roles that are deleted when `after` lacks them; others may be somebody else's, and stay
  */
 export function authDifference(
   before: AuthState,
@@ -35,7 +35,7 @@ function* roleChanges(roles: ReadonlyMap<ByteString, Role>, role: Role): Generat
     if (before.some(held => isSame(held, permission))) continue;
     const { key, rangeEnd } = permission;
     const sameKey = before.filter(held => held.key === key);
-    // Of two with one key etcd finds only one: the other would be added again, not changed.
+    // Of two permissions on one key etcd finds only one: a grant would add the other again, not change it.
     if (sameKey.length > 1 && sameKey.some(held => held.rangeEnd === rangeEnd)) {
       yield { kind: 'role-revoke-permission', name, key, rangeEnd };
     }

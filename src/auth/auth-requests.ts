@@ -8,11 +8,11 @@ export interface AuthRequestsOptions {
   readonly client: Pick<EtcdClient, 'auth'>;
   readonly logger: Logger;
   readonly held: HeldAuthStore;
-  /** Told what a request was about that had no answer: it may still be done, on top of later ones. */
+  /** Told the subject of a request that had no answer: the request may still be applied, on top of later ones. */
   readonly onUnanswered: (subject: string) => void;
 }
 
-/** What became of a request; one that was refused is held. */
+/** The result of an auth request; a refused one is held. */
 type AuthOutcome = 'done' | 'done-before' | 'refused';
 
 /** Sends requests of the Auth service, and keeps account of what was not carried over. */
@@ -21,7 +21,7 @@ export class AuthRequests {
   readonly #logger: Logger;
   readonly #held: HeldAuthStore;
   readonly #onUnanswered: (subject: string) => void;
-  /** How often something was held other than a password, known or new. */
+  /** Counts the calls of `hold` with AUTH_HELD, whether or not the item was held before. */
   #refusals = 0;
 
   constructor({ client, logger, held, onUnanswered }: AuthRequestsOptions) {
@@ -31,7 +31,7 @@ export class AuthRequests {
     this.#onUnanswered = onUnanswered;
   }
 
-  /** What was not carried over and is not settled. Errors: DATA_DIR. */
+  /** The changes that were not carried over and are not settled. Errors: DATA_DIR. */
   get held(): readonly HeldSince[] {
     return this.#held.items;
   }
@@ -63,24 +63,24 @@ export class AuthRequests {
     }
   }
 
-  /** Keeps what is not carried over until it is settled, and says so once. Errors: DATA_DIR. */
+  /** Holds a change that was not carried over until it is settled, and logs it once. Errors: DATA_DIR. */
   hold(code: HeldAuth['code'], what: string, subject: string): void {
     if (code === 'AUTH_HELD') this.#refusals += 1;
     if (!this.#held.hold({ code, what, subject })) return;
     this.#logger.error({ code, what }, 'a change of users or roles was not carried over');
   }
 
-  /** Drops what is held of a subject: all, or what has the code, or says just this. Errors: DATA_DIR. */
+  /** Drops the held items of a subject: all, or only those with this code and this text. Errors: DATA_DIR. */
   settle(subject: string, code?: HeldAuth['code'], what?: string): void {
     this.#held.settle(subject, code, what);
   }
 
-  /** Something of the subject is held. Errors: DATA_DIR. */
+  /** Returns true when an item of the subject is held. Errors: DATA_DIR. */
   isHeld(subject: string): boolean {
     return this.#held.items.some(item => item.subject === subject);
   }
 
-  /** Whether any of the work was not carried over; passwords that are not known do not count. Errors: those of `work`. */
+  /** Runs `work`; true when any of it was not carried over. Unknown passwords do not count. Errors: those of `work`. */
   async wasRefusedDuring(work: () => Promise<void>): Promise<boolean> {
     const before = this.#refusals;
     await work();

@@ -2,10 +2,10 @@ import { isUtf8 } from 'node:buffer';
 import type { ByteString } from '../model/bytes.ts';
 import type { AuthMutation } from '../model/changes.ts';
 
-/** The subject of what is about no user and no role: the switch of auth. */
+/** The subject of switching auth on or off, which concerns no user and no role. */
 export const AUTH_SUBJECT = 'auth';
 
-/** What `auth settle` calls what a change of users and roles is about. */
+/** Returns the subject of a change: its user, its role or the auth switch, in the form that `auth settle` takes. */
 export function subjectOf(mutation: AuthMutation): string {
   switch (mutation.kind) {
     case 'enable':
@@ -24,7 +24,7 @@ export function subjectOf(mutation: AuthMutation): string {
   }
 }
 
-/** A user's name; with `user:` before it where it would be taken for something else. */
+/** A user's subject: the name, with `user:` before it where it could be mistaken for another kind of subject. */
 export function userSubject(name: string): string {
   return name === AUTH_SUBJECT || /^(role|user):/.test(name) ? `user:${name}` : name;
 }
@@ -38,7 +38,7 @@ export function nameText(name: ByteString): string {
   return Buffer.from(name, 'latin1').toString('utf8');
 }
 
-/** Whether the name has an equal text: members up to 3.6 accept others. */
+/** Returns true when the name is valid UTF-8: members up to 3.6 accept other names, too. */
 export function isText(name: ByteString): boolean {
   return isUtf8(Buffer.from(name, 'latin1'));
 }

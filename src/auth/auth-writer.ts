@@ -51,14 +51,14 @@ export class AuthWriter {
     this.#kept = new Set(kept.map(userSubject));
   }
 
-  /** What was not carried over and is not settled. Errors: DATA_DIR. */
+  /** The changes that were not carried over and are not settled. Errors: DATA_DIR. */
   get held(): readonly HeldSince[] {
     return this.#requests.held;
   }
 
   /**
-   * @param after the source's users and roles with the mutation; undefined when more of them follow that
-   *   lead there, and `check` is called at the end
+   * @param after the source's users and roles after the mutation; undefined when more mutations follow on the way to
+   *   that state, and `check` is called at the end
    *
    * Errors: those of the client, DATA_DIR.
    */
@@ -110,7 +110,10 @@ export class AuthWriter {
     }
   }
 
-  /** After mutations that were applied without the state they lead to. Errors: those of the client, DATA_DIR. */
+  /**
+   * Checks the roles' permissions after mutations that were applied without `after`. Errors: those of the client,
+   * DATA_DIR.
+   */
   async check(wanted: AuthState): Promise<void> {
     await this.#permissions.check(wanted);
   }
@@ -129,8 +132,8 @@ export class AuthWriter {
   }
 
   /**
-   * Makes changes once more that were held, or may have been undone; what is not refused again is settled. A password
-   * that is not known stays as it is.
+   * Repeats changes that were held, or may have been undone, and settles the subject unless one is refused again. An
+   * unknown password stays as it is.
    *
    * @param mutations what is left to do for the subject
    * @param wanted the source's users and roles
@@ -186,7 +189,7 @@ export class AuthWriter {
     if (user.noPassword === true) {
       const subject = userSubject(name);
       const done = 'user name not found';
-      // One that is there may have a password, and nothing tells.
+      // An existing user may have a password, and etcd does not tell: delete the user first.
       await this.#requests.send('UserDelete', pb.AuthUserDeleteRequest, { name }, subject, done);
       const request = { name, options: { no_password: true } };
       await this.#requests.send('UserAdd', pb.AuthUserAddRequest, request, subject);
@@ -197,13 +200,13 @@ export class AuthWriter {
     if (!isNew) await this.#takeExtraRoles(user.name, after);
   }
 
-  /** Our user, where the destination's users are to begin with it: with the password that we log in with. */
+  /** Adds our own user, where the destination lacks it, with the password that we log in with. */
   async #addOwn(name: string): Promise<void> {
     const password = this.#client.password ?? randomPassword();
     await this.#addWith(name, password);
   }
 
-  /** False when there is one of the name. */
+  /** Adds a user; false when a user of that name exists already. */
   async #addWith(name: string, password: string): Promise<boolean> {
     const request = { name, password };
     const there = 'user name already exists';
@@ -227,7 +230,7 @@ export class AuthWriter {
     if (user.noPassword === true) return;
     const { password: hash } = user;
     const isKnown = hash !== 'unknown' && !(hash.length > 0 && (await this.#dropsHashes()));
-    // Said before it is so, and durably: once it is so nothing at the destination tells.
+    // Held durably before the password is changed: afterwards nothing at the destination shows that it is wrong.
     if (!isKnown) this.#requests.hold('AUTH_PASSWORD_UNKNOWN', passwordOf(name), subject);
     // With no hash nobody can log in at the source, with a random password nobody here; never the empty
     // hash, which some servers take for an empty password. The old password must not stay valid either.
@@ -278,7 +281,7 @@ export class AuthWriter {
     await this.#requests.send('UserRevokeRole', codec, request, userSubject(name), done);
   }
 
-  /** One that is there may grant what the source's does not. */
+  /** Adds a role. An existing role is cleared, since it may grant rights that the source's does not. */
   async #addRole(name: ByteString): Promise<void> {
     const request = { name: nameText(name) };
     const there = 'role name already exists';
@@ -296,7 +299,10 @@ export class AuthWriter {
     if (outcome !== 'refused') this.#requests.settle(subject);
   }
 
-  /** Users of this name stay as the destination has them; that the source has one, too, is said. */
+  /**
+   * Returns true for a user that stays as the destination has it, and then holds a note that the source's is not
+   * replicated.
+   */
   #isKept(name: ByteString): boolean {
     const text = nameText(name);
     const subject = userSubject(text);
@@ -315,7 +321,7 @@ function randomPassword(): string {
   return randomBytes(THROW_AWAY_BYTES).toString('base64');
 }
 
-/** The names of users and roles in it. */
+/** The names of the users and roles in a mutation. */
 function namesOf(mutation: AuthMutation): ByteString[] {
   switch (mutation.kind) {
     case 'enable':

@@ -18,15 +18,15 @@ const SUFFIX = '.json';
 /** A directory that changed less long ago may change again within the same tick of its clock. */
 const STILL_NS = 1_000_000_000n;
 
-/** What was not carried over, for status. */
+/** A change of users or roles that was not carried over, for status. */
 export interface HeldAuth {
   readonly code: 'AUTH_HELD' | 'AUTH_PASSWORD_UNKNOWN';
   readonly what: string;
-  /** What it is about, for `auth settle`: see subjectOf. */
+  /** The user, role or auth switch that the change is about, for `auth settle`: see subjectOf. */
   readonly subject: string;
 }
 
-/** A held item as it is kept. */
+/** A held item in its stored form. */
 export interface HeldSince extends HeldAuth {
   /** ISO 8601. */
   readonly since: string;
@@ -38,17 +38,14 @@ export interface HeldAuthStore {
   readonly items: readonly HeldSince[];
   /** Keeps an item; false when it is held already. */
   hold(item: HeldAuth): boolean;
-  /**
-   * Drops all items of a subject, or only those with the code, or the one that says just this; returns how many there
-   * were.
-   */
+  /** Drops all items of a subject, or only those with this code and this text; returns how many it dropped. */
   settle(subject: string, code?: HeldAuth['code'], what?: string): number;
 }
 
 /**
- * Held changes as files of a directory, one each: they outlive the process, and `auth settle` removes them
- * under a running one, which looks again whenever the directory has changed. Needs no lock: a file is
- * written by the replicator alone, and to remove one twice is no harm.
+ * Held changes as files of a directory, one each. They outlive the process, and `auth settle` can remove them while a
+ * process runs, which reads the directory again whenever it has changed. Needs no lock: a file is written by the
+ * replicator alone, and to remove one twice is no harm.
  */
 export class HeldAuthFiles implements HeldAuthStore {
   readonly #dir: string;
@@ -109,7 +106,7 @@ export class HeldAuthFiles implements HeldAuthStore {
     return true;
   }
 
-  /** Holds exactly these from now on, each since when it says: those of the replica that writes. Errors: DATA_DIR. */
+  /** Replaces the held items by those of the replica that writes, keeping their `since`. Errors: DATA_DIR. */
   replace(items: readonly HeldSince[]): void {
     for (const { subject, code, what } of this.items) {
       if (!items.some(item => isSame(item, { subject, code, what })))
@@ -150,7 +147,7 @@ export class HeldAuthFiles implements HeldAuthStore {
     }
   }
 
-  /** Nothing when it was settled since the directory was listed. */
+  /** Reads one item; none when it was settled since the directory was listed. */
   #readOne(path: string): HeldSince[] {
     try {
       return [JSON.parse(readFileSync(path, 'utf8')) as HeldSince];
@@ -160,7 +157,7 @@ export class HeldAuthFiles implements HeldAuthStore {
     }
   }
 
-  /** Names may be longer than a file's may be, and hold any character. */
+  /** Names the file by a hash: user and role names may be too long for a file name, and hold any character. */
   #path({ code, what }: HeldAuth): string {
     const name = createHash('sha256').update(`${code}\n${what}`).digest('hex').slice(0, 32);
     return join(this.#dir, `${name}${SUFFIX}`);

@@ -13,7 +13,7 @@ import { nameText, roleSubject } from './auth-subject.ts';
  */
 type ListState = 'equal' | 'long' | 'order' | 'different';
 
-/** What is said of a role whose list is not surely the source's. */
+/** Texts for a role whose permissions differ, or may differ, from the source's. */
 const DOUBTS = {
   order: 'has the same rights in another order than at the source',
   different: 'has other rights than at the source',
@@ -25,9 +25,9 @@ const DOUBTS = {
 const STABLE_ENTRIES = 12;
 
 /**
- * The permissions of roles. Where a role has several permissions on one key, what a grant does depends on
- * the list's order, and to make it again may add it twice: there the destination's list is read and
- * compared before and after.
+ * Writes the permissions of roles. Where a role has several permissions on one key, the effect of a grant depends on
+ * the list's order, and repeating it may add it twice: for such roles the destination's list is read and compared
+ * before and after.
  */
 export class RolePermissions {
   readonly #client: Pick<EtcdClient, 'rolePermissions'>;
@@ -38,21 +38,21 @@ export class RolePermissions {
     this.#requests = requests;
   }
 
-  /** @param wanted the role after it, where that is known */
+  /** @param wanted the role after the grant, where that is known */
   async grant(name: ByteString, permission: Permission, wanted: Role | undefined): Promise<void> {
     if (wanted === undefined || !dependsOnOrder(wanted)) {
       await this.#grant(name, permission);
       await this.#lookAgain(name, wanted);
       return;
     }
-    // Made by a process that died, or its answer was lost.
+    // The grant may be there already: made by a process that died, or its answer was lost.
     const isThere = areEqual((await this.#read(name)) ?? [], wanted.permissions);
     if (!isThere) await this.#grant(name, permission);
     await this.#arrange(wanted);
     if (wanted.permissions.length > STABLE_ENTRIES) this.#hold(name, 'unsure');
   }
 
-  /** @param wanted the role after it, where that is known */
+  /** @param wanted the role after the revoke, where that is known */
   async revoke(
     name: ByteString,
     key: ByteString,
@@ -64,7 +64,7 @@ export class RolePermissions {
     else await this.#lookAgain(name, wanted);
   }
 
-  /** Takes what a role has that was there before it was added. */
+  /** Revokes all permissions of a role that existed at the destination before the source added it. */
   async clear(name: ByteString): Promise<void> {
     if (name === ROOT) return;
     for (const { key, rangeEnd } of (await this.#read(name)) ?? []) {
@@ -72,14 +72,14 @@ export class RolePermissions {
     }
   }
 
-  /** Brings the roles in line whose lists depend on how they came about. */
+  /** Compares and corrects the roles whose permissions depend on the order of their grants. */
   async check({ roles }: AuthState): Promise<void> {
     for (const role of roles.values()) {
       if (dependsOnOrder(role)) await this.#arrange(role);
     }
   }
 
-  /** A list whose order no longer matters may be right by now, where it was said not to be. */
+  /** Compares a held role again: once the order of its permissions no longer matters, it may be right. */
   async #lookAgain(name: ByteString, wanted: Role | undefined): Promise<void> {
     if (wanted === undefined || name === ROOT) return;
     if (this.#requests.isHeld(roleSubject(name))) await this.#arrange(wanted);
@@ -103,7 +103,7 @@ export class RolePermissions {
       return;
     }
     if (state !== 'long') this.#hold(role, state);
-    // What was said of an earlier comparison is not true any more.
+    // The findings of earlier comparisons are not true any more.
     for (const other of ['order', 'different'] as const) {
       if (other !== state) this.#requests.settle(subject, 'AUTH_HELD', doubtOf(role, other));
     }
@@ -156,14 +156,14 @@ function stateOf(found: readonly Permission[], wanted: readonly Permission[]): L
   return wanted.length > STABLE_ENTRIES && hasRepeatedKeys(wanted) ? 'long' : 'equal';
 }
 
-/** Who has the role root may do everything; 3.6 and later answer RoleGet of it with what it never was granted. */
+/** Never true for the role root, which may do everything; 3.6 and later answer its RoleGet with rights never granted. */
 function dependsOnOrder({ name, permissions }: Role): boolean {
   return name !== ROOT && hasRepeatedKeys(permissions);
 }
 
 /**
- * Whether a key has several permissions in a role, which then depend on the order they were granted in
- * (auth store RoleGrantPermission looks at the first one only): to grant one again can add it twice.
+ * Returns true when a role has several permissions on one key. They then depend on the order of their grants (auth
+ * store RoleGrantPermission looks at the first one only): to grant one again can add it twice.
  *
  * @param permissions ascending by key, as etcd keeps them
  */
@@ -176,15 +176,15 @@ export function areEqual(a: readonly Permission[], b: readonly Permission[]): bo
   return a.length === b.length && a.every((entry, i) => entryId(entry) === entryId(b[i]));
 }
 
-/** Whether two lists grant equal rights, whatever their order and however often each is there. */
+/** Returns true when two lists grant equal rights, ignoring order and duplicates. */
 export function grantTheSame(a: readonly Permission[], b: readonly Permission[]): boolean {
   const [here, there] = [new Set(a.map(entryId)), new Set(b.map(entryId))];
   return here.size === there.size && [...here].every(id => there.has(id));
 }
 
 /**
- * What to revoke and then to grant so that a role that has `found` grants what `wanted` does, touching nothing that
- * fits.
+ * Returns the permissions to revoke and then to grant so that a role that has `found` grants the rights of `wanted`.
+ * Ranges that already match are left alone.
  */
 export function permissionChanges(
   found: readonly Permission[],

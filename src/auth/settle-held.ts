@@ -17,8 +17,8 @@ interface SettleHeldOptions {
 }
 
 /**
- * Tries once more whatever was held, as the source has it: since then the destination may have got a newer version,
- * our user the role root, a role its name. What is refused again stays held.
+ * Retries all held changes against the source's state: since then the destination may have been upgraded, our user may
+ * have got the role root, or a missing role may exist. Changes that are refused again stay held.
  *
  * @param unanswered subjects of requests that may have been done late: LateAuth looks at them no more
  *
@@ -34,9 +34,9 @@ export async function settleHeld(
 }
 
 /**
- * Tries at a start what the runs before it had to hold: --dest-user may be given now, or its user have the role root. Tells
- * what stays held, and why it could not be tried; neither stands in the way of replication. To be called before changes are
- * written that follow `wanted`.
+ * Retries at a start the changes that earlier runs had to hold: --dest-user may be given now, or its user have the role
+ * root. Logs how many stay held, and why a retry failed; neither stops replication. To be called before any change
+ * later than `wanted` is written.
  */
 export async function settleAtStart({
   logger,
@@ -58,7 +58,7 @@ export async function settleAtStart({
   logger.warn({ code: 'AUTH_HELD', changes: held }, text);
 }
 
-/** Makes the subjects what they are at the source, as far as the destination lets us. Errors: as above. */
+/** Sets the subjects to their state at the source, as far as the destination lets us. Errors: those of settleHeld. */
 export async function settleSubjects(
   subjects: ReadonlySet<string>,
   { client, auth, wanted, retry }: SettleHeldOptions,
@@ -73,7 +73,7 @@ export async function settleSubjects(
   }
 }
 
-/** A role that goes takes itself from its users. */
+/** Grants of a role to users count as the role's, too: deleting a role takes it from its users. */
 function isAbout(mutation: AuthMutation, subject: string): boolean {
   const isGranted = mutation.kind === 'user-grant-role' && roleSubject(mutation.role) === subject;
   return isGranted || subjectOf(mutation) === subject;

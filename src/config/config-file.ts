@@ -36,7 +36,7 @@ export function readConfigFile(path: string): Map<string, Given> {
     // Text stays as it is written, also that of numbers; only what is not there is null.
     schema: 'failsafe',
     customTags: ['null'],
-    // They quote the lines around the fault, and those may hold a password.
+    // Pretty errors quote the lines around the fault, and those may hold a password.
     prettyErrors: false,
   });
   const [fault] = document.errors;
@@ -63,7 +63,7 @@ export function readConfigFile(path: string): Map<string, Given> {
   return given;
 }
 
-/** What the parser found, for who knows YAML by its examples. */
+/** Words the parser's error for readers who know YAML only from examples. */
 function reasonOf({ code, message }: Document['errors'][number]): string {
   if (code === 'MULTIPLE_DOCS') return 'a second document begins here: take out the line ---';
   if (code === 'MULTILINE_IMPLICIT_KEY' || code === 'MISSING_CHAR') {

@@ -5,7 +5,7 @@ import type { DestinationConfig } from './options/destination.ts';
 import type { ReplicationConfig } from './options/replication.ts';
 import type { SourceConfig } from './options/source.ts';
 
-/** What decides on a key. */
+/** The options that decide whether a key is replicated, and where it lands. */
 export type FilterConfig = ReplicationConfig &
   Pick<DestinationConfig, 'checkpointPrefix'> &
   Pick<SourceConfig, 'source'>;

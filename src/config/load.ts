@@ -7,7 +7,7 @@ import type { SeatConfig } from './options/seat.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from './options.ts';
 import { parseBoolean } from './values.ts';
 
-/** What Kubernetes tells each container of a Service whose name begins as our variables do. */
+/** Endings of the variables that Kubernetes sets in each container for a Service; their names may begin as ours do. */
 const OF_SERVICES = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_[A-Z]+(_(PROTO|PORT|ADDR))?)?)$/;
 
 /** Given by variables only, which go before the `...-file` that the configuration file names. */
@@ -48,7 +48,7 @@ export function unknownVariables(environment: NodeJS.ProcessEnv): readonly strin
   );
 }
 
-/** How options of a side begin that both have: sourceUser, destUser ... */
+/** The prefix of options that both sides have: sourceUser, destUser ... */
 export type Side = 'source' | 'dest';
 
 /**
@@ -121,7 +121,7 @@ function find(
   file: ReadonlyMap<string, Given>,
 ): Given {
   const flag = flags[name];
-  // One that is repeated is the same as one with commas.
+  // A repeated flag means the same as one flag with commas.
   if (flag !== undefined)
     return { value: Array.isArray(flag) ? flag.join() : flag, from: `--${option.flag}` };
   const variable = environmentName(option.flag);
@@ -139,7 +139,7 @@ function parse(option: Option, { value, from }: Given): unknown {
   const shaped = shape(option, value);
   const result = option.schema.safeParse(shaped);
   if (result.success) return result.data;
-  // As in http://user:password@host; a comma of it may have cut it in two.
+  // A value may hold a password, as in http://user:password@host, and a comma in the password may have split it in two.
   const holdsPassword = String(value).includes('@');
   const reason = result.error.issues
     .map(({ message, path: [index] }) => {

@@ -4,14 +4,14 @@ import { path } from './values.ts';
 /** An option as its table has it. */
 interface OptionRow {
   readonly schema: z.ZodType;
-  /** As the command line would give it: a list for an option that takes several, false for one that is on or off. */
+  /** The default in command-line form: a list for an option that takes several, false for one that is on or off. */
   readonly default?: string | readonly string[] | false;
   readonly placeholder?: string;
   readonly help: string;
   readonly commands: readonly Command[];
 }
 
-/** An option with what follows from its name and its default. */
+/** An option with its flag and kind, which follow from its name and its default. */
 export interface Option extends OptionRow {
   /** Without dashes; the environment's and the file's names follow from it. */
   readonly flag: string;
@@ -32,7 +32,7 @@ const COMMANDS = [
 ] as const;
 export type Command = (typeof COMMANDS)[number];
 
-/** The commands that need a part of the whole, and take its options. */
+/** For each part of the program, the commands that need it and therefore take its options. */
 export const NEEDING = {
   anything: COMMANDS,
   source: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote'],
@@ -59,7 +59,7 @@ export function optionOf(name: string, row: OptionRow): Option {
   return { ...row, flag, kind };
 }
 
-/** What a table is parsed to: durations in seconds, sizes in bytes. */
+/** The parsed values of an option table: durations in seconds, sizes in bytes. */
 export type ValuesOf<Table extends OptionTable> = {
   readonly [Name in keyof Table]: z.output<Table[Name]['schema']>;
 };

@@ -45,7 +45,7 @@ export const OPTIONS = Object.fromEntries(
   Object.entries(ROWS).map(([name, row]) => [name, optionOf(name, row)]),
 ) as Readonly<Record<OptionName, Option>>;
 
-/** All parsed values. What needs those of one group takes SourceConfig, HttpConfig ... */
+/** All parsed values. Code that needs only one group takes SourceConfig, HttpConfig ... */
 export interface Config extends ValuesOf<typeof ROWS> {
   /** With --source=zookeeper what --source-endpoints names: the quorum ports of its servers, where no etcd answers. */
   readonly ensemble: readonly string[];

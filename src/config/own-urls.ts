@@ -20,12 +20,12 @@ export function replicaUrl({
 }
 
 /**
- * Whether other replicas reach us there. A standby on another host would follow itself at an address of loopback, and hold
- * nothing when it has to take over.
+ * Returns true when other replicas can reach us at our replica URL. With a loopback address a standby on another host
+ * would follow itself, and hold nothing when it has to take over.
  */
 export function isReplicaReached(config: SeatConfig & HaConfig & HttpConfig): boolean {
   const url = replicaUrl(config);
-  // Who names one knows where the others are.
+  // An operator who sets --replica-url knows where the other replicas are.
   if (config.replicaUrl !== undefined) return !isWildcard(url);
   // Members of the source on this host only: the replicas are here, too.
   const isAtHome = advertiseUrls(config).every(isLoopback);

@@ -37,9 +37,9 @@ export function requireClientPorts(
 }
 
 /**
- * Whether a replicator can work with these options, as far as they tell by themselves: which of them go together, and
- * what it needs at the destination. For its start, before anything is touched: a seat that was taken by then would stay
- * in the source, often in the place of the only learner.
+ * Checks that a replicator can work with these options, as far as they tell by themselves: which of them go together,
+ * and what it needs at the destination. Called at the start, before anything is touched: a seat that was taken by then
+ * would stay in the source, often in the place of the only learner.
  *
  * Errors: CONFIG_INVALID, CONFIG_FILE, TLS_FILES.
  */
@@ -56,7 +56,7 @@ export async function requireRunnable(
   await loadTlsFiles(tlsFilesOf('dest', config));
 }
 
-/** As requireRunnable, for --mode=replica. Errors: CONFIG_INVALID. */
+/** Checks the options for --mode=replica, as requireRunnable does for a mirror. Errors: CONFIG_INVALID. */
 export function requireReplica(config: Config): void {
   requireEndpoints('source', config);
   const { standbyPeers, standbyListenPeerUrls, source } = config;

@@ -11,7 +11,7 @@ const urlLike = (form: RegExp, reason: string) =>
       z
         .string()
         .regex(form, { error: reason, abort: true })
-        // It would stand in logs and on the status page.
+        // A user name or password in a URL would appear in logs and on the status page.
         .refine(value => !value.includes('@'), {
           error: 'must name no user: those of etcd are given with --source-user and --dest-user',
           abort: true,
@@ -20,7 +20,7 @@ const urlLike = (form: RegExp, reason: string) =>
         .refine(value => URL.canParse(value.includes('://') ? value : `http://${value}`), reason),
     );
 
-/** What a value may be, and how its text becomes one. */
+/** The address of a server, with or without http(s)://. */
 export const url = urlLike(/^(https?:\/\/)?[^\s/]+$/, 'must be host:port or http(s)://host:port');
 /** A client URL. Where the port is left out gRPC dials 443, which only https can mean. */
 export const endpoint = url.refine(
@@ -50,8 +50,8 @@ export const list = (item: z.ZodType<string>) => z.array(item);
 export const text = z.string();
 
 /**
- * A file or folder, whose `~` is the home directory: a shell leaves it as it is behind `--data-dir=`. A folder that is
- * really called so is taken, since it may hold data.
+ * A file or folder, whose `~` is the home directory: a shell does not expand it after `--data-dir=`. An existing path
+ * that really has such a name is taken as it is, since it may hold data.
  */
 export const path = text
   .min(1)
@@ -111,7 +111,7 @@ export const duration = z
 /** A duration that a timer is set to: Node.js lets a longer one run out at once. */
 export const timer = duration.pipe(z.number().max((2 ** 31 - 1) / 1_000, 'must be 596h or less'));
 
-/** As etcd takes it, which is told in milliseconds: a bare 5000 would be more than an hour here. */
+/** An election timeout within etcd's limit. etcd's flag is in milliseconds: a bare 5000 would be over an hour here. */
 export const electionTimeout = duration.pipe(
   z.number().positive().max(50, 'must be 50s or less; milliseconds need their unit: 5000ms'),
 );
@@ -132,7 +132,7 @@ export const size = z
     return Math.floor(Number(amount) * step ** POWERS.indexOf(unit.toUpperCase()));
   });
 
-/** Less than a few appends of the leader: nothing would ever be acknowledged. */
+/** The log's size limit. Below a few appends of the leader nothing would ever be acknowledged. */
 export const logSize = size.refine(bytes => bytes >= 1024 ** 2, 'must be at least 1MiB');
 
 export const count = z
@@ -151,7 +151,10 @@ export const percent = z
   .regex(/^(?:100|[1-9]\d?)%?$/, 'must be a share from 1 to 100')
   .transform(value => Number(value.replace('%', '')));
 
-/** Whether a URL stands for all addresses of a host: one can listen there, but whoever dials it reaches itself. */
+/**
+ * Returns true when a URL stands for all addresses of a host: one can listen there, but whoever dials it reaches
+ * itself.
+ */
 export function isWildcard(value: string): boolean {
   return URL.canParse(value) && ['0.0.0.0', '[::]'].includes(new URL(value).hostname);
 }

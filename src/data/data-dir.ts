@@ -12,11 +12,14 @@ import { SETTLED, type SettledEntries } from './settled-readings.ts';
 import { type Format, LINE, SeatNotes, Slot } from './slot.ts';
 
 /*
- * Room `data`: the data directory, which files it has and what each is for. Read this file, then storage.ts. What released versions
- * wrote opens whole.
+ * Room `data`: the data directory, which files it has and what each is for. Read this file, then storage.ts. A
+ * directory written by any released version can be opened in full.
  */
 
-/** What we make in a data directory, by name. Beside it the socket `lock` (`src/log/lock.ts`) keeps a second process out. */
+/**
+ * Names of all that we make in a data directory. Beside them the socket `lock` (`src/log/lock.ts`) keeps a second
+ * process out.
+ */
 const NAMES = {
   log: 'log',
   watch: 'watch',
@@ -41,12 +44,12 @@ const NAMES = {
   sourceLevel: 'source-level',
 } as const;
 
-/** How names begin that have the ID of a cluster or a seat behind them. */
+/** Prefixes of file names that end with the ID of a cluster or a seat. */
 const FORMER_STATE = 'former-state-';
 const SEAT_LEFT = 'seat-left-';
 const SEAT_PROMOTED = 'seat-promoted-';
 
-/** A time and a random part, as a number: see judgeHistory. */
+/** The name of a history, a Unix time in milliseconds: see judgeHistory. */
 const HISTORY: Format<number> = {
   parse: text => {
     if (/^\d+\s*$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
@@ -95,7 +98,7 @@ export class DataDir {
     return this.#at('log');
   }
 
-  /** With --source=watch: revisions received, and what they are worth. */
+  /** With --source=watch: the log of the revisions received. */
   get watch(): string {
     return this.#at('watch');
   }
@@ -110,7 +113,7 @@ export class DataDir {
     return this.#at('snapshots');
   }
 
-  /** Databases made here of what a source without a seat has said, and not loaded yet. */
+  /** Databases that were built here from the answers of a source without a seat, and are not loaded yet. */
   get pictures(): string {
     return this.#at('pictures');
   }
@@ -120,7 +123,7 @@ export class DataDir {
     return this.#at('heldAuth');
   }
 
-  /** What was of a former history, on its way out. */
+  /** Files of a former history, moved here to be deleted. */
   get former(): string {
     return this.#at('former');
   }
@@ -130,7 +133,7 @@ export class DataDir {
     return this.#at('stateCopy');
   }
 
-  /** With --ha: the writer's state, as far as it has come. */
+  /** With --ha: the copy of the writer's state, as far as it was received. */
   get stateReceived(): string {
     return this.#at('stateReceived');
   }
@@ -152,7 +155,7 @@ export class DataDir {
     return this.#slot('identity', IDENTITY);
   }
 
-  /** Which history of the source the directory is of, as judgeHistory has it; nothing = the first one. */
+  /** The source's history that the directory belongs to (see judgeHistory); no file = the first one. */
   get history(): Slot<number> {
     return this.#slot('history', HISTORY);
   }
@@ -167,7 +170,7 @@ export class DataDir {
     return this.#at('standby');
   }
 
-  /** With --mode=replica: what was found to differ between source and standby. */
+  /** With --mode=replica: the difference that was found between source and standby. */
   get standbyDiverged(): Slot<string> {
     return this.#slot('standbyDiverged', LINE);
   }
@@ -182,12 +185,12 @@ export class DataDir {
     return this.#at('ensembleScope');
   }
 
-  /** Which versions the members ran last: an entry did what theirs do. */
+  /** The etcd versions that the members ran last: the effect of an entry depends on them. */
   get sourceVersions(): Slot<KnownVersions> {
     return this.#slot('sourceVersions', VERSIONS);
   }
 
-  /** What was settled of entries on which members disagree. */
+  /** The readings chosen for entries on which members disagree. */
   get settledReadings(): Slot<SettledEntries> {
     return this.#slot('settledReadings', SETTLED);
   }
@@ -197,7 +200,7 @@ export class DataDir {
     return new LastHeard(this.#at('sourceHeard'));
   }
 
-  /** When all that the source had committed was here. */
+  /** When we last had all that the source had committed. */
   get sourceLevel(): LastHeard {
     return new LastHeard(this.#at('sourceLevel'));
   }
@@ -208,16 +211,17 @@ export class DataDir {
   }
 
   /**
-   * Seats that somebody has made voters. What promotes every learner would do so with the next one, too, and each time the
-   * source needs a vote of ours for a moment.
+   * Seats that somebody has made voters. A tool that promotes every learner would promote the next seat, too, and each
+   * time the source needs a vote of ours for a moment.
    */
   get seatsPromoted(): SeatNotes {
     return new SeatNotes(join(this.path, SEAT_PROMOTED), 'made a voter of the source');
   }
 
   /**
-   * Which source the directory is of; undefined in a new one. A replica that never wrote has had no seat, but its log says it
-   * too: it must be able to start when the source is gone. Errors: DATA_DIR, LOG_FORMAT.
+   * The ID of the source that the directory belongs to; undefined in a new one. A replica that never wrote has had no
+   * seat, so the ID is then read from its log: it must be able to start when the source is gone. Errors: DATA_DIR,
+   * LOG_FORMAT.
    */
   async clusterId(): Promise<bigint | undefined> {
     const identity = await this.identity.read();
@@ -238,13 +242,13 @@ export class DataDir {
     return made;
   }
 
-  /** Whether we have made what has this name there; all else is others'. */
+  /** Returns true when a file or folder of this name in the directory is ours; all else belongs to others. */
   isOurs(name: string): boolean {
     const isNote = name.startsWith(SEAT_LEFT) || name.startsWith(SEAT_PROMOTED);
     return isNote || Object.values(NAMES).some(ours => name === ours);
   }
 
-  /** Copies and snapshots that were on their way, and what was being emptied: they may have filled the disk. */
+  /** Removes half-transferred copies and snapshots, and files of a former history: they may have filled the disk. */
   async #removeBrokenOff(): Promise<void> {
     for (const dir of [this.stateCopy, this.stateReceived, this.former])
       await rm(dir, { recursive: true, force: true });

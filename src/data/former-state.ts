@@ -7,7 +7,7 @@ import { State } from '../state/state.ts';
 import type { TableReader } from '../state/state-tables.ts';
 import type { DataDir } from './data-dir.ts';
 
-/** What a snapshot and the state that it becomes take, in sizes of a state. */
+/** Disk space for a snapshot and the state loaded from it, in multiples of a state's size. */
 const NEEDED_STATES = 2;
 
 /**
@@ -23,8 +23,8 @@ export class FormerState {
   }
 
   /**
-   * Puts the state of a data directory aside. One that is there already stays: the destination was never compared since, and
-   * the later one says little of it. Errors: those of the file system.
+   * Puts the state of a data directory aside. An earlier former state stays instead: the destination was never compared
+   * since, so the later state says little about it. Errors: those of the file system.
    */
   async keep(clusterId: bigint): Promise<void> {
     const { path, state } = this.#dataDir;
@@ -33,7 +33,7 @@ export class FormerState {
     await rename(state, this.#dataDir.formerStateOf(clusterId));
   }
 
-  /** A snapshot and the state that it becomes need their room more. Errors: those of the file system. */
+  /** Deletes the former state when the disk lacks room for a snapshot and its state. Errors: those of the file system. */
   async dropIfFull(): Promise<void> {
     const { dir } = (await this.#dataDir.findFormerState()) ?? {};
     if (dir === undefined) return;
@@ -56,7 +56,7 @@ export class FormerState {
     }
   }
 
-  /** The destination was compared since: it is of no use any more. */
+  /** Deletes the former state, which is of no use once the destination was compared. */
   async drop(): Promise<void> {
     await this.close();
     const found = await this.#dataDir.findFormerState();
@@ -71,8 +71,9 @@ export class FormerState {
 }
 
 /**
- * Empties a data directory that is of a former history of the source: neither its log nor its state may be gone on from. The
- * state is put aside, see FormerState. What others have put there stays. May be repeated after a crash. Errors: DATA_DIR.
+ * Empties a data directory that belongs to a former history of the source: neither its log nor its state may be
+ * continued. The state is put aside, see FormerState. Files of others stay. May be repeated after a crash. Errors:
+ * DATA_DIR.
  */
 export async function emptyDataDir(dataDir: DataDir): Promise<void> {
   const clusterId = await dataDir.clusterId();
@@ -91,7 +92,7 @@ async function empty(dataDir: DataDir, clusterId: bigint | undefined): Promise<v
   await mkdir(former, { recursive: true, mode: 0o700 });
   const there = await readdir(path);
   const ours = there.filter(name => dataDir.isOurs(name) && name !== basename(former));
-  // What tells which source it is of goes last, so that a crash never leaves a state without it.
+  // The files that name the source go last, so that a crash never leaves a state without them.
   const last = [log, watch, identity.path]
     .map(file => basename(file))
     .filter(name => ours.includes(name));

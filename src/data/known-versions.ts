@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { Format } from './slot.ts';
 
-/** What the members of the source run, one each, and what they ran before. */
+/** The etcd versions that the members of the source run, one each, and those that they ran before. */
 export interface KnownVersions {
   readonly now: readonly string[];
   /** Oldest first. */
@@ -14,11 +14,11 @@ const format = z.union([
     now: versions,
     eras: z.array(z.object({ versions, until: z.int().optional() })),
   }),
-  // As it was before there were eras.
+  // The older format, without eras: a plain list of versions.
   versions.transform(now => ({ now, eras: [] })),
 ]);
 
-/** What the source's entries did must be told without it, and after a restart, too. */
+/** The versions are kept in a file: the source's entries must be interpreted while it is away, also after a restart. */
 export const VERSIONS: Format<KnownVersions> = {
   parse: text => format.parse(JSON.parse(text)),
   print: known => JSON.stringify({ ...known, now: [...known.now].sort() }),
@@ -27,6 +27,6 @@ export const VERSIONS: Format<KnownVersions> = {
 /** A time in which the source's members ran these versions, one each. */
 export interface VersionEra {
   readonly versions: readonly string[];
-  /** Its last entry; undefined while that is being asked for. */
+  /** Index of the era's last entry; undefined while that is being asked for. */
   readonly until?: number | undefined;
 }

@@ -3,12 +3,12 @@ import { readFile, stat, utimes, writeFile } from 'node:fs/promises';
 const EVERY_MS = 1_000;
 /** A rate that differs by less than this share is as good as the one that is kept. */
 const RATE_SHARE = 4;
-/** What a clock that is kept right may go back by. */
+/** The largest step backwards of a clock that is kept right. */
 const CLOCK_STEP_MS = 2_000;
 
 /**
- * Keeps when something was last seen of the source, to a second, in the time of a file: a promotion after our end has to
- * say for how long writes may be missing.
+ * Keeps when the source was last heard, to a second, as the modification time of a file: a promotion after this process
+ * has ended has to say for how long writes may be missing.
  */
 export class LastHeard {
   readonly #path: string;
@@ -20,7 +20,7 @@ export class LastHeard {
   }
 
   /**
-   * It was so many milliseconds ago. Returns at once; a failure leaves the time before.
+   * Notes that the source was heard `agoMs` milliseconds ago. Returns at once; a failure leaves the previous time.
    *
    * @param rate entries a second that the source has committed: kept in the file when it has changed
    */
@@ -39,7 +39,7 @@ export class LastHeard {
     (isOther ? write() : touch().catch(write)).catch(() => undefined);
   }
 
-  /** Milliseconds since then, also in the time of another process; undefined = not known. */
+  /** Milliseconds since the noted time, even if another process noted it; undefined = not known. */
   async sinceMs(): Promise<number | undefined> {
     const found = await stat(this.#path).catch(() => undefined);
     if (found === undefined) return undefined;

@@ -14,7 +14,7 @@ interface LogSpaceOptions {
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** Gives the space of entries back that nobody needs any more, and says when there is none left. */
+/** Frees the space of entries that nobody needs any more, and reports when the log is full. */
 export class LogSpace {
   readonly #options: LogSpaceOptions;
   #isFull = false;
@@ -31,8 +31,8 @@ export class LogSpace {
   }
 
   /**
-   * An append was dropped: reported once while it lasts. What was confirmed last may not have been durable when the
-   * log was trimmed.
+   * Reports that an append was dropped, once while the log stays full, and trims again: the entries confirmed last may
+   * not have been durable at the last trim.
    */
   full(): void {
     const { log, state, maxBytes, errors, onFailed } = this.#options;
@@ -43,7 +43,7 @@ export class LogSpace {
     log.trim(state.durable.index).catch((error: unknown) => onFailed(toSyncerError(error)));
   }
 
-  /** What standbys have not got yet stays, while the log is short. */
+  /** The index up to which the log may be trimmed. Entries that standbys lack stay while the log is at most half full. */
   get #trimmable(): number {
     const { log, state, maxBytes, unneededUpTo } = this.#options;
     const { index } = state.durable;

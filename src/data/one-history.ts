@@ -3,7 +3,7 @@ import { pause } from '../ops/pause.ts';
 import type { DataDir } from './data-dir.ts';
 import type { Slot } from './slot.ts';
 
-/** How long the source is given to say otherwise. */
+/** Time before the source is asked a second time how far it has committed. */
 const AGAIN_MS = 5_000;
 
 /**
@@ -33,11 +33,11 @@ export async function inOneHistory(
 }
 
 /**
- * Whether the source has lost what it had committed: entry `index`, which the destination has. An empty data directory
- * has no log that could tell. Believes the second answer: a source of one member does not know for a moment after its
- * start how far it had committed. Errors: the signal's reason.
+ * Returns an error when the source has lost what it had committed: entry `index`, which the destination has. An empty
+ * data directory has no log that could tell. Asks twice and believes the second answer: a source of one member does not
+ * know for a moment after its start how far it had committed. Errors: the signal's reason.
  *
- * @param ask where the source stands; undefined = it never told
+ * @param ask returns the source's commit index; undefined = the source never told
  */
 export async function historyLost(
   index: number,
@@ -52,7 +52,10 @@ export async function historyLost(
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }
 
-/** Why the source is not followed any more from this data directory; undefined = it is. Errors: DATA_DIR. */
+/**
+ * Reads why the source is not followed any more from this data directory; undefined = no divergence was noted. Errors:
+ * DATA_DIR.
+ */
 export async function readDivergence({
   sourceDiverged,
 }: DataDir): Promise<SyncerError | undefined> {

@@ -1,11 +1,11 @@
 import type { Format, Slot } from './slot.ts';
 
-/** How many are kept of entries that we never apply again: a standby may be behind them. */
+/** How many readings are kept of entries that we never apply again: a standby may not have applied them yet. */
 const KEPT_FOR_STANDBYS = 1_000;
 
 /**
- * What was settled of entries that may be applied again, here after a crash and by standbys: they must come out as
- * they did for the destination, whatever can be asked then. A small file of the data directory.
+ * The readings chosen for ambiguous entries that may be applied again, here after a crash and by standbys: they must
+ * come out as they did for the destination, whatever members answer then. A small file of the data directory.
  */
 export class SettledReadings {
   readonly #slot: Slot<SettledEntries>;
@@ -23,18 +23,18 @@ export class SettledReadings {
     return new SettledReadings(slot, await slot.read());
   }
 
-  /** All that is known, for standbys: another object once it has changed. */
+  /** All kept readings, for standbys. Each change makes a new object. */
   get entries(): SettledEntries {
     return this.#entries;
   }
 
-  /** undefined when it was never settled. */
+  /** The reading chosen for an entry; undefined when it was never settled. */
   of(index: number, term: number): string | undefined {
     const settled = this.#byIndex.get(index);
     return settled?.term === term ? settled.reading : undefined;
   }
 
-  /** Durable when it resolves. Of those up to `durable` only the last ones stay. Errors: DATA_DIR. */
+  /** Adds a reading, durably. Of the readings up to index `durable` only the last ones stay. Errors: DATA_DIR. */
   async keep(settled: SettledReading, durable: number): Promise<void> {
     const { forgotten, readings } = this.#entries;
     const past = readings.filter(({ index }) => index <= durable);
@@ -45,7 +45,7 @@ export class SettledReadings {
     });
   }
 
-  /** Knows exactly these from now on: those of the replica that writes. Durable when it resolves. Errors: DATA_DIR. */
+  /** Replaces all readings by those of the replica that writes. Durable when it resolves. Errors: DATA_DIR. */
   async replace(entries: SettledEntries): Promise<void> {
     await this.#slot.write(entries);
     this.#entries = entries;
@@ -53,7 +53,7 @@ export class SettledReadings {
   }
 }
 
-/** Every entry is looked up. */
+/** Indexes the readings, because every entry is looked up. */
 function byIndex({ readings }: SettledEntries): ReadonlyMap<number, SettledReading> {
   return new Map(readings.map(settled => [settled.index, settled]));
 }

@@ -2,9 +2,9 @@ import { access } from 'node:fs/promises';
 import { errorText, SyncerError, systemCode } from '../ops/errors.ts';
 import { readIfThere, replaceFile } from '../ops/files.ts';
 
-/** How a value stands in a file. */
+/** The text form of a value in a file. */
 export interface Format<Value> {
-  /** Throws for a text that is none. */
+  /** Throws for a text that is not a valid value. */
   readonly parse: (text: string) => Value;
   readonly print: (value: Value) => string;
 }
@@ -32,7 +32,7 @@ export class Slot<Value> {
     }
   }
 
-  /** Writes nothing when the value stands there already. Errors: as of `write`. */
+  /** Writes the value, unless the file holds it already. Errors: those of `write`. */
   async change(value: Value): Promise<void> {
     const text = await readIfThere(this.path).catch(() => undefined);
     if (text !== this.#format.print(value)) await this.write(value);
@@ -49,8 +49,8 @@ export class Slot<Value> {
 }
 
 /**
- * Notes on seats that the data directory had, a file for each. What they say stands in their names: who runs a command may
- * be another user than the service, which can't read the file then.
+ * Notes on seats that the data directory had, a file for each. The file's name carries the information: a command may
+ * be run by another user than the service, which then can't read the file.
  */
 export class SeatNotes {
   readonly #prefix: string;

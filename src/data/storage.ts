@@ -13,16 +13,16 @@ const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Disk space is freed by whole segments, so a small log gets small segments. */
 const SEGMENTS_OF_FULL_LOG = 8;
 
-/** What is kept on the local disk of a source of any kind. */
+/** The data kept on the local disk for a source of any kind. */
 export interface KeptState {
   readonly state: State;
   readonly snapshots: PendingSnapshots;
-  /** Which history of the source all of it is of. */
+  /** The source's history that all this data belongs to. */
   readonly history: number;
   readonly former: FormerState;
 }
 
-/** With a learner's log. */
+/** The kept state together with a learner's log. */
 export interface Storage extends KeptState {
   readonly log: SegmentedLog;
   readonly settled: SettledReadings;
@@ -40,12 +40,12 @@ export async function openStorage(
   const segmentBytes = Math.min(SEGMENT_BYTES, Math.ceil(maxLogBytes / SEGMENTS_OF_FULL_LOG));
   const log = await SegmentedLog.open({ dir: dataDir.log, clusterId, segmentBytes, onFsync });
   const state = await State.open(dataDir.state, clusterId, 'raft');
-  // What the destination confirmed is committed: it may be ahead of what was fsynced here.
+  // Entries that the destination confirmed are committed: they may be ahead of what was fsynced here.
   const { confirmed } = state;
   if (log.base.index <= confirmed.index && !holds(log, confirmed)) await log.reset(confirmed);
   const snapshots = await PendingSnapshots.open(dataDir.snapshots);
   await snapshots.removeUpTo(state.confirmed.index);
-  // The leader may have been told of it already.
+  // The leader may already have been told that we have the newest pending snapshot.
   const newest = snapshots.find()?.position;
   if (newest !== undefined && !holds(log, newest)) await log.reset(newest);
   const settled = await SettledReadings.open(dataDir.settledReadings);
@@ -53,14 +53,14 @@ export async function openStorage(
   return { log, state, snapshots, settled, history, former: new FormerState(dataDir) };
 }
 
-/** The state of a source whose log is an affair of its kind. Errors: those of State.open and PendingSnapshots.open. */
+/** Opens the state of a source that keeps its log in its own way. Errors: those of State.open and PendingSnapshots.open. */
 export async function openKeptState(
   dataDir: DataDir,
   clusterId: bigint,
   kind: SourceKind,
 ): Promise<KeptState> {
   const state = await State.open(dataDir.state, clusterId, kind);
-  // What a learner has left, whose positions are others. Its seat stays known, for `leave`.
+  // Removes a learner's log and snapshots, whose positions mean nothing here. Its seat stays known, for `leave`.
   for (const dir of [dataDir.log, dataDir.snapshots]) {
     await rm(dir, { recursive: true, force: true });
   }
@@ -88,8 +88,8 @@ export async function closeStorage({ state, log, former }: Storage): Promise<voi
 }
 
 /**
- * Does `work`, and closes what it has used. Why it failed counts, and may have to be noted for the next start: when the
- * disk then fails the closing, too, that is only logged. Errors: those of `work`, else those of `close`.
+ * Runs `work`, then `close`. The error of `work` takes precedence, as it may have to be noted for the next start: when
+ * closing fails too, that is only logged. Errors: those of `work`, else those of `close`.
  */
 export async function closing(
   work: () => Promise<void>,

@@ -22,7 +22,7 @@ interface BatchSenderOptions extends WritingParts {
  */
 export class BatchSender {
   readonly #options: BatchSenderOptions;
-  /** The last batch that the destination did not have to hear of. */
+  /** The last batch that was not written because it had no effects. */
   #unwritten: Batch | undefined;
   #isSplitting = false;
   #splitEntries = 0;
@@ -31,7 +31,7 @@ export class BatchSender {
     this.#options = options;
   }
 
-  /** An entry that had to be split is only partly there. */
+  /** True while an entry that had to be split is only partly at the destination. */
   get isSplitting(): boolean {
     return this.#isSplitting;
   }
@@ -97,7 +97,7 @@ export class BatchSender {
   async sendOversize(oversize: OversizeEntry): Promise<void> {
     const { commits, logger } = this.#options;
     const { entry, batch } = oversize;
-    // It may be of a hundred thousand keys: to put them together and to look at them is enough work for a turn each.
+    // The entry may have a hundred thousand keys: planning them and examining them each take a turn of the event loop.
     await yieldTurn();
     const options = { ...this.#options, keepsForeign: this.#checkpoint.keepsForeign === true };
     const parts = await commits.retry('compare keys', () => partsOf(oversize, options));
@@ -143,7 +143,7 @@ export class BatchSender {
   async #changeAuth(batch: Batch): Promise<void> {
     const { commits, auth } = this.#options;
     if (auth === undefined || batch.auth.length === 0) return;
-    // Whoever comes after a crash, and finds a snapshot in place of the entry, has to compare.
+    // After a crash, a process that gets a snapshot in place of this entry has to compare users and roles.
     await commits.commit({ ...this.#checkpoint, isChangingAuth: true }, new Map());
     for (const { mutation, after } of batch.auth) {
       await commits.retry('change users and roles', () => auth.apply(mutation, after));
@@ -151,8 +151,8 @@ export class BatchSender {
   }
 
   /**
-   * The checkpoint stays before the entry: a restart sends it all again. So do we when a lease was lost on the way, for
-   * its keys came back as they were before the entry.
+   * Commits the parts with the checkpoint staying before the entry, so a restart sends them all again. They are also
+   * sent again when a lease was lost on the way, because its keys were restored as they were before the entry.
    */
   async #commitParts(parts: readonly Batch['ops'][]): Promise<void> {
     const { commits, recovery } = this.#options;

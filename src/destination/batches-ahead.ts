@@ -11,16 +11,16 @@ interface Batch {
 }
 
 /**
- * Sends batches that are what they are without waiting for each one's answer. One that was refused because it had
- * overtaken another is sent again as it was, before anything behind it.
+ * Sends batches of fixed content without waiting for each one's answer. A batch that was refused because it had
+ * overtaken another is sent again unchanged, before any later batch.
  */
 export class BatchesAhead {
   readonly #commits: GuardedCommits;
   readonly #signal: AbortSignal;
   readonly #paced: PacedCommits;
-  /** For each batch that was sent and is not noted, in order: resolves when it is. */
+  /** One promise for each sent batch, in order; it resolves and is removed when the batch's result is recorded. */
   readonly #underWay: Promise<void>[] = [];
-  /** In order. */
+  /** Batches that were refused and have to be sent again, in order. */
   #refused: Batch[] = [];
 
   constructor(commits: GuardedCommits, signal: AbortSignal) {
@@ -29,26 +29,26 @@ export class BatchesAhead {
     this.#signal = signal;
   }
 
-  /** Resolves when it is sent. Errors: those of GuardedCommits.commit, for one before it; the signal's reason. */
+  /** Resolves when the batch is sent. Errors: those of GuardedCommits.commit, for an earlier batch; the signal's reason. */
   async send(batch: Batch): Promise<void> {
     while (!(await this.#mayBeSent()));
     const noted = this.#paced.send(batch.checkpoint, batch.ops, result => {
       this.#underWay.shift();
       if (result === 'refused') this.#refused.push(batch);
     });
-    // Its failure is met by who waits, at the latest by `settle`; until then it must not count as unhandled.
+    // A failure reaches the next caller that waits, `settle` at the latest; until then it must not count as unhandled.
     noted.catch(() => undefined);
     this.#underWay.push(noted);
   }
 
-  /** Resolves when all that was sent is there. Errors: as of `send`. */
+  /** Resolves when all sent batches are at the destination. Errors: those of `send`. */
   async settle(): Promise<void> {
     await Promise.all(this.#underWay);
     for (const { checkpoint, ops } of this.#refused) await this.#commits.commit(checkpoint, ops);
     this.#refused = [];
   }
 
-  /** False when it had to wait for something, and is to be asked again. */
+  /** Returns true when a batch may be sent now; false after waiting for something, and the caller must then ask again. */
   async #mayBeSent(): Promise<boolean> {
     if (!this.#paced.maySendOnTop || this.#refused.length > 0) {
       await this.settle();

@@ -13,16 +13,16 @@ import type { KeyFilter } from './planner/filter.ts';
 import type { Checkpoint, KnownEntry, Promoted, Seeding } from './types.ts';
 
 const FORMAT_VERSION = 1;
-/** Format of a promoted checkpoint: programs that know nothing of that refuse it. */
+/** Format of a promoted checkpoint, so that releases that know nothing of promotion refuse it. */
 const PROMOTED_FORMAT_VERSION = 2;
 /**
- * Of a source that has had several histories: programs that know of one would go on with the log of another. One that was
- * promoted keeps the format of that, which nobody goes on from.
+ * Format for a source that has had several histories: releases that know of only one would go on with the log of
+ * another. A promoted checkpoint has the promoted format instead, from which no release goes on.
  */
 const HISTORIES_FORMAT_VERSION = 3;
 /**
- * Of a source that is not followed by its raft log: programs that know of nothing else would take its positions for entries.
- * One that was promoted keeps the format of that.
+ * Format for a source that is not followed by its raft log: releases that know only raft would take its positions for
+ * log entries. A promoted checkpoint has the promoted format instead.
  */
 const KINDS_FORMAT_VERSION = 4;
 const FORMATS: readonly unknown[] = [
@@ -31,7 +31,7 @@ const FORMATS: readonly unknown[] = [
   HISTORIES_FORMAT_VERSION,
   KINDS_FORMAT_VERSION,
 ];
-/** Clusters behind the source that a checkpoint names: it goes with every transaction. */
+/** Most upstream clusters that a checkpoint names; limited because the checkpoint goes with every transaction. */
 const MAX_UPSTREAM = 16;
 
 /** A checkpoint as it is at the destination. `version` is that of the key: 0 when there is none. */
@@ -49,12 +49,12 @@ export function checkpointKey(prefix: ByteString, clusterId: bigint): ByteString
   return (prefix + utf8ToByteString(clusterId.toString(16))) as ByteString;
 }
 
-/** A filter in few bytes: each transaction has the checkpoint, and prefixes may be many. */
+/** Returns a short hash of a filter: each transaction carries the checkpoint, and prefixes may be many. */
 export function filterMark({ text }: Pick<KeyFilter, 'text'>): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
-/** IDs are hex strings: a JSON number can't hold 64 bits. What is undefined is left out. */
+/** Encodes a checkpoint as JSON without undefined fields. IDs are hex strings: a JSON number can't hold 64 bits. */
 export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
   const { known, seeding, promoted, upstream = [] } = checkpoint;
   const fields = {
@@ -147,7 +147,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     known: decodeKnown(fields.known),
     isChangingAuth: fields.changing_auth === true || undefined,
     seeding: fields.seeding === undefined ? undefined : decodeSeeding(fields.seeding),
-    // Whoever reads the other format without its mark must not go on replicating.
+    // The promoted format without its `promoted` field is an error: replication must not go on from it.
     promoted:
       fields.format === PROMOTED_FORMAT_VERSION ? decodePromoted(fields.promoted) : undefined,
     filter: typeof filter === 'string' ? filter : undefined,
@@ -169,7 +169,7 @@ function decodeSource(source: unknown): SourceKind | undefined {
   throw new SyncerError('DEST_CHECKPOINT_FORMAT', text);
 }
 
-/** Versions before there was such a field leave it out. */
+/** Returns undefined when the field is missing, as in checkpoints of older releases. */
 function decodeKnown(json: unknown): KnownEntry | undefined {
   const fields = fieldsOf(json);
   const id = parseId(fields.id);
@@ -229,7 +229,7 @@ export async function readCheckpoint(
   };
 }
 
-/** One that is at the destination. */
+/** A checkpoint that exists at the destination. */
 export interface ExistingCheckpoint {
   readonly checkpoint: Checkpoint;
   /** Version of the checkpoint's key. */
@@ -237,8 +237,8 @@ export interface ExistingCheckpoint {
 }
 
 /**
- * All checkpoints under a prefix. Passes over those that can't be read: put there by hand, to keep an etcd-syncer from
- * writing, or of a later release. Errors: those of the client.
+ * Reads all checkpoints under a prefix. Skips values that can't be decoded: those put there by hand to keep an
+ * etcd-syncer from writing, and those of a later release. Errors: those of the client.
  */
 export async function readCheckpoints(
   client: Pick<EtcdClient, 'range'>,
@@ -254,7 +254,10 @@ export async function readCheckpoints(
   });
 }
 
-/** undefined: it was put there by hand to keep an etcd-syncer from writing, is of a later release, or no checkpoint. */
+/**
+ * Decodes a checkpoint; undefined = the value was put by hand to keep an etcd-syncer from writing, is of a later
+ * release, or is no checkpoint.
+ */
 export function decodeIfKnown(value: Uint8Array): Checkpoint | undefined {
   try {
     return decodeCheckpoint(value);
@@ -264,14 +267,14 @@ export function decodeIfKnown(value: Uint8Array): Checkpoint | undefined {
 }
 
 /**
- * Writes checkpoints in the place of those that were found, all or none: whoever wrote them is fenced then. False = one has
- * moved since. Errors: those of the client.
+ * Replaces checkpoints that were read before, all or none, which fences their writers. False = one of them has changed
+ * since it was read. Errors: those of the client.
  */
 export async function replaceCheckpoints(
   client: Pick<EtcdClient, 'txn'>,
   changes: readonly {
     readonly key: ByteString;
-    /** As it was found. */
+    /** Version of the key when it was read. */
     readonly version: number;
     readonly checkpoint: Checkpoint;
   }[],

@@ -4,7 +4,7 @@ import { toLong } from '../etcd/int64.ts';
 import { errorText, SyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 
-/** Revisions remembered. */
+/** Most pairs of revisions that are remembered. */
 const MAX_PAIRS = 8_192;
 
 /** A revision of the source, and that of the destination at which it held nothing newer. */
@@ -15,10 +15,10 @@ interface Pair {
 
 /**
  * Compacts the destination when the source was compacted: at the destination revision of the last batch that
- * held nothing newer than the source's compacted revision. Losing one is harmless: the next covers it.
+ * held nothing newer than the source's compacted revision. A lost compaction is harmless: the next covers it.
  *
- * Sources compact at a revision of minutes or hours ago. So pairs are remembered from the last compaction on, however
- * many batches that are, as far apart as it takes for them to fit.
+ * Sources compact at a revision of minutes or hours ago. Pairs of revisions are therefore remembered back to the last
+ * compaction, however many batches ago that was, and thinned out to fit into MAX_PAIRS.
  */
 export class CompactionMirror {
   readonly #client: Pick<EtcdClient, 'compact'>;
@@ -40,7 +40,7 @@ export class CompactionMirror {
     this.#onTrouble = onTrouble;
   }
 
-  /** A batch that brought the source's `source` revision became `destination`; 0 = that is not known. */
+  /** Records that the batch up to source revision `source` was written at revision `destination`; 0 = not known. */
   confirmed(source: number, destination: number): void {
     const last = this.#pairs.at(-1);
     if (destination === 0 || (last !== undefined && source - last.source < this.#distance)) return;
@@ -64,8 +64,8 @@ export class CompactionMirror {
   }
 
   /**
-   * For a revision of before our start: what the destination held then. That keeps less of the past than the source does;
-   * where we are started more often than the source's retention lasts, nothing would be compacted otherwise.
+   * Returns the oldest pair, for a source revision from before our start. The destination then keeps less history than
+   * the source; but if we restart more often than the source's retention lasts, nothing would be compacted otherwise.
    */
   #atStart(): Pair | undefined {
     const [first] = this.#pairs;

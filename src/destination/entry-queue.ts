@@ -3,7 +3,7 @@ import type { Position } from '../model/position.ts';
 import { SyncerError } from '../ops/errors.ts';
 import type { EntryEffects } from './types.ts';
 
-/** What waits to be sent at most, two batches and some: the rest waits in the log on disk, where it costs no memory. */
+/** Most entries that wait to be sent, a little over two batches: the rest wait in the log on disk and cost no memory. */
 const MAX_WAITING_ENTRIES = 4_500;
 const MAX_BYTES = 16 * 1024 * 1024;
 
@@ -32,7 +32,7 @@ export class EntryQueue {
     this.#bytes += effectBytes(entry);
   }
 
-  /** The next `count` are under way; each is then to be confirmed. */
+  /** Marks the next `count` entries as under way; each has to be confirmed later. */
   markSent(count: number): void {
     this.#sent += count;
     this.#wakeRoomWaiters();
@@ -43,7 +43,7 @@ export class EntryQueue {
     this.#sent = 0;
   }
 
-  /** The first `count`, the last of which is at `position`, are confirmed. Errors: INTERNAL when it is not. */
+  /** Removes the first `count` entries as confirmed. Errors: INTERNAL when the last of them is not at `position`. */
   confirm(count: number, position: Position): void {
     const last = this.#entries[count - 1]?.position.index;
     if (last !== position.index) {
@@ -55,7 +55,7 @@ export class EntryQueue {
     this.#wakeRoomWaiters();
   }
 
-  /** Resolves when there is room for more. Rejects when the signal is aborted; who aborts it calls `stopped` then. */
+  /** Resolves when there is room for more. Rejects when the signal is aborted; call `stopped` after aborting it. */
   async room(signal: AbortSignal): Promise<void> {
     while (this.waiting >= MAX_WAITING_ENTRIES || this.#bytes >= MAX_BYTES) {
       signal.throwIfAborted();
@@ -67,7 +67,7 @@ export class EntryQueue {
     this.#wakeRoomWaiters();
   }
 
-  /** TTL in seconds of a lease whose grant is in here. */
+  /** TTL in seconds of a lease whose grant is in this queue. */
   leaseTtl(id: bigint): number | undefined {
     for (const { effects } of this.#entries) {
       for (const effect of effects) {

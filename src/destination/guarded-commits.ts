@@ -26,9 +26,9 @@ import { refuseSource } from './refuse-source.ts';
 import type { Checkpoint } from './types.ts';
 
 const MAX_RETRY_DELAY_MS = 2_000;
-/** Times the usual deadline that a batch gets at most. */
+/** Largest multiple of the usual deadline that a batch gets. */
 const MAX_PATIENCE = 16;
-/** A batch that was answered within that needs no patience. */
+/** An answer within this time resets the deadline to the usual one. */
 const QUICK_MS = 2_000;
 
 /** Counters for metrics and status; they only grow. */
@@ -52,7 +52,7 @@ export interface CommitOptions
   /** Writes a value that is too large for a transaction of ours; undefined = that is an error. */
   readonly onTooLarge?: (checkpoint: Checkpoint, key: ByteString, op: PutOp) => Promise<void>;
   readonly onCommitted: (checkpoint: Checkpoint, destinationRevision: number) => void;
-  /** What shows that we lead, at this moment; undefined = one replica, nobody else may lead. */
+  /** Returns the key that proves at this moment that we lead; undefined = one replica, nobody else may lead. */
   readonly fence?: (() => Fence) | undefined;
   /** Told of every failure that is followed by another attempt. */
   readonly onRetry?: (error: SyncerError) => void;
@@ -62,15 +62,15 @@ export interface CommitOptions
   readonly sleep?: RetryOptions['sleep'];
 }
 
-/** What holds whatever the position is: settled by the claim, it goes into every checkpoint after it. */
+/** Checkpoint fields that do not depend on the position: the claim sets them, and every later checkpoint has them. */
 export type Scope = Pick<Checkpoint, 'filter' | 'skipsAuth' | 'keepsForeign' | 'upstream'>;
 
-/** What a claim leaves as it finds it. */
+/** Checkpoint fields that a claim carries over from the checkpoint that it finds. */
 type Lineage = Pick<Checkpoint, 'source' | 'history' | 'diverged' | 'seat'>;
 
 type PutOp = Extract<KeyOp, { readonly kind: 'put' }>;
 
-/** What became of a request. */
+/** The result of a transaction request. */
 type Answer =
   | { readonly kind: 'succeeded'; readonly revision: number; readonly bytes: number }
   | { readonly kind: 'guard-failed'; readonly revision: number }
@@ -105,7 +105,7 @@ export class GuardedCommits {
   #scope: Scope & Lineage = {};
   #checkpoint: Checkpoint | undefined;
   #checkpointAtMs = 0;
-  /** With which revision of the destination the last one settled was done; 0 = not known. */
+  /** Destination revision of the last settled transaction; 0 = not known. */
   #predecessorRevision: number | 'refused' = 0;
   /** Transactions sent ahead and not settled yet, oldest first. */
   readonly #ahead: Ahead[] = [];
@@ -123,7 +123,7 @@ export class GuardedCommits {
     return this.#checkpoint;
   }
 
-  /** How many were sent ahead and are not settled. */
+  /** The number of transactions that were sent ahead and are not settled. */
   get underWay(): number {
     return this.#ahead.length;
   }
@@ -133,7 +133,7 @@ export class GuardedCommits {
     return this.#isRepeating;
   }
 
-  /** How old the last one is. */
+  /** Age of the last checkpoint. */
   get ageMs(): number {
     return performance.now() - this.#checkpointAtMs;
   }
@@ -142,8 +142,8 @@ export class GuardedCommits {
    * Reads the checkpoint, decides whether it is ours to go on with, and claims it, after which no late
    * request of an older process can succeed. Unreachable is retried.
    *
-   * @param prepare called with what is there, before anything is written; says what holds from now on, and with
-   *   `seeding` that the destination has to be compared first
+   * @param prepare called with the checkpoint found, before anything is written; returns the scope from now on, and
+   *   `seeding` when the destination has to be compared first
    *
    * Errors: those of refuseSource, judgeCheckpoint, `local` and `prepare`, permanent ones of the client.
    */
@@ -189,8 +189,9 @@ export class GuardedCommits {
    * One guarded transaction, repeated until it is known to be there.
    *
    * Errors: DEST_FENCED; DEST_CHECKPOINT_OLDER and DEST_CHECKPOINT_LOST when the destination was put back; those of
-   * judgeHistory when somebody has said meanwhile how the source goes on; DEST_PROMOTED when the last one ended replication; DEST_TOO_LARGE for a single operation over the destination's limit;
-   * permanent ones of the client; the signal's reason, after which the outcome is not known.
+   * judgeHistory when somebody has decided meanwhile how the source is followed; DEST_PROMOTED when the last checkpoint
+   * ended replication; DEST_TOO_LARGE for a single operation over the destination's limit; permanent ones of the
+   * client; the signal's reason, after which the outcome is not known.
    */
   async commit(checkpoint: Checkpoint, ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
     try {
@@ -209,15 +210,15 @@ export class GuardedCommits {
   }
 
   /**
-   * The same without waiting for those in front of it, which must be of this method, too. Each is done on top
-   * of its predecessor or not at all: it names the predecessor's checkpoint and not only its version, which
-   * the claim of another writer would have as well.
+   * Commits without waiting for earlier transactions, which must have been sent by this method, too. Each is applied on
+   * top of its predecessor or not at all: its guard compares the value of the predecessor's checkpoint and not only the
+   * version, which the claim of another writer would have as well.
    *
-   * Resolves with `refused` when it has overtaken one in front of it, or one of those was refused; those behind it
-   * are refused as well. That is certain, so they may be put together anew. One whose answer was lost is sent
-   * again the same as before, since a late twin of it may still land.
+   * Resolves with `refused` when the transaction has overtaken an earlier one, or an earlier one was refused; later
+   * ones are refused as well. A refusal is certain, so their entries may be batched anew. A transaction whose answer
+   * was lost is sent again unchanged, since the first copy may still arrive late.
    *
-   * Errors: as for `commit`; those behind one that fails for good fail with it.
+   * Errors: those of `commit`; when a transaction fails for good, all later ones fail with it.
    */
   commitAhead(next: Checkpoint, ops: ReadonlyMap<ByteString, TxnOp>): Promise<'there' | 'refused'> {
     const before = this.#ahead.at(-1)?.value;
@@ -234,7 +235,7 @@ export class GuardedCommits {
 
   /**
    * Does work during which the destination lacks keys or their leases. Until it is done, the checkpoint says that
-   * everything has to be compared: whoever starts after a crash could not tell what is missing. A failure leaves it so.
+   * everything has to be compared: after a crash nobody could tell what is missing. A failure leaves that mark.
    */
   async whileIncomplete<T>(work: () => Promise<T>): Promise<T> {
     const before = this.#checkpoint as Checkpoint;
@@ -261,21 +262,21 @@ export class GuardedCommits {
     }
   }
 
-  /** Has every checkpoint name these clusters (see upstreamOf). When they are others than before, one is due at once. */
+  /** Has every checkpoint name these clusters (see upstreamOf). When they change, a checkpoint is due at once. */
   nameUpstream(upstream: readonly bigint[]): void {
     if (upstream.join() === this.#scope.upstream?.join()) return;
     this.#scope = { ...this.#scope, upstream };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Has every checkpoint name our seat, or none. When it is another than before, one is due at once. */
+  /** Has every checkpoint name our seat, or none. When the seat changes, a checkpoint is due at once. */
   nameSeat(seat: bigint | undefined): void {
     if (seat === this.#scope.seat) return;
     this.#scope = { ...this.#scope, seat };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Repeats what a destination that is down or full may do later. Errors: permanent ones, the signal's reason. */
+  /** Repeats an attempt while the destination is down or full. Errors: permanent ones, the signal's reason. */
   retry<T>(what: string, attempt: () => Promise<T>): Promise<T> {
     const { logger, signal, sleep, onRetry, onRecovered } = this.#options;
     let hasFailed = false;
@@ -301,8 +302,8 @@ export class GuardedCommits {
   }
 
   /**
-   * Looks again behind the first claim: of two etcd-syncers that begin both ways at one moment, one at least sees the other's.
-   * It takes its own back, since each start of either would be refused otherwise.
+   * Checks the direction again after the first claim: of two etcd-syncers that start in opposite directions at one
+   * moment, at least one sees the other's claim. It withdraws its own, or every later start of either would be refused.
    */
   async #keepFirstClaim(refuseReversed: () => Promise<void>): Promise<void> {
     try {
@@ -338,8 +339,8 @@ export class GuardedCommits {
   }
 
   /**
-   * Whether the server refused it before its predecessor was there: then it has certainly done nothing. A later refusal
-   * may be that of a proxy's second try, the first of which succeeded.
+   * Returns true when the server refused a transaction before its predecessor was applied: it has then certainly done
+   * nothing. A later refusal may be that of a proxy's second try after the first succeeded.
    */
   #hasOvertaken(answer: Answer): boolean {
     if (answer.kind !== 'guard-failed') return false;
@@ -366,7 +367,7 @@ export class GuardedCommits {
     return response;
   }
 
-  /** @param wasSent it may be there already */
+  /** @param wasSent the transaction was sent before, and may be at the destination already */
   async #write(
     checkpoint: Checkpoint,
     ops: ReadonlyMap<ByteString, TxnOp>,
@@ -377,7 +378,7 @@ export class GuardedCommits {
     await this.retry('write a batch', async () => {
       if (isUncertain) {
         if (await this.#landed(checkpoint)) return;
-        // The destination answers and has not got it: the link may be too slow for so many bytes.
+        // The destination answers but has not got the batch: the link may be too slow for so many bytes.
         this.#patience = Math.min(MAX_PATIENCE, 2 * this.#patience);
       }
       // Encoded at every attempt: the recovery of a lease may have moved the guard's version in between.
@@ -415,15 +416,15 @@ export class GuardedCommits {
   }
 
   /**
-   * Whether our transaction is at the destination though its answer was lost; those that were sent behind it may
-   * be there, too. Errors: DEST_FENCED; DEST_CHECKPOINT_OLDER and DEST_CHECKPOINT_LOST when the destination was put back;
-   * those of judgeHistory.
+   * Returns true when our transaction is at the destination though its answer was lost; those that were sent after it
+   * may be there, too. Errors: DEST_FENCED; DEST_CHECKPOINT_OLDER and DEST_CHECKPOINT_LOST when the destination was put
+   * back; those of judgeHistory.
    */
   async #landed(checkpoint: Checkpoint): Promise<boolean> {
     const { client, checkpointKey, writerName } = this.#options;
     const found = await readCheckpoint(client, checkpointKey);
     const isOurs = found.checkpoint?.writer === writerName;
-    // A younger one of another writer is of a destination that was seeded anew.
+    // A lower version from another writer means that the destination was seeded anew, not put back.
     if (found.version < this.#version && (isOurs || found.checkpoint === undefined)) {
       throw checkpointGone(found.checkpoint, this.#checkpoint?.index ?? 0);
     }
@@ -469,7 +470,7 @@ export class GuardedCommits {
   }
 }
 
-/** Whether a checkpoint that was found is the one that we wrote. */
+/** Returns true when the checkpoint that was found is the one that we wrote. */
 function isSame(found: Checkpoint | undefined, written: Checkpoint | undefined): boolean {
   return (
     found !== undefined &&

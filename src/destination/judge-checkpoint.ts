@@ -4,9 +4,9 @@ import { SyncerError } from '../ops/errors.ts';
 import type { SourceIdentity } from './refuse-source.ts';
 import type { Checkpoint, Seeding } from './types.ts';
 
-/** What the local state knows when it meets the destination. */
+/** The position and identity of the local state, against which the destination's checkpoint is judged. */
 export interface LocalPosition extends SourceIdentity {
-  /** What positions are of; raft unless given. */
+  /** The kind of source that the positions belong to; raft unless given. */
   readonly source?: SourceKind;
   readonly confirmed: Position;
   /** Index of the last checkpoint that the destination confirmed to us; 0 = none. */
@@ -18,7 +18,7 @@ export interface LocalPosition extends SourceIdentity {
 }
 
 /**
- * Refuses a destination whose checkpoint is not one that we can go on behind. Pure.
+ * Refuses a destination whose checkpoint we cannot continue from. Pure.
  *
  * Errors: DEST_PROMOTED, DEST_CHECKPOINT_LOST, DEST_CHECKPOINT_OLDER, DEST_CHECKPOINT_FOREIGN, those of judgeHistory.
  */
@@ -61,9 +61,9 @@ function refuseOtherKind({ source = 'raft', index }: Checkpoint, ours: SourceKin
 }
 
 /**
- * Whether the destination holds the history of the source that our log and state are of. A source that is restored from a
- * backup has a new one, whose entries have the numbers of the former. Each is named by the moment when an operator had it
- * followed (`follow-anew`), in Unix milliseconds, so that the later of two can be told; 0 is the first. Pure.
+ * Checks that the destination holds the same history of the source as our log and state. A source that is restored from
+ * a backup has a new history, which reuses the entry numbers of the former. A history is named by the moment when an
+ * operator ran `resync`, in Unix milliseconds, so that the later of two can be told; 0 is the first. Pure.
  *
  * Errors: HISTORY_SUPERSEDED when ours is a former one; SOURCE_HISTORY_DIVERGED while nobody has decided how to go on,
  * unless the source is gone; DEST_CHECKPOINT_OLDER when the destination was put back to a former one.
@@ -87,7 +87,7 @@ export function judgeHistory(
   if (diverged !== undefined && !isGone) throw new SyncerError('SOURCE_HISTORY_DIVERGED', diverged);
 }
 
-/** For a destination that has lost the checkpoint that it confirmed at entry `index`, and has an older one or none. */
+/** Makes the error for a destination that confirmed a checkpoint at entry `index`, and now has an older one or none. */
 export function checkpointGone(found: Checkpoint | undefined, index: number): SyncerError {
   return found === undefined
     ? new SyncerError(
@@ -111,10 +111,10 @@ export function refusePromoted({ index, promoted }: Checkpoint): void {
 }
 
 /**
- * A checkpoint as one who follows the same etcd cluster in another way goes on from it. Pure.
+ * Converts a checkpoint for a process that follows the same etcd cluster in another way (raft or watch). Pure.
  *
- * A learner's entry has a revision, behind which a watch begins. A revision tells no entry: a learner compares the destination
- * with the source as it is then.
+ * A learner's checkpoint has a revision, after which a watch can begin. A watch's revision names no log entry, so a
+ * learner has to compare the destination with the source's current state.
  *
  * @param kind how we follow the source
  */
@@ -141,10 +141,10 @@ export function checkpointFor(
 }
 
 /**
- * We do not know what the destination holds: it has to be compared with the source, as that was when the destination
- * got its last entry.
+ * Returns the seeding mark for a destination whose content is unknown: it has to be compared with the source as the
+ * source was at the destination's last entry.
  *
- * @param found the checkpoint that is there. While part of an entry is, only the newest state will do
+ * @param found the destination's checkpoint. While an entry is only partly written, only the newest state will do
  */
 export function toCompare(found: Checkpoint | undefined): Seeding {
   const { index = 0, partsDone = 0, seeding = { index } } = found ?? {};

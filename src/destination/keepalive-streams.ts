@@ -10,7 +10,7 @@ import type { etcdserverpb as pb } from '../wire/generated/rpc.js';
 const MOST_STREAMS = 8;
 /** Unanswered keepalives on one stream, at most: what the member has not read yet waits in our memory. */
 const MOST_UNANSWERED = 250;
-/** With so many waiting on each of the streams another one is opened. */
+/** Another stream is opened when each open one has this many unanswered keepalives. */
 const MANY_UNANSWERED = 20;
 const RECONNECT_MS = 500;
 /** A proxy needs a moment to notice that streams have ended. */
@@ -28,9 +28,9 @@ interface OpenStream {
 interface KeepaliveStreamsOptions {
   readonly client: Pick<EtcdClient, 'keepAlive' | 'endpoint' | 'failOver' | 'dropTokenAfter'>;
   readonly logger: Logger;
-  /** Told what TTL in seconds a lease has; 0 or less = the destination does not know it. */
+  /** Told the TTL in seconds of each answered lease; 0 or less = the destination does not know the lease. */
   readonly onAnswer: (id: bigint, ttl: number) => void;
-  /** Told of each lease that broken streams left without an answer; `isStalled`: nothing came though they stood. */
+  /** Told of each lease that ended streams left without an answer; `isStalled`: a stream was open but silent. */
   readonly onUnanswered: (id: bigint, isStalled: boolean) => void;
 }
 
@@ -43,9 +43,9 @@ interface KeepaliveStreamsOptions {
  */
 export class KeepaliveStreams {
   readonly #options: KeepaliveStreamsOptions;
-  /** Those that take keepalives. */
+  /** Streams that take keepalives. */
   #open: readonly OpenStream[] = [];
-  /** Those that wait for their last answers. */
+  /** Retired streams that wait for their last answers. */
   #spent: readonly OpenStream[] = [];
   #reconnectAtMs = 0;
   #connecting = false;
@@ -70,8 +70,8 @@ export class KeepaliveStreams {
   }
 
   /**
-   * Gives up streams that answer nothing for so long, replaces those that are older than `lifetimeMs`, and opens one when it
-   * is needed. To be called all the time.
+   * Gives up streams that answer nothing for `stallMs`, replaces those that are older than `lifetimeMs`, and opens one
+   * when it is needed. To be called on every tick.
    *
    * @param lifetimeMs less than the time between two keepalives of any lease
    */
@@ -89,7 +89,7 @@ export class KeepaliveStreams {
     }
   }
 
-  /** Ends all streams. What they left unanswered is told; the next ones are opened by `tend`. */
+  /** Ends all streams and reports their unanswered leases to `onUnanswered`; `tend` opens the next ones. */
   restart(): void {
     if (this.#open.length + this.#spent.length === 0) return;
     this.#reconnectAtMs = performance.now() + RESTART_MS;
@@ -148,8 +148,8 @@ export class KeepaliveStreams {
   }
 
   /**
-   * What breaks one stream breaks the others: each would take its time to notice, with what the one before it left
-   * unanswered. The next go to another endpoint if there is one.
+   * Ends all streams when one breaks, since the cause breaks the others too: each would take its time to notice,
+   * holding the keepalives that the one before left unanswered. New streams go to another endpoint if there is one.
    */
   #ended(stream: OpenStream, reason: string, isStalled = false): void {
     if (!this.#isKnown(stream)) return;
@@ -159,7 +159,7 @@ export class KeepaliveStreams {
     this.#cancelAll(isStalled);
   }
 
-  /** Not one that was given up already. */
+  /** False for a stream that was given up already. */
   #isKnown(stream: OpenStream): boolean {
     return this.#open.includes(stream) || this.#spent.includes(stream);
   }

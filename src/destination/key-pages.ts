@@ -19,7 +19,7 @@ interface PageRequest {
   readonly keys_only: boolean;
 }
 
-/** What all walks through a cluster's keys have in common. */
+/** Options of any paged read of a cluster's keys. */
 interface KeyPagesOptions {
   /** Ascending, none within another; '' = all keys. */
   readonly prefixes: readonly ByteString[];
@@ -27,11 +27,11 @@ interface KeyPagesOptions {
   readonly after: ByteString;
   readonly keysOnly: boolean;
   readonly pageBytes?: number | undefined;
-  /** Asks for it once. It may ask for fewer keys. */
+  /** Requests a page, without retries. It may ask for fewer keys than `limit`. */
   readonly range: (request: PageRequest) => Promise<pb.RangeResponse>;
   /** Repeats an attempt while the server is away. */
   readonly retry: (attempt: () => Promise<pb.RangeResponse>) => Promise<pb.RangeResponse>;
-  /** What a key is called in its page; undefined = it is left out. */
+  /** Returns the name that a key has in its page; undefined = the key is left out. */
   readonly nameOf: (key: ByteString, found: pb.IKeyValue) => ByteString | undefined;
 }
 
@@ -63,7 +63,7 @@ async function* pagesUnder(prefix: ByteString, options: KeyPagesOptions): AsyncG
     let attempts = 0;
     const { kvs, more, count } = await retry(() => {
       attempts += 1;
-      // Large values behind small ones: the answer may have been too much for us, or for the time that it has.
+      // Large values may follow small ones: the answer may have been too large for us, or for its deadline.
       if (attempts > 1) asked = Math.ceil(asked / 2);
       return range({ ...keys, limit: asked });
     });

@@ -3,9 +3,9 @@ import type { AuthState } from '../model/changes.ts';
 import type { WritingParts } from './guarded-commits.ts';
 import type { Checkpoint } from './types.ts';
 
-/** From a request that was given up to the first look at what it was about. */
+/** Time from giving up a request to the first check of its user or role. */
 const FIRST_MS = 30_000;
-/** The longest time to the next look. */
+/** The longest time between two checks. */
 const LAST_MS = 24 * 3_600_000;
 
 export interface LateAuthOptions extends WritingParts {
@@ -17,9 +17,9 @@ export interface LateAuthOptions extends WritingParts {
 }
 
 /**
- * Sets users and roles again when a request about them had no answer. A member that was paused or cut off may do it
- * when it is back, on top of what was changed since, and such a request cannot be made on a condition. Each look
- * comes after twice the time, so that what came late is hardly there for longer than it took to come.
+ * Sets users and roles again when a request about them had no answer. A member that was paused or cut off may apply the
+ * request when it is back, on top of later changes, and auth requests cannot be conditional. The wait doubles after
+ * each check, so that a late change hardly stays for longer than it took to arrive.
  */
 export class LateAuth {
   readonly #options: LateAuthOptions;
@@ -37,26 +37,26 @@ export class LateAuth {
     return this.#due.size > 0;
   }
 
-  /** What is still to be looked at, now or later. */
+  /** The subjects that are still to be checked, now or later. */
   get subjects(): readonly string[] {
     return [...new Set([...this.#due, ...this.#timers.keys()])];
   }
 
-  /** @param subject as `auth settle` takes it */
+  /** @param subject a user or role, in the form that `auth settle` takes */
   note(subject: string): void {
     this.#lookAfter(subject, this.#options.lateAuthMs ?? FIRST_MS);
   }
 
   /**
-   * Makes those that are due what they are at the source; to be called while nothing else is written. Errors: those of
-   * GuardedCommits and the client, DATA_DIR.
+   * Sets the users and roles that are due to their state at the source; to be called while nothing else is written.
+   * Errors: those of GuardedCommits and the client, DATA_DIR.
    */
   async settle(wanted: AuthState): Promise<void> {
     const { client, auth, commits, logger } = this.#options;
     const subjects = new Set(this.#due);
     this.#due.clear();
     if (auth === undefined) return;
-    // Users and roles have no guard: this one says first that nobody else has come to write.
+    // Auth requests have no guard: this empty commit proves first that no other writer has taken over.
     await commits.commit(commits.checkpoint as Checkpoint, new Map());
     const retry = commits.retry.bind(commits);
     await settleSubjects(subjects, { client, auth, wanted, retry });

@@ -6,7 +6,7 @@ import type { Logger } from '../ops/logger.ts';
 
 const QUESTIONS_IN_FLIGHT = 64;
 
-/** What the destination says of a lease, in seconds. */
+/** The times of a lease as the destination reports them, in seconds. */
 export interface LeaseSeen {
   readonly granted: number;
   /** 0 or less when it is gone. */
@@ -21,7 +21,7 @@ interface LeaseDoubtsOptions {
   readonly onSeen: (id: bigint, seen: LeaseSeen) => void;
 }
 
-/** Asks after leases whose keepalive had no answer, or one that does not prove that it was renewed. */
+/** Queries the TTL of leases whose keepalive had no answer, or an answer that does not prove a renewal. */
 export class LeaseDoubts {
   readonly #options: LeaseDoubtsOptions;
   #doubted = new Map<bigint, number | undefined>();
@@ -31,12 +31,12 @@ export class LeaseDoubts {
     this.#options = options;
   }
 
-  /** Notes a lease that `ask` is to ask after. */
+  /** Notes a lease for the next round of `ask`. */
   add(id: bigint, answered?: number): void {
     this.#doubted.set(id, answered);
   }
 
-  /** To be called all the time. One round at a time, which a destination that does not answer ends. */
+  /** Queries the noted leases; to be called on every tick. One round runs at a time, and a failed request ends it. */
   async ask(): Promise<void> {
     if (this.#doubted.size === 0 || this.#isAsking) return;
     const { client, logger, onSeen } = this.#options;
@@ -48,7 +48,7 @@ export class LeaseDoubts {
         onSeen(id, { ...(await leaseTimes(client, id)), answered });
       });
     } catch (error) {
-      // Their next keepalives tell.
+      // The next keepalives of these leases will show their state.
       logger.debug({ reason: errorText(error) }, 'could not ask after leases');
     } finally {
       this.#isAsking = false;

@@ -16,19 +16,19 @@ const MAX_PER_TICK = 1_000;
 const REQUESTS_IN_FLIGHT = 64;
 /** A keepalive goes out after this share of the TTL, so that two may be lost. */
 const KEEPALIVE_SHARE = 3;
-/** A lease whose time we did not see begin may be about to end: its first keepalive goes out within this. */
+/** A lease whose remaining time we do not know may be about to end: its first keepalive goes out within this time. */
 const FIRST_KEEPALIVE_MS = 1_000;
 /**
- * A stream that answers nothing for so long is given up; sooner when the shortest TTL asks for it: with a
- * third of it gone before the keepalive and a third before another endpoint is tried, one is left.
+ * A stream that answers nothing for this long is given up; sooner when the shortest TTL requires it: a third of the TTL
+ * passes before the keepalive and a third before another endpoint is tried, which leaves one third.
  */
 const STALL_MS = 10_000;
 const LEAST_STALL_MS = 1_000;
 /** A stream is used for this share of the time between two keepalives of a lease: the rest is for its last answers. */
 const STREAM_SHARE = 1 / 2;
-/** `renew` begins anew on other streams when no answer comes for so long, and has twice the patience then. */
+/** `renew` starts over on new streams when no answer comes for this long, and doubles the wait each time. */
 const RENEW_MS = 2_000;
-/** A destination that does not renew leases is told of so often. */
+/** Least time between two reports that the destination does not renew leases. */
 const TELL_MS = 60_000;
 /** A server looks for leases that have ended every half second. */
 const ENDED_MS = 1_500;
@@ -43,7 +43,7 @@ interface LeaseStats {
 
 /**
  * The leases that we hold at the destination: granted under the source's IDs with at least the floor as
- * TTL, and kept alive as long as the source has them. What the destination lost is told to `onLost`.
+ * TTL, and kept alive as long as the source has them. A lease that the destination lost is reported to `onLost`.
  */
 export class LeaseKeeper {
   readonly stats: LeaseStats = { keepalives: 0, granted: 0, revoked: 0, lost: 0 };
@@ -52,17 +52,17 @@ export class LeaseKeeper {
   readonly #logger: Logger;
   readonly #onLost: (id: bigint) => void;
   readonly #onTrouble: (error: SyncerError) => void;
-  /** TTL at the destination in seconds, as far as it was told to us. */
+  /** TTL of each lease at the destination in seconds, as far as we know. */
   readonly #ttls = new Map<bigint, number>();
   readonly #wheel: KeepaliveWheel;
   readonly #streams: KeepaliveStreams;
   readonly #doubts: LeaseDoubts;
-  /** Told that leases are not renewed. */
+  /** When we last reported that leases are not renewed. */
   #toldAtMs = Number.NEGATIVE_INFINITY;
   readonly #unclaimed = new Set<bigint>();
-  /** Taken over, and nothing was heard of them since. */
+  /** Adopted leases that no answer has shown to be renewed yet. */
   readonly #unseen = new Set<bigint>();
-  /** Those that `renew` waits for. */
+  /** Leases that `renew` waits for. */
   #awaited = new Set<bigint>();
   #timer: NodeJS.Timeout | undefined;
   /** The shortest TTL in seconds since there last were no leases. */
@@ -106,7 +106,7 @@ export class LeaseKeeper {
     this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
   }
 
-  /** Sends none until `start`, and ends the streams: a proxy goes on by itself while they are open. */
+  /** Sends no keepalives until `start`, and ends the streams: a proxy renews leases by itself while they are open. */
   pause(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
@@ -122,7 +122,7 @@ export class LeaseKeeper {
     this.#awaited = due;
     this.start();
     for (let patienceMs = RENEW_MS; due.size > 0; patienceMs *= 2) {
-      // On a stream that has named it before, a proxy answers much later.
+      // A proxy answers much later on a stream that has carried the lease before.
       this.#streams.restart();
       for (const id of due) this.#wheel.schedule(id, nowMs());
       let left = due.size;
@@ -143,33 +143,27 @@ export class LeaseKeeper {
     return this.#ttls.has(id);
   }
 
-  /** Taken over from a process before us, and not kept alive by us so far. */
+  /** True for a lease that was taken over from an earlier process, and not renewed by us so far. */
   isUnseen(id: bigint): boolean {
     return this.#unseen.has(id);
   }
 
-  /**
-   * The TTL in seconds that a lease has at the destination. It may be shorter than the floor asks: that may have been raised
-   * since.
-   */
+  /** The TTL in seconds that a lease has at the destination. It may be below the floor, if the floor was raised since. */
   ttlOf(id: bigint, sourceTtl: number): number {
     return this.#ttls.get(id) ?? this.#wantedTtl(sourceTtl);
   }
 
-  /** Whether two TTLs of the source make the same lease at the destination. */
+  /** Returns true when two TTLs of the source give the same TTL at the destination. */
   isSameTtl(a: number, b: number): boolean {
     return this.#wantedTtl(a) === this.#wantedTtl(b);
   }
 
-  /**
-   * Whether the destination has the lease with the TTL that it gets for this one of the source. Errors: those of the
-   * client.
-   */
+  /** Returns true when the destination has the lease with the TTL wanted for `sourceTtl`. Errors: those of the client. */
   async isAsWanted(id: bigint, sourceTtl: number): Promise<boolean> {
     return (await this.#ttlThere(id)) === this.#wantedTtl(sourceTtl);
   }
 
-  /** Whether a lease with this TTL at the destination lives as long as one of the source is to. */
+  /** Returns true when `ttl` at the destination is at least the TTL wanted for `sourceTtl`. */
   isLongEnough(ttl: number, sourceTtl: number): boolean {
     return ttl >= this.#wantedTtl(sourceTtl);
   }
@@ -211,8 +205,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * Grants all that are not held yet. One that exists at the destination is taken as it is, also when it lives shorter than
-   * it should: somebody may hold it there, and would lose it if it were made anew.
+   * Grants the leases that are not held yet. A lease that exists at the destination is adopted as it is, even when its
+   * TTL is too short: somebody may hold it there, and would lose it if it were made anew.
    *
    * Errors: those of the client.
    */
@@ -248,17 +242,18 @@ export class LeaseKeeper {
   }
 
   /**
-   * Revokes those of the leases that hold no keys and were granted for at least the floor, as ours are: a
-   * process of before us granted them. A leader's lease, empty for a moment, is shorter; without a floor none is
-   * known for ours, and they end by themselves soon enough. Takes each out of the set when it is done, as `revoke` does, and
-   * returns how many went. Errors: those of the client.
+   * Revokes those of the leases that hold no keys and were granted for at least the floor, as ours are: an earlier
+   * process granted them. A leader's lease, empty for a moment, is shorter. Without a floor ours cannot be recognized,
+   * and they expire soon enough. Takes each out of the set when it is done, as `revoke` does, and returns how many were
+   * revoked. Errors: those of the client.
    */
   async revokeAbandoned(ids: Set<bigint>): Promise<number> {
     if (this.#floorSeconds === 0) return 0;
     let gone = 0;
     await inParallel([...ids], REQUESTS_IN_FLIGHT, async id => {
       const isLong = (await this.#ttlThere(id)) >= this.#floorSeconds;
-      // It may have become ours meanwhile. Were it forgotten, nobody would learn that its keys go with it.
+      // The lease may have become ours meanwhile. If we revoked and forgot it, nobody would notice that its keys are
+      // gone.
       if (isLong && (await this.#isEmpty(id)) && !this.#ttls.has(id)) {
         await this.#revokeOne(id);
         gone += 1;
@@ -338,7 +333,8 @@ export class LeaseKeeper {
     const known = this.#ttls.get(id);
     if (known === undefined) return;
     if (ttl <= 0) this.#lost(id);
-    // A member answers with the TTL that was granted, which may not be known; a proxy that can't renew with what is left.
+    // A member answers with the granted TTL, which we may not know; a proxy that can't renew answers with the time
+    // left.
     else if (ttl < known) this.#doubts.add(id, ttl);
     else this.#renewed(id, ttl);
   }
@@ -347,7 +343,7 @@ export class LeaseKeeper {
     if (!this.#ttls.has(id)) return;
     if (left <= 0) this.#lost(id);
     else if (answered === granted) this.#renewed(id, granted);
-    // Without an answer: two keepalives were due by then.
+    // Without an answer, less than half the TTL left counts as not renewed: two keepalives were due by then.
     else if (answered !== undefined || left < granted / 2) this.#notRenewed(id, left);
   }
 
@@ -365,7 +361,10 @@ export class LeaseKeeper {
     this.#onLost(id);
   }
 
-  /** It ends with its keys, and comes back when we know. Another endpoint may do better. */
+  /**
+   * Reports a lease that is not renewed: it will expire with its keys, and is restored once we notice. Tries another
+   * endpoint, which may do better.
+   */
   #notRenewed(id: bigint, remaining: number): void {
     this.#awaited.delete(id);
     const now = nowMs();

@@ -37,7 +37,7 @@ export class LeaseRecovery {
     this.#options = options;
   }
 
-  /** What the destination is to hold; undefined until its leases were compared. */
+  /** The state that the destination is to hold; undefined until its leases were compared. */
   get state(): ConfirmedState | undefined {
     return this.#state;
   }
@@ -47,7 +47,7 @@ export class LeaseRecovery {
     return this.#count;
   }
 
-  /** What lost leases and their keys are taken from, from now on. */
+  /** Sets the state from which lost leases and their keys are restored from now on. */
   use(state: ConfirmedState): void {
     this.#state = state;
   }
@@ -65,7 +65,7 @@ export class LeaseRecovery {
    * Brings the destination's leases in line with the state: what is missing is granted again and its
    * keys put again.
    *
-   * @param state what is at the destination; read again in later recoveries
+   * @param state the state that the destination holds; read again in later recoveries
    */
   async reconcile(state: ConfirmedState): Promise<void> {
     const { client, leases, commits } = this.#options;
@@ -77,7 +77,7 @@ export class LeaseRecovery {
       else missing.push(id);
       there.delete(id);
     }
-    // What is left has no place in the state.
+    // The remaining leases are at the destination but not in the state.
     leases.noteUnclaimed(there);
     await this.recover(missing);
   }
@@ -92,7 +92,7 @@ export class LeaseRecovery {
     });
   }
 
-  /** Which leases of the operations are gone at the destination, and those granted again. */
+  /** Finds the leases named by the operations that are gone at the destination, and recovers them. */
   async recoverOf(ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
     const { client } = this.#options;
     const ids = new Set<bigint>();
@@ -106,7 +106,7 @@ export class LeaseRecovery {
 
   /**
    * Grants leases again and puts their keys again. Those that are gone from the state by now are passed over.
-   * Repeats each step by itself: who looked anew for what is lost would find the leases, and never put their keys.
+   * Retries each step separately: a retry of the whole would find the leases present, and never put their keys.
    */
   async recover(ids: readonly bigint[]): Promise<void> {
     const { leases, logger, queuedTtl, stateNoted } = this.#options;

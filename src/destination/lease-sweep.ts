@@ -13,17 +13,18 @@ interface LeaseSweepOptions {
   readonly logger: Logger;
   readonly signal: AbortSignal;
   /**
-   * Whether we have all leases of the source that we are to keep, and still replicate: clients' leases come after it.
+   * True when we hold all leases of the source that we are to keep, and still replicate: once replication has ended,
+   * clients grant leases of their own.
    */
   readonly isDue: () => boolean;
-  /** From one look to the next. */
+  /** Time between two sweeps. */
   readonly everyMs?: number;
 }
 
 /**
- * Revokes the leases that a process before us left behind, as long as we write: a grant that it sent may reach the
- * destination minutes later, when the network lets it through, and a lease cannot be granted on a condition. What
- * is not ours in two looks, holds nothing and looks like one of ours goes; a grant of our own is known by the second.
+ * Revokes the leases that an earlier process left behind, as long as we write: a grant that it sent may reach the
+ * destination minutes later, and a grant cannot be conditional. A lease is revoked when two sweeps in a row find that
+ * we do not hold it, it has no keys, and its TTL looks like ours; a grant of our own is known by the second sweep.
  */
 export class LeaseSweep {
   readonly #options: LeaseSweepOptions;
@@ -32,7 +33,7 @@ export class LeaseSweep {
     this.#options = options;
   }
 
-  /** Until the signal is aborted. A failure is told, and the next look comes all the same. */
+  /** Sweeps until the signal is aborted. A failure is logged, and does not stop the next sweep. */
   async run(): Promise<void> {
     const { signal, everyMs = EVERY_MS, logger, isDue } = this.#options;
     let before: ReadonlySet<bigint> = new Set();
@@ -46,7 +47,7 @@ export class LeaseSweep {
     }
   }
 
-  /** Returns those that are not ours. */
+  /** Sweeps once, and returns the destination's leases that are not ours. */
   async #look(before: ReadonlySet<bigint>): Promise<ReadonlySet<bigint>> {
     const { client, leases, logger } = this.#options;
     const foreign = (await leaseIds(client)).filter(id => !leases.has(id));

@@ -11,10 +11,10 @@ import type { Checkpoint } from './types.ts';
 
 /** IDs of one byte, so that the request stays as small as can be. */
 const MAX_SMALL_ID = 127;
-/** A year: nobody keeps it alive, and the destination may be away meanwhile. */
+/** TTL of the fence, a year: nobody keeps it alive, and the destination may be away meanwhile. */
 const TTL_SECONDS = 31_536_000;
 const AGAIN_MS = 100;
-/** For how long a request without an answer may still be done: a member gives up one of a client after seven seconds. */
+/** How long an unanswered request may still be applied: a member gives up a client's request after seven seconds. */
 const LATE_MS = 15_000;
 /** Value of the fence's key when a put went out that does not name the fence. */
 const UNFENCED = Buffer.from('unfenced');
@@ -29,17 +29,17 @@ interface LonePutOptions {
 type Put = Extract<KeyOp, { readonly kind: 'put' }>;
 
 /**
- * Writes a value that fits into a request of the destination, but not beside guard and checkpoint: as a put of its own, between
- * two transactions. In place of the guard it names a lease of ours, the fence. With its end no late twin of the put can land any
- * more: etcd refuses one whose lease is gone. Where even its two bytes are too many the put goes without it, and as long as a twin
- * may land nothing else is written.
+ * Writes a value that fits into a request of the destination, but not beside guard and checkpoint: as a put of its own,
+ * between two transactions. In place of the guard the put names a lease of ours, the fence. Once the fence is revoked,
+ * no late copy of the put can be applied: etcd refuses a put whose lease is gone. Where even the fence's two bytes are
+ * too many the put goes without it, and nothing else is written as long as a late copy may arrive.
  *
- * Meanwhile the checkpoint says that an entry is only partly there. Who comes after a crash ends the fence, and sends the entry
- * again.
+ * Meanwhile the checkpoint says that an entry is only partly written. After a crash, the next process revokes the fence
+ * and sends the entry again.
  */
 export class LonePut {
   readonly #options: LonePutOptions;
-  /** Bound to the fence: by it the next process finds one that was left. */
+  /** A key bound to the fence, by which the next process finds a fence that was left behind. */
   readonly #fenceKey: ByteString;
 
   constructor(options: LonePutOptions) {
@@ -65,11 +65,11 @@ export class LonePut {
         if (!(await this.#isPut(key, op.value, fence))) {
           await note(UNFENCED);
           const attempts = await this.#put(key, op.value, 0n);
-          // With an answer to the only one there is no twin.
+          // The only attempt was answered, so no late copy can arrive.
           if (attempts === 1) await note(EMPTY_BYTES);
         }
       } catch (error) {
-        // One that is too large never lands.
+        // A put that is too large is never applied.
         if (isTooLarge(error)) await note(EMPTY_BYTES);
         await this.end();
         await commits.commit(before, NOTHING);
@@ -77,12 +77,12 @@ export class LonePut {
       }
       await commits.commit(partly, new Map([[key, { kind: 'bind', lease: op.lease }]]));
       await this.end();
-      // A twin may have come before the end, or a lost lease have brought back its keys as they were.
+      // A late copy may have arrived before the fence ended, or a lease recovery may have restored the old value.
     } while (!(await commits.retry('read a value', () => this.#isThere(key, op))));
     await commits.commit(checkpoint, NOTHING);
   }
 
-  /** Ends a fence, with the keys that are bound to it: of a put that was not finished. */
+  /** Revokes the fence, if there is one, and with it the keys that an unfinished put left bound to it. */
   async end(): Promise<void> {
     const { client, commits } = this.#options;
     await commits.retry('end a fence', async () => {
@@ -94,7 +94,7 @@ export class LonePut {
     });
   }
 
-  /** The smallest ID that nobody has. */
+  /** Grants the fence under the smallest free lease ID. */
   async #grant(): Promise<bigint> {
     for (let id = 1n; ; id += 1n) {
       try {
@@ -119,7 +119,7 @@ export class LonePut {
     return attempts;
   }
 
-  /** False when it does not fit into a request with the fence. */
+  /** Puts the value under the fence; false when the request is too large with the fence in it. */
   async #isPut(key: ByteString, value: Uint8Array, fence: bigint): Promise<boolean> {
     try {
       await this.#put(key, value, fence);

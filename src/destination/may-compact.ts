@@ -2,12 +2,13 @@ import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { isEtcdError } from '../etcd/grpc-errors.ts';
 import { toLong } from '../etcd/int64.ts';
 
-/** No cluster comes to it, and whoever reads the log takes it for a number all the same. */
+/** A revision that no cluster reaches, and that readers of the log can still decode as a safe integer. */
 const NEVER = toLong(BigInt(Number.MAX_SAFE_INTEGER));
 
 /**
- * Whether our user may compact: from 3.4.42, 3.5.28, 3.6.9 and 3.7 on that takes the role root. It is asked for at a revision of
- * the far future, which changes nothing: the rights are looked at first. Errors: those of the client.
+ * Returns true when our user may compact: from 3.4.42, 3.5.28, 3.6.9 and 3.7 on that takes the role root. Asks to
+ * compact at a revision of the far future, which changes nothing; etcd checks the rights first. Errors: those of the
+ * client.
  */
 export async function mayCompact(client: Pick<EtcdClient, 'compact'>): Promise<boolean> {
   try {

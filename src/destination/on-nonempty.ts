@@ -9,23 +9,23 @@ import { targetPages } from './key-pages.ts';
 import type { KeyFilter } from './planner/filter.ts';
 import type { Checkpoint, Seeding } from './types.ts';
 
-/** What to do with keys that are at the destination before we are. */
+/** The policy for keys that the destination already holds before our first write. */
 export type OnNonempty = 'refuse' | 'merge' | 'prune';
 
 interface ClaimOptions {
   readonly client: EtcdClient;
   readonly filter: KeyFilter;
   readonly onNonempty: OnNonempty;
-  /** Users and roles are not left alone. */
+  /** True when users and roles are replicated. */
   readonly replicatesAuth: boolean;
   readonly isSourceGone: boolean;
   readonly logger: Logger;
 }
 
 /**
- * What holds from now on at a destination that we claim, and whether it has to be compared first.
+ * Decides the scope of our claim on a destination, and whether the destination has to be compared first.
  *
- * @param found the checkpoint that is there
+ * @param found the destination's checkpoint
  *
  * Errors: those of neededSeeding.
  */
@@ -33,18 +33,19 @@ export async function claimTerms(
   found: Checkpoint | undefined,
   { client, filter, onNonempty, replicatesAuth, isSourceGone, logger }: ClaimOptions,
 ): Promise<Scope & Pick<Checkpoint, 'seeding'>> {
-  // To compare takes the source: without it, at a promotion, other prefixes are a mistake, and nothing is pruned.
+  // Comparing needs the source: without it, at a promotion, changed prefixes are an error, and nothing is pruned.
   const mode = isSourceGone ? 'refuse' : onNonempty;
   const needed = await neededSeeding(found, client, filter, mode);
   // Later entries do not bring the users and roles that were left out until now.
   const lacksAuth = found?.skipsAuth === true && replicatesAuth;
-  // Others may have taken keys along while nobody looked. Where theirs don't stay, they would be deleted.
+  // Others' leases may have taken our keys along while we were not watching. Compare, unless that would delete their
+  // keys.
   const isShared = filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
   const seeding = (lacksAuth || isShared) && !isSourceGone ? toCompare(found) : needed;
   if (found?.keepsForeign === true && mode === 'prune') {
     logger.warn('--on-nonempty=prune: keys that only the destination has go');
   }
-  // No comparison finds them: it looks only at what the new prefixes choose.
+  // No comparison finds keys of the earlier prefixes: it looks only at what the new prefixes choose.
   if (hasOtherFilter(found, filter)) {
     logger.warn(
       'keys written with the earlier prefixes that the new ones leave out stay as they are: delete them by hand',
@@ -58,15 +59,16 @@ export async function claimTerms(
   };
 }
 
-/** Whether what is there was written with other prefixes. */
+/** Returns true when the destination was written with other prefixes. */
 function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter): boolean {
   return found?.filter !== undefined && found.filter !== filterMark(filter);
 }
 
 /**
- * Whether what the source lacks may be somebody else's and stays: since `merge` was asked for, until `prune` is.
+ * Returns true when keys that only the destination has may be somebody else's and stay: from a start with `merge` until
+ * one with `prune`.
  *
- * @param found the checkpoint that is there
+ * @param found the destination's checkpoint
  */
 export function keepsForeign(found: Checkpoint | undefined, mode: OnNonempty): boolean {
   return mode === 'merge' || (mode !== 'prune' && found?.keepsForeign === true);
@@ -75,7 +77,7 @@ export function keepsForeign(found: Checkpoint | undefined, mode: OnNonempty): b
 /**
  * Looks whether we may write where our keys land, and whether the destination has to be compared before we do.
  *
- * @param found the checkpoint that is there
+ * @param found the destination's checkpoint
  *
  * Errors: DEST_NOT_EMPTY, those of the client.
  */
@@ -111,7 +113,7 @@ async function seedingWithoutCheckpoint(
     filter,
     after: '' as ByteString,
     keysOnly: true,
-    // Whoever calls repeats the whole.
+    // The caller retries the whole check.
     retry: (_, attempt) => attempt(),
   });
   for await (const [first] of pages) {
@@ -125,9 +127,9 @@ async function seedingWithoutCheckpoint(
 }
 
 /**
- * A source that was set up anew, or restored with another token, has another cluster ID, and finds what it had before as if
- * that were somebody else's: merged, what it has not any more would stay for ever. Errors: DEST_CHECKPOINT_FOREIGN, those
- * of the client.
+ * Refuses to merge into data that another cluster ID left under the same prefixes. A source that was set up anew, or
+ * restored with another token, has a new cluster ID and would take its former keys for somebody else's: those that it
+ * no longer has would stay for ever. Errors: DEST_CHECKPOINT_FOREIGN, those of the client.
  */
 async function refuseFormer(client: EtcdClient, filter: KeyFilter): Promise<void> {
   const mark = filterMark(filter);
@@ -142,9 +144,9 @@ async function refuseFormer(client: EtcdClient, filter: KeyFilter): Promise<void
 }
 
 /**
- * Whether what is there is what the options choose by now. Keys that are new to the filter were never written, and
- * others may lie where they go: the destination has to be compared, unless that is refused. So it has to be when what
- * was left to others is to go.
+ * Decides whether changed options require a comparison. Keys that are new to the filter were never written, and other
+ * keys may lie where they go: the destination has to be compared, unless the mode is `refuse`. It is also compared when
+ * foreign keys that were kept so far are now to be pruned.
  *
  * Errors: DEST_NOT_EMPTY.
  */

@@ -15,20 +15,20 @@ interface OversizeOptions {
   readonly client: Pick<EtcdClient, 'range'>;
   readonly limits: TxnLimits;
   readonly checkpointKey: ByteString;
-  /** What only the destination has stays. */
+  /** True when keys that only the destination has must stay. */
   readonly keepsForeign: boolean;
 }
 
 /**
- * An entry that does not fit into one transaction of the destination, as transactions that do, in order. One of them
- * is as good as the entry; several are not, for a reader can see the first without the last. Errors: those of the
- * client, when it is asked what it holds.
+ * Splits an entry that does not fit into one transaction of the destination into transactions that do, in order. A
+ * single one is as atomic as the entry; several are not, for a reader can see the first without the last. Errors: those
+ * of the client, when the destination's keys are read.
  */
 export async function partsOf(
   { entry, batch: { ops } }: OversizeEntry,
   options: OversizeOptions,
 ): Promise<readonly Operations[]> {
-  // A range that waits for the destination to come back would take what others have put there meanwhile.
+  // A range delete that waits for the destination to come back would delete what others have put there meanwhile.
   const range = options.keepsForeign ? undefined : await asRangeDelete(entry, ops, options);
   return range === undefined ? splitOps(ops, options.limits) : [range];
 }

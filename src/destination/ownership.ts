@@ -3,7 +3,7 @@ import type { AuthState } from '../model/changes.ts';
 import type { KeyFilter } from './planner/filter.ts';
 import type { Checkpoint } from './types.ts';
 
-/** What is taken for ours though no state of ours has it. */
+/** The kinds of data at the destination that count as ours even when no state of ours has them. */
 export interface Ownership {
   /** Keys where ours land. */
   readonly keys: boolean;
@@ -11,9 +11,9 @@ export interface Ownership {
 }
 
 /**
- * Whose is what the destination has and the source lacks? What a state of ours has is ours, and goes. Of the rest nobody
- * knows. Keys and leases are ours then, unless others may have theirs beside them; users and roles never are
- * (`foreignAuth`).
+ * Decides whether data that only the destination has may be deleted. Data that a state of ours has is ours, and is
+ * deleted. The owner of the rest is unknown: keys and leases count as ours, unless others may have theirs beside them;
+ * users and roles never do (`foreignAuth`).
  *
  * @param checkpoint tells whether keys of others were left where ours land
  */
@@ -30,8 +30,8 @@ export function ownershipOf(
  * Users and roles that stay though the source lacks them: nothing looks for any before the first start, and a
  * destination may have its own.
  *
- * @param there those of the destination
- * @param ours a state of ours that knows of earlier ones
+ * @param there the destination's users and roles
+ * @param ours users and roles of an earlier state of ours, which are not foreign
  */
 export function foreignAuth(
   there: AuthState,

@@ -4,7 +4,7 @@ import type { KeyOp } from './planner/key-op.ts';
 import { Pacing } from './planner/pacing.ts';
 import type { Checkpoint } from './types.ts';
 
-/** Told what became of a batch, and after how many milliseconds, before anything else can be sent. */
+/** Told the result of a batch, and how many milliseconds it took, before anything else can be sent. */
 type Noted = (result: 'there' | 'refused', tookMs: number) => void;
 
 /**
@@ -15,33 +15,33 @@ export class PacedCommits {
   readonly #commits: GuardedCommits;
   readonly #pacing = new Pacing();
   #underWay = 0;
-  /** One of those under way was refused, and so will be the rest. */
+  /** True when a batch under way was refused, so that the rest will be refused too. */
   #isRefused = false;
 
   constructor(commits: GuardedCommits) {
     this.#commits = commits;
   }
 
-  /** Batches that were sent and are not noted. */
+  /** The number of sent batches whose result is not reported yet. */
   get underWay(): number {
     return this.#underWay;
   }
 
   /**
-   * Whether another batch may be sent on top of those under way. GuardedCommits forgets a transaction a moment before
-   * `send` reports what became of it: in between the counts differ, and a new batch could go past entries that were
-   * just refused.
+   * True when another batch may be sent on top of those under way. GuardedCommits forgets a transaction a moment before
+   * `send` reports its result: in between the counts differ, and a new batch could go past entries that were just
+   * refused.
    */
   get maySendOnTop(): boolean {
     return this.#commits.underWay === this.#underWay && !this.#commits.isRepeating;
   }
 
-  /** Milliseconds until the next one may be sent; Infinity = not before one under way is answered. */
+  /** Milliseconds until the next batch may be sent; Infinity = not before one under way is answered. */
   get waitMs(): number {
     return this.#pacing.waitMs(this.#underWay, performance.now());
   }
 
-  /** Resolves when it is noted. Errors: those of GuardedCommits.commitAhead. */
+  /** Sends a batch, and resolves when `noted` has been told the result. Errors: those of GuardedCommits.commitAhead. */
   async send(
     checkpoint: Checkpoint,
     ops: ReadonlyMap<ByteString, KeyOp>,

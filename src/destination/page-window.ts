@@ -1,21 +1,21 @@
 import { type ByteString, prefixEnd } from '../model/bytes.ts';
 
-/** Keys in a window that are few enough, and as many as are worth a request. */
+/** A window narrows above MOST_KEYS keys, and widens below LEAST_KEYS, which are hardly worth a request. */
 const MOST_KEYS = 8_000;
 const LEAST_KEYS = 1_000;
 const MORE = 16;
 const LAST_BYTE = 0xff;
 
 /**
- * Where a page's range ends. etcd counts all keys of a range whatever its limit, so pages that all end with the last
- * key cost the square of the keys, and hold its index meanwhile. A window ends some byte values further at some
- * depth of its first key; both follow the counts that are answered.
+ * Chooses where a page's range ends. etcd counts all keys of a range whatever its limit, and holds its index meanwhile,
+ * so pages that all end with the last key take quadratic time. A window ends where the byte at some depth of its first
+ * key is raised by some width; depth and width adapt to the counts in the answers.
  */
 export class PageWindow {
   readonly #prefix: ByteString;
   #depth: number;
   #width = 1;
-  /** The last one took all that was left at its depth. */
+  /** True when the last window took all keys that were left at its depth. */
   #isWhole = true;
 
   /** @param prefix of all keys to be read */
@@ -34,7 +34,7 @@ export class PageWindow {
     return this.#isWhole ? prefixEnd(begin) : begin + String.fromCharCode(code);
   }
 
-  /** @param count keys of the window; `first` and `last` those of the page, when there were any */
+  /** Adapts the window to an answer: `count` keys in the window; `first` and `last` key of the page, if it had any. */
   seen(count: number, first = '', last = ''): void {
     if (count > MOST_KEYS) {
       this.#depth = Math.max(this.#depth + 1, commonLength(first, last));

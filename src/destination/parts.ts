@@ -6,11 +6,11 @@ import type { LeaseKeeper } from './lease-keeper.ts';
 import type { KeyFilter } from './planner/filter.ts';
 import type { TxnLimits } from './planner/limits.ts';
 
-/** A destination, and what all that writes there works with. */
+/** The client, helpers and settings shared by all code that writes to a destination. */
 export interface DestinationParts {
   readonly client: EtcdClient;
   readonly leases: LeaseKeeper;
-  /** undefined = changes of users and roles stay here. */
+  /** undefined = changes of users and roles are not replicated. */
   readonly auth: AuthWriter | undefined;
   readonly filter: KeyFilter;
   readonly limits: TxnLimits;

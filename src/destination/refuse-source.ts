@@ -11,7 +11,7 @@ export interface SourceIdentity {
   readonly clusterId: bigint;
   /** Our learner there; undefined = there is none. */
   readonly seat?: bigint | undefined;
-  /** Nothing that is written can come back. */
+  /** True when the source is gone, so that nothing that we write can come back to us. */
   readonly isGone?: boolean;
 }
 
@@ -43,8 +43,9 @@ export async function refuseSource(
 }
 
 /**
- * Refuses a destination that is the source, where both have one cluster ID and no seat can tell them apart yet: they are one
- * when a lease that is granted at the destination is known at the source. Errors: SAME_CLUSTER, those of the clients.
+ * Refuses a destination that is the source, where both have one cluster ID and no seat can tell them apart yet: they
+ * are the same cluster when a lease granted at the destination is known at the source. Errors: SAME_CLUSTER, those of
+ * the clients.
  */
 export async function refuseSharedLeases(
   client: Pick<EtcdClient, 'leaseGrant' | 'leaseRevoke'>,

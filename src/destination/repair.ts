@@ -16,10 +16,13 @@ import { renamedAuth } from './planner/renamed-auth.ts';
 import { liveLeases } from './state-pages.ts';
 import type { Checkpoint } from './types.ts';
 
-/** Keys read at once: what they hold is in memory together. */
+/** Keys read at once: their values are in memory together. */
 const READS_IN_FLIGHT = 16;
 
-/** What may not be as it is to be. Keys are the destination's. What they are to hold is not for the asker to say. */
+/**
+ * Names of keys (the destination's), leases, users and roles that may be wrong. The state, not the caller, decides
+ * their content.
+ */
 export interface RepairRequest {
   readonly keys: readonly ByteString[];
   readonly leases: readonly bigint[];
@@ -27,7 +30,7 @@ export interface RepairRequest {
   readonly roles: readonly ByteString[];
 }
 
-/** What was done about it. */
+/** Counts of the changes that a repair made. */
 export interface RepairReport {
   puts: number;
   deletes: number;
@@ -37,15 +40,15 @@ export interface RepairReport {
   leasesRevoked: number;
   /** Changes of users and roles. */
   auth: number;
-  /** Nothing was to be done about these. */
+  /** Items that needed no change. */
   right: number;
-  /** These are not ours to change. */
+  /** Items that are not ours to change. */
   kept: number;
 }
 
 export interface RepairOptions extends WritingParts {
   readonly recovery: LeaseRecovery;
-  /** What the destination is to hold: the state at its checkpoint. */
+  /** The state at the destination's checkpoint, which the destination is to hold. */
   readonly state: ConfirmedState;
 }
 
@@ -76,9 +79,9 @@ export class Repair {
   /** Errors: those of GuardedCommits and the client, DATA_DIR. */
   async run({ keys, leases, users, roles }: RepairRequest): Promise<RepairReport> {
     if (keys.length + leases.length + users.length + roles.length === 0) return this.#report;
-    // Leases, users and roles have no guard: this one says first that nobody else has come to write.
+    // Lease and auth requests have no guard: this empty commit proves first that no other writer has taken over.
     await this.#commit(new Map());
-    // Keys may be bound to them. Those that are to go take along what is bound to them.
+    // Leases are granted before the keys that may need them, and revoked last, since they take their keys along.
     for (const id of leases) await this.#repairLease(id);
     await this.#repairKeys(keys);
     for (const id of leases) await this.#revokeUnwanted(id);
@@ -203,7 +206,7 @@ export class Repair {
       this.#report.kept += users.length + roles.length;
       return;
     }
-    // Each takes a request: all that are there would take long. Members from 3.7 on refuse names that are no text.
+    // Only the named ones are read: each takes a request. Members from 3.7 on refuse names that are not text.
     const listed = {
       userNames: async () => users.filter(isText),
       userRoles: (name: ByteString) => client.userRoles(name),
@@ -223,7 +226,7 @@ export class Repair {
     this.#report.auth += changes.length;
   }
 
-  /** In seconds, as it was granted; undefined when the lease is not there. */
+  /** The granted TTL of a lease at the destination in seconds; undefined when the lease is not there. */
   async #ttlThere(id: bigint): Promise<number | undefined> {
     const { client, commits } = this.#options;
     const { granted, left } = await commits.retry('look for a lease', () => leaseTimes(client, id));
@@ -239,7 +242,7 @@ export class Repair {
     return ownershipOf(filter, commits.checkpoint);
   }
 
-  /** What makes a key what it is to be. */
+  /** Returns the operation that gives a key of the destination the value and lease that the state has for it. */
   #opOf(key: ByteString): KeyOp {
     const { state, filter } = this.#options;
     const op = opOf(state.getKey(filter.unmap(key)), liveLeases(state));
@@ -267,7 +270,7 @@ function isAsWanted(op: KeyOp, there: HeldKey | undefined): boolean {
   return op.lease === there.lease && Buffer.compare(op.value, there.value) === 0;
 }
 
-/** Only these users and roles; whether auth is on is no matter here. */
+/** Returns the auth state with only these users and roles; whether auth is on does not matter here. */
 function picked(
   auth: AuthState,
   users: readonly ByteString[],

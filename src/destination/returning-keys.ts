@@ -11,37 +11,37 @@ import { retry } from '../ops/retry.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import type { KeyFilter } from './planner/filter.ts';
 
-/** Keys that go together come back together. */
+/** Time for gathering deleted keys, so that keys that vanish together are restored together. */
 const GATHER_MS = 1_000;
 const MAX_DELAY_MS = 2_000;
 
 interface ReturningKeysOptions {
   readonly client: Pick<EtcdClient, 'watch' | 'endpoint'>;
   readonly filter: KeyFilter;
-  /** Whether the source has a key by now. */
+  /** Returns true when the source has the key at present. */
   readonly isThere: (key: ByteString) => boolean;
-  /** Makes keys of the destination what they are to be. Errors: REPAIR_NOT_NOW, after which it is tried again. */
+  /** Repairs keys of the destination. Errors: REPAIR_NOT_NOW, after which it is tried again. */
   readonly repair: (keys: readonly ByteString[]) => Promise<unknown>;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
 /**
- * Puts keys again that somebody else has taken along: whoever was registered at the destination as well has had the key, and it
- * went with his lease, while the source still has it.
+ * Restores keys that somebody else's lease took along: a service that was registered at the destination as well owned
+ * the key there, and the key went with its lease while the source still has it.
  */
 export class ReturningKeys {
   readonly #options: ReturningKeysOptions;
   readonly #gone = new Set<ByteString>();
   #revision: number;
 
-  /** @param revision of the destination up to which all keys are there that are to be */
+  /** @param revision the destination's revision up to which no key is missing */
   constructor(options: ReturningKeysOptions, revision: number) {
     this.#options = options;
     this.#revision = revision;
   }
 
-  /** Until the signal is aborted. */
+  /** Watches for deleted keys and restores them until the signal is aborted. */
   async run(): Promise<void> {
     const { filter, signal } = this.#options;
     const watches = filter.destinationPrefixes.map(prefix => this.#watch(prefix));
@@ -110,13 +110,13 @@ export class ReturningKeys {
     const { filter, isThere } = this.#options;
     for (const { kv } of events ?? []) {
       const key = toByteString(kv?.key ?? EMPTY_BYTES);
-      // What the source has deleted has gone there first.
+      // Our own deletes are passed over: their keys have gone at the source first.
       if (filter.isTarget(key) && isThere(filter.unmap(key))) this.#gone.add(key);
     }
     this.#revision = Math.max(this.#revision, toNumber(header?.revision));
   }
 
-  /** What a compaction has taken is found at the next start, which compares all keys. */
+  /** Skips compacted revisions: keys deleted in them are found at the next start, which compares all keys. */
   #canceled({ compact_revision, cancel_reason }: pb.WatchResponse): SyncerError {
     this.#revision = Math.max(this.#revision, toNumber(compact_revision));
     return toSyncerError(new Error(`the watch was cancelled: ${cancel_reason ?? ''}`));

@@ -4,7 +4,7 @@ import type { KeyFilter } from './planner/filter.ts';
 import { type KeyOp, opOf } from './planner/key-op.ts';
 import { liveLeases } from './state-pages.ts';
 
-/** What one write did to one key of the source. */
+/** The result of one write to one key of the source. */
 export interface Row {
   readonly key: ByteString;
   /** Main revision. */
@@ -22,13 +22,13 @@ export interface Rows {
 
 /** Rows that later ones replaced, as a share of all, from which on writing each row costs more than comparing. */
 const MAX_REPLACED = 0.25;
-/** Before so many, the share says nothing. */
+/** Below this many replaced rows, their share says nothing. */
 const LEAST_REPLACED = 10_000;
 
 /**
- * Turns the rows of a snapshot into operations as they are read, for a destination that holds nothing: it
- * gets them while they are loaded here, not afterwards. It would also get what later rows replace; where
- * that is much, this is not the way (`pays`).
+ * Turns the rows of a snapshot into operations as they are read, so that an empty destination gets them while they are
+ * loaded here, not afterwards. It also gets rows that later ones replace; when those are many, comparing is cheaper
+ * (see `pays`).
  */
 export class RowFill {
   readonly #filter: KeyFilter;
@@ -37,14 +37,14 @@ export class RowFill {
   #rows = 0;
   #replaced = 0;
 
-  /** @param state its leases are asked for; they are there before the rows */
+  /** @param state only its leases are read; they are loaded before the rows */
   constructor(filter: KeyFilter, state: StateReader, compactRevision: number) {
     this.#filter = filter;
     this.#compactRevision = compactRevision;
     this.#liveLease = liveLeases(state);
   }
 
-  /** Whether what was met so far is mostly what remains. */
+  /** True while few enough of the rows so far were replaced by later ones for writing every row to pay. */
   get pays(): boolean {
     return this.#replaced < Math.max(LEAST_REPLACED, this.#rows * MAX_REPLACED);
   }
@@ -52,7 +52,7 @@ export class RowFill {
   /** The row as an operation; undefined when it is not replicated. */
   op({ key, revision, record }: Row): readonly [ByteString, KeyOp] | undefined {
     this.#rows += 1;
-    // The write before this one of the key is in the file as well, since no compaction has come so far.
+    // The key's previous write is in the file as well, since no compaction has reached this revision.
     if (revision > this.#compactRevision && record?.version !== 1) this.#replaced += 1;
     const mapped = this.#filter.map(key);
     if (mapped === undefined) return undefined;

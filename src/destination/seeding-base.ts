@@ -4,24 +4,25 @@ import type { Position } from '../model/position.ts';
 import type { ConfirmedState } from './lease-recovery.ts';
 import type { Seeding as SeedingMark } from './types.ts';
 
-/** No key is reached yet. */
+/** The value of `reached` while no key is reached yet. */
 export const NONE = '' as ByteString;
 
-/** What a seeding begins with. */
+/** The starting point of a seeding. */
 interface SeedingBase {
   readonly mark: SeedingMark;
-  /** What the destination is compared with; undefined = with what it is found to hold. */
+  /** The state that the destination is known to hold; undefined = its keys have to be read. */
   readonly before: ConfirmedState | undefined;
   /**
-   * The source's users and roles that are there; undefined = to be read: an earlier run that broke off may have changed
-   * some, or begun because they had been left out.
+   * The source's users and roles that the destination has; undefined = they have to be read: an earlier run that broke
+   * off may have changed some, or may have begun because they had been left out.
    */
   readonly authBefore: AuthState | undefined;
 }
 
 /**
- * What the destination is compared with, and from where on. The state at the checkpoint says what it holds only if no
- * lease was lost since: keys go with their lease. What an earlier run has done counts under the same condition.
+ * Chooses what the snapshot is compared with, and from which key on. The state at the checkpoint describes the
+ * destination only if no lease was lost since: keys go with their lease. An earlier run is resumed under the same
+ * condition.
  *
  * @param begun how far an earlier run came
  * @param known the state at the destination's checkpoint
@@ -41,13 +42,13 @@ export function chooseBase(
   }
   const isSame = begun.index === position.index && begun.term === position.term;
   const before = isSame && begun.base === 'state' ? known : undefined;
-  // One that began with the state took them from there, and what passwords are there nobody can read.
+  // A run that began with the state took users and roles from it, and the destination's passwords cannot be read.
   const authBefore = before?.auth;
   if (isSame && !hasLost(state, there)) return { mark: begun, before, authBefore };
   return { mark: start('destination'), before: undefined, authBefore };
 }
 
-/** Whether a lease that binds keys, as far as the state knows, is gone at the destination. */
+/** Returns true when a lease that has keys in the state is gone at the destination. */
 function hasLost(state: ConfirmedState, there: ReadonlySet<bigint>): boolean {
   for (const [id] of state.leases()) {
     if (there.has(id)) continue;

@@ -21,11 +21,11 @@ import { statePages } from './state-pages.ts';
 import type { Checkpoint, Seeding as SeedingMark } from './types.ts';
 
 const GRANTS_AT_ONCE = 1_000;
-/** Pieces of up to a MiB of the state after which the memory that its file is mapped into is given back. */
+/** After this many pieces (up to a MiB each), the memory that the state's file is mapped into is given back. */
 const PIECES_MAPPED = 48;
 /**
- * The mark names so much of a key. It goes out with each batch, in the checkpoint and in the guard, and has to fit
- * beside the keys; what comes before the beginning of a key comes before the key.
+ * Most bytes of a key that the mark keeps. The mark goes out with each batch, in the checkpoint and in the guard, and
+ * has to fit beside the keys. Cutting is safe: all that sorts before a key's prefix also sorts before the key.
  */
 const MARKED_BYTES = 512;
 
@@ -45,11 +45,11 @@ export interface SeedingTarget {
    */
   readonly before: () => ConfirmedState | undefined;
   /**
-   * Asked where there is none: what the source had at another moment. What of it is at the destination is not
-   * somebody else's.
+   * Asked when `before` gives no state: the source's state at another moment. Data at the destination that this state
+   * has is not somebody else's.
    */
   readonly ours?: () => ConfirmedState | undefined;
-  /** What the source had in a former history, as far as it was brought there. */
+  /** The source's state in a former history, as far as it was written to the destination. */
   readonly former?: ConfirmedState | undefined;
   /**
    * For a destination that holds nothing: the rows that lead to `state`, which has its leases now and the rest when
@@ -65,7 +65,7 @@ export interface SeedingTarget {
 }
 
 export interface SeedingReport {
-  /** What it was compared with; `nothing` = the rows were sent as they were read. */
+  /** The base of the comparison; `nothing` = the rows were sent as they were read. */
   readonly base: SeedingMark['base'] | 'nothing';
   /** Keys compared and what was written, since this process began. */
   readonly compared: number;
@@ -83,11 +83,14 @@ export class Seeding {
   readonly #target: SeedingTarget;
   readonly #changedLeases = new Set<bigint>();
   #mark: SeedingMark;
-  /** What the destination is compared with; undefined = with what it is found to hold. */
+  /** The state that the destination is known to hold; undefined = its keys have to be read. */
   #before: ConfirmedState | undefined;
-  /** What we had written there: its keys, users and roles are ours to delete, its leases ours to revoke. */
+  /**
+   * A state that we had written to the destination: its keys, users and roles are ours to delete, its leases ours to
+   * revoke.
+   */
   #ours: ConfirmedState | undefined;
-  /** The users and roles that are there, with the destination's prefix; undefined = to be read. */
+  /** The destination's users and roles, with permissions under the destination's prefix; undefined = to be read. */
   #authBefore: AuthState | undefined;
   readonly #gathered: OpBuffer;
   #compared = 0;
@@ -149,12 +152,12 @@ export class Seeding {
     return new Set(await commits.retry('list leases', () => leaseIds(client)));
   }
 
-  /** Nothing there is ours yet. */
+  /** True while nothing at the destination is ours yet. */
   get #isFirst(): boolean {
     return (this.#options.commits.checkpoint?.index ?? 0) === 0;
   }
 
-  /** Something there is ours, from this history of the source or a former one. */
+  /** True when we have written to the destination, from this history of the source or a former one. */
   get #hasWritten(): boolean {
     return !this.#isFirst || this.#options.commits.checkpoint?.history !== undefined;
   }
@@ -201,12 +204,12 @@ export class Seeding {
     }
   }
 
-  /** The entry of another snapshot, part of which is there: no state of ours tells which keys it brought. */
+  /** The index of another snapshot that was partly written: no state of ours tells which keys it brought. */
   get #begunElsewhere(): number | undefined {
     const { index = 0, seeding } = this.#options.commits.checkpoint ?? {};
-    // One at the checkpoint or before it only says that all is to be compared.
+    // A mark at or before the checkpoint only says that everything is to be compared.
     if (seeding === undefined || seeding.index <= index) return undefined;
-    // An older one that is finished after all tells which keys are ours.
+    // Only an older snapshot counts: finishing that one after all would tell which keys are ours.
     return seeding.index < this.#target.position.index ? seeding.index : undefined;
   }
 
@@ -215,7 +218,7 @@ export class Seeding {
     return this.#ours?.getKey(this.#options.filter.unmap(key)) !== undefined;
   }
 
-  /** The key is bound to a lease that no source of ours has had. */
+  /** Returns true when the operation's key is bound to a lease that no state of ours has. */
   #isForeign({ was = 0n }: KeyOp): boolean {
     if (was === 0n) return false;
     return ![this.#target.state, this.#ours, this.#before].some(
@@ -234,7 +237,8 @@ export class Seeding {
     if (rows === undefined) return false;
     const before = recoveries();
     const fill = new RowFill(filter, state, rows.compactRevision);
-    // What was under way when the rows were asked for may be there by now. They are read all the same: that loads them.
+    // A batch that was under way when the rows were asked for may have arrived by now. The rows are read even then,
+    // because reading loads them.
     const isEmpty = this.#isFirst;
     let read = 0;
     for await (const batch of rows.batches) {
@@ -293,7 +297,7 @@ export class Seeding {
   async #relieve(): Promise<void> {
     this.#pieces += 1;
     if (this.#pieces % PIECES_MAPPED !== 0) return;
-    // Its failure may be that of a lease, whose keys are then read.
+    // A batch under way may fail for a lost lease, whose keys are then read from the state.
     await this.#ahead.settle();
     await this.#target.relieve?.();
   }
@@ -370,12 +374,13 @@ export class Seeding {
     const ours = this.#authBefore ?? this.#ours?.auth ?? NEW_AUTH_STATE;
     const held = this.#authBefore ?? {
       ...(await commits.retry('read users and roles', () => readAuth(client))),
-      // That is not read. Where the source had it on it may be on because of us, else it is somebody else's affair.
+      // The destination's `enabled` is not read. If the source had auth on, we may have enabled it; else it is not ours
+      // to change.
       enabled: ours.enabled && !wanted.enabled,
     };
     const changes = authDifference(held, wanted, ours);
     for (const change of changes) {
-      // A user of that name whom the destination has keeps nothing of what he was there.
+      // If the destination already has a user of that name, that user keeps none of its former settings.
       const after = change.kind === 'user-add' ? wanted : undefined;
       await commits.retry('change users and roles', () => auth.apply(change, after));
     }
@@ -390,8 +395,8 @@ export class Seeding {
   }
 
   /**
-   * Leases that the snapshot lacks have lost their keys by now. Of those that we do not know, since we granted them
-   * and died before we knew, go those that look like ours, unless others may have theirs beside us.
+   * Revokes the leases that the snapshot lacks, which have lost their keys by now. A lease that no state knows may be
+   * one that we granted just before a crash: it is revoked if it looks like ours, unless others may have leases there.
    */
   async #revokeLeases(there: ReadonlySet<bigint>): Promise<void> {
     const { leases, commits } = this.#options;

@@ -7,8 +7,8 @@ const PAGE_KEYS = 2_000;
 const PAGE_BYTES = 1024 * 1024;
 
 /**
- * What the destination holds when it stands where `state` stands: its keys ascending, in pages of bounded
- * size. A key whose lease is gone is bound to none there.
+ * Yields the keys that the destination holds when it is at `state`, ascending, in pages of bounded size. A key whose
+ * lease is gone is bound to none.
  *
  * @param after a key of the destination behind which the pages begin; '' = with the first
  * @param prefixes of the source, ascending
@@ -55,7 +55,7 @@ function onePage(
   return { page, next: undefined };
 }
 
-/** What a key's lease binds it to: one that is gone binds it to nothing, 0n. What the state said of one is remembered. */
+/** Returns a function that maps a lease ID to itself, or to 0n when the lease is gone. It caches the state's answers. */
 export function liveLeases(state: StateReader): (id: bigint) => bigint {
   const known = new Map<bigint, bigint>();
   return id => {

@@ -24,7 +24,7 @@ export type Effect =
   | { readonly kind: 'compact'; readonly revision: number }
   | ({ readonly kind: 'auth' } & AuthEffect);
 
-/** A change of users and roles, and what they are at the source with it. */
+/** A change of users and roles, and their state at the source after it. */
 export interface AuthEffect {
   readonly mutation: AuthMutation;
   readonly after?: AuthState;
@@ -35,7 +35,7 @@ export interface EntryEffects {
   readonly position: Position;
   readonly revision: number;
   readonly effects: readonly Effect[];
-  /** As it is in the source's log; undefined = not known. */
+  /** The entry as it is in the source's log; undefined = not known. */
   readonly entry?: Step | undefined;
   /** The destination's keys of a single DeleteRange; set only when `effects` is exactly the deletes in it. */
   readonly range?: { readonly start: ByteString; readonly end: ByteString | undefined };
@@ -44,7 +44,7 @@ export interface EntryEffects {
 /** The value of the checkpoint key. */
 export interface Checkpoint {
   readonly clusterId: bigint;
-  /** What `index` and `term` are positions of; undefined = raft. */
+  /** The kind of source that `index` and `term` belong to; undefined = raft. */
   readonly source?: SourceKind | undefined;
   readonly index: number;
   readonly term: number;
@@ -65,17 +65,17 @@ export interface Checkpoint {
   readonly seeding?: Seeding | undefined;
   /** Set once the destination was cut over to: nobody replicates into it any more. */
   readonly promoted?: Promoted | undefined;
-  /** Stands for the filter that chose what is there: see filterMark. */
+  /** Hash of the filter that the destination was written with: see filterMark. */
   readonly filter?: string | undefined;
-  /** Users and roles were left alone: what they are there has nothing to do with the position. */
+  /** True when users and roles were not replicated: those of the destination have nothing to do with the position. */
   readonly skipsAuth?: boolean | undefined;
-  /** It was merged into what others have there: what the source lacks may be theirs. */
+  /** True when our keys were merged with those of others: keys that the source lacks may be theirs. */
   readonly keepsForeign?: boolean | undefined;
   /** Which history of the source is followed: see judgeHistory. undefined = the first one. */
   readonly history?: number | undefined;
-  /** Why nobody goes on: the source has another history than what is there, or may have. */
+  /** The reason why replication is halted: the source has, or may have, another history than the destination holds. */
   readonly diverged?: string | undefined;
-  /** The cluster that is followed since, in place of this one. */
+  /** The cluster that is now followed in place of this one. */
   readonly successor?: bigint | undefined;
   /** A learner of ours that was in the source's log up to here: see expectFormerSeat. It tells the histories of a source apart. */
   readonly seat?: bigint | undefined;
@@ -88,7 +88,7 @@ export interface KnownEntry {
   readonly id: bigint;
 }
 
-/** That replication has ended for good, and how far the promotion is. */
+/** The record that replication has ended for good, and of the promotion's progress. */
 export interface Promoted {
   /** When it ended, as Unix time in milliseconds. */
   readonly atMs: number;
@@ -100,7 +100,7 @@ export interface Promoted {
    * When clients were let in, as Unix time in milliseconds; undefined = not yet. The lifetimes of leases begin then.
    */
   readonly openMs: number | undefined;
-  /** A lease that was granted then, and tells how long ago that is; undefined = before there was one. */
+  /** A lease granted when clients were let in, which tells how long ago that was; undefined = none was granted yet. */
   readonly witness?: bigint | undefined;
   /** The destination's revision is raised above this before clients are let in; undefined = left as it is. */
   readonly bumpTo: number | undefined;
@@ -116,11 +116,11 @@ export interface Seeding {
   readonly term: number;
   /** Keys of the destination up to this one are as in the snapshot; '' = none yet. */
   readonly reached: ByteString;
-  /** What it is compared with: the state at the checkpoint, or what the destination was found to hold. */
+  /** The base of the comparison: the state at the checkpoint, or the keys read from the destination. */
   readonly base: 'state' | 'destination';
 }
 
-/** A held change of users or roles, as it is kept. */
+/** A held change of users or roles, in its stored form. */
 export interface HeldItem {
   readonly code: 'AUTH_HELD' | 'AUTH_PASSWORD_UNKNOWN';
   readonly what: string;

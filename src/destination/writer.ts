@@ -41,24 +41,24 @@ export interface WriterOptions
    */
   readonly onConfirmed: (position: Position, checkpointIndex: number) => Promise<void>;
   readonly onBatch?: (batch: Batch, seconds: number) => void;
-  /** Told of what failed beside the writes, and does not stop them. */
+  /** Told of failures outside the batches, such as of a compaction, which do not stop the writes. */
   readonly onTrouble?: ((error: SyncerError) => void) | undefined;
-  /** From an unanswered request about users and roles to the first look at them; see LateAuth. */
+  /** Time from an unanswered request about users and roles to their first check; see LateAuth. */
   readonly lateAuthMs?: number | undefined;
 }
 
 /** Work that is done while nothing else is written. */
 interface Job {
-  /** When all that was submitted is confirmed, or before the next batch. */
+  /** `at-end` = when all submitted entries are confirmed; `next` = before the next batch. */
   readonly when: 'at-end' | 'next';
   readonly run: () => Promise<void>;
   readonly reject: (reason: unknown) => void;
 }
 
 /**
- * Writes effects to the destination in order, each batch in a guarded transaction. While one is under way
- * the next one fills up: no waiting when idle, large batches when busy. Plain ones are sent while others are
- * under way, as far as it pays (planner/pacing.ts); anything else waits until all before it is confirmed.
+ * Writes effects to the destination in order, each batch in a guarded transaction. While one is under way the next one
+ * fills up: no waiting when idle, large batches when busy. Batches that only write keys are sent while others are under
+ * way, as far as it pays (planner/pacing.ts); anything else waits until all before it is confirmed.
  */
 export class DestinationWriter {
   readonly #options: WriterOptions;
@@ -75,7 +75,7 @@ export class DestinationWriter {
   #wake: (() => void) | undefined;
   /** False while the loop waits for an answer, or until another batch may be sent. */
   #newEntriesWake = true;
-  /** In the order in which they were asked for; one that runs is still there. */
+  /** Jobs in the order of their requests; a running job stays in the list. */
   readonly #jobs: Job[] = [];
   /** Resolves when the state has taken note of all that was confirmed. */
   #stateNoted: Promise<void> = Promise.resolve();
@@ -137,7 +137,7 @@ export class DestinationWriter {
     return !this.#sender.isSplitting && partsDone === 0 && seeding === undefined;
   }
 
-  /** Nothing was written yet, and nothing was there before. */
+  /** True when we have written nothing yet, and the destination was empty before. */
   get isBlank(): boolean {
     const { index, partsDone, isChangingAuth, seeding } = this.checkpoint ?? {};
     const isUntouched =
@@ -172,8 +172,8 @@ export class DestinationWriter {
   }
 
   /**
-   * Keeps the leases alive that the destination has of an older state, until `reconcileLeases`: for the newer one a
-   * snapshot may have to come first, which may take longer than they last. Errors: as there.
+   * Keeps alive the destination's leases that an older state has, until `reconcileLeases`: the newer state may have to
+   * come from a snapshot first, which may take longer than they last. Errors: those of `reconcileLeases`.
    */
   async keepLeases(state: ConfirmedState): Promise<void> {
     await this.#recovery.adopt(state);
@@ -186,7 +186,7 @@ export class DestinationWriter {
    * recoveries at a time would take each other's checkpoints for their own. Errors: permanent ones of the client; the
    * abort's reason when the writer is stopped.
    *
-   * @param state what is at the destination, i.e. the state at its checkpoint; it is read again later
+   * @param state the state at the destination's checkpoint; it is read again later
    */
   async reconcileLeases(state: ConfirmedState): Promise<void> {
     await this.#exclusively('at-end', () => this.#recovery.reconcile(state));
@@ -212,7 +212,7 @@ export class DestinationWriter {
 
   /**
    * Ends replication: the checkpoint says so from now on, and every later write of anybody's is refused. Everything
-   * submitted must be confirmed. Errors: as of GuardedCommits.commit.
+   * submitted must be confirmed. Errors: those of GuardedCommits.commit.
    */
   async promote(position: Position, revision: number, promoted: Promoted): Promise<void> {
     const { clusterId, writerName } = this.#options;
@@ -228,8 +228,8 @@ export class DestinationWriter {
   }
 
   /**
-   * Makes named things of the destination what they are to be, between two batches. Errors: REPAIR_NOT_NOW, those
-   * of Repair; the abort's reason when the writer is stopped.
+   * Repairs the named keys, leases, users and roles of the destination, between two batches. Errors: REPAIR_NOT_NOW,
+   * those of Repair; the abort's reason when the writer is stopped.
    */
   async repair(request: RepairRequest): Promise<RepairReport> {
     if (this.#jobs.some(({ when }) => when === 'next')) {
@@ -243,13 +243,13 @@ export class DestinationWriter {
     await this.#commits.withdraw();
   }
 
-  /** The source gets the changes of these clusters through other etcd-syncers: the checkpoint tells who reads it. */
+  /** Names in the checkpoint the clusters whose changes the source gets through other etcd-syncers. */
   nameUpstream(clusterIds: readonly bigint[]): void {
     this.#commits.nameUpstream(clusterIds);
     if (this.#sender.refreshInMs === 0) this.#wake?.();
   }
 
-  /** The checkpoint tells by which seat what is there has come; undefined = by none, as from a file. */
+  /** Names in the checkpoint the seat through which the data came; undefined = none, as when it came from a file. */
   nameSeat(seat: bigint | undefined): void {
     this.#commits.nameSeat(seat);
     if (this.#sender.refreshInMs === 0) this.#wake?.();
@@ -266,20 +266,20 @@ export class DestinationWriter {
     await this.#queue.room(this.#abort.signal);
   }
 
-  /** A lease that the destination has lost; its keys are gone there. */
+  /** Notes a lease that the destination has lost, with its keys, to be recovered. */
   leaseLost(id: bigint): void {
-    // Keys and leases are its clients' affair by now.
+    // After a promotion, keys and leases belong to the destination's clients.
     if (this.checkpoint?.promoted !== undefined) return;
     this.#lostLeases.add(id);
     this.#wake?.();
   }
 
-  /** A request about users or roles had no answer. */
+  /** Notes that a request about a user or role had no answer, so that it is checked later. */
   authUnanswered(subject: string): void {
     this.#lateAuth.note(subject);
   }
 
-  /** What such requests were about, as long as they may still be done. */
+  /** The subjects of unanswered auth requests that may still be applied late. */
   get unansweredAuth(): readonly string[] {
     return this.#lateAuth.subjects;
   }
@@ -324,8 +324,8 @@ export class DestinationWriter {
   }
 
   /**
-   * A plain batch goes out ahead of the answers. Everything else waits until all are answered, what is due before the
-   * next batch first.
+   * Sends a plain batch ahead of the answers. Everything else waits until all batches are answered; work that is due
+   * (see `#due`) then comes before the next batch.
    */
   async #nextStep(): Promise<void> {
     const tooEarlyMs = this.#queue.waiting === 0 ? 0 : this.#paced.waitMs;
@@ -340,7 +340,7 @@ export class DestinationWriter {
     await this.#sendAlone(planned);
   }
 
-  /** What comes before the next batch; undefined = nothing. */
+  /** The work to do before the next batch: lost leases, late auth requests, or a job; undefined = none. */
   get #due(): (() => Promise<void>) | undefined {
     if (this.#lostLeases.size > 0) return () => this.#recoverLostLeases();
     if (this.#mayCompareAuth) return () => this.#settleLateAuth();
@@ -392,7 +392,7 @@ export class DestinationWriter {
   /** Does `work` in the loop's own turn, with nothing else being written. */
   #exclusively<T>(when: Job['when'], work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      // Nobody would do it any more, nor turn it down.
+      // A stopped writer would neither run the job nor reject it.
       this.#abort.signal.throwIfAborted();
       this.#jobs.push({ when, run: async () => resolve(await work()), reject });
       this.#wake?.();
@@ -449,7 +449,8 @@ export class DestinationWriter {
     try {
       return await repair.run(request);
     } catch (error) {
-      // What it has left half done is compared at the next start; the next batch would say that all is well.
+      // Stop, so that the next start compares a half-done repair: the next batch would mark the destination as
+      // consistent.
       if (!this.consistent) this.#failure ??= toSyncerError(error);
       throw error;
     }

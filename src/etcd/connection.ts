@@ -30,10 +30,10 @@ export interface EtcdClientOptions {
   readonly password: string | undefined;
   /** Destination unless given. */
   readonly side?: ClientSide;
-  /** For a call; DEADLINE_MS unless given. */
+  /** Deadline of a call; DEADLINE_MS unless given. */
   readonly deadlineMs?: number;
   /**
-   * The stream of the next transaction is opened when one is answered. For who writes all the time: it keeps a
+   * Opens the stream of the next transaction when one is answered. For a client that writes all the time: it keeps a
    * connection in use.
    */
   readonly opensAhead?: boolean;
@@ -85,7 +85,7 @@ export class EtcdConnection {
     return password === undefined || password === '' ? undefined : user;
   }
 
-  /** What we log in with. */
+  /** The password that we log in with. */
   get password(): string | undefined {
     return this.#options.password;
   }
@@ -120,7 +120,7 @@ export class EtcdConnection {
    * an answer.
    *
    * @param patience how many times the usual deadline it has
-   * @param signal ends it before
+   * @param signal cancels the call
    */
   txn(request: Uint8Array, patience = 1, signal?: AbortSignal): Promise<pb.TxnResponse> {
     if (this.#http2 !== undefined) return this.call(TXN, request, pb.TxnResponse);
@@ -143,8 +143,8 @@ export class EtcdConnection {
   }
 
   /**
-   * Whether a stream was ended for its token, which is not known to the server any more or too old: the next call or stream
-   * gets a new one.
+   * Drops the token and returns true when a stream was ended because the server no longer knows the token or finds it
+   * too old: the next call or stream gets a new one.
    */
   dropTokenAfter(error: ServiceError): boolean {
     const refusal = fromGrpcError(error, 'Lease/LeaseKeepAlive', this.endpoint, this.#side);
@@ -153,13 +153,13 @@ export class EtcdConnection {
     return true;
   }
 
-  /** Whether the server checks credentials. Needs a user; errors: DEST_UNAUTHORISED when it refuses ours. */
+  /** Returns true when the server checks credentials. Needs a user; errors: DEST_UNAUTHORISED when it refuses ours. */
   async authIsOn(): Promise<boolean> {
     this.#token = undefined;
     return (await this.#currentToken()) !== '';
   }
 
-  /** For a client of the same servers: it begins with the endpoint in use here, and our certificates stay ours to close. */
+  /** Options for another client of the same servers: it begins with our current endpoint, and shares our certificates. */
   protected optionsWith(change: Partial<EtcdClientOptions>): EtcdClientOptions {
     const all = this.#options.endpoints;
     const at = all.indexOf(this.endpoint);
@@ -187,8 +187,8 @@ export class EtcdConnection {
     try {
       return await call(token);
     } catch (error) {
-      // A token holds the index at which it was given out, and a server waits for that: one that was restored from a backup,
-      // whose log begins anew, for ever. The old one serves until there is another.
+      // A token holds the index at which it was issued, and a server waits for that index: for ever, if it was restored
+      // from a backup and its log began anew. So a timeout asks for a new token; the old one serves until then.
       if (isLate(error) && this.#token === token) this.#newToken().catch(() => undefined);
       if (!this.#needsNewToken(error, token)) throw error;
       // Another call may have renewed it meanwhile.
@@ -197,7 +197,7 @@ export class EtcdConnection {
     }
   }
 
-  /** @param token what the call that failed was sent with */
+  /** @param token the token that the failed call was sent with */
   #needsNewToken(error: unknown, token: string): boolean {
     if (this.#options.user === undefined) return false;
     return (
@@ -248,7 +248,7 @@ export class EtcdConnection {
       this.#txns.open(this.#endpoints.client, token);
   }
 
-  /** What became of a call, in our words. */
+  /** Runs a call and returns its answer, or rejects with a SyncerError; fails over on connection trouble. */
   #answer<T>(method: string, send: (answered: Answered<T>) => void): Promise<T> {
     const endpoint = this.endpoint;
     return new Promise((resolve, reject) => {
@@ -268,7 +268,7 @@ export class EtcdConnection {
     });
   }
 
-  /** How long a request that may go out has, in milliseconds. Errors: those of the gate. */
+  /** Checks that a request may go out, and returns its deadline in milliseconds. Errors: those of the gate. */
   #pass(method: string): number {
     if (this.#isClosed) {
       throw new SyncerError(sideCode('DEST_UNREACHABLE', this.#side), 'the client is closed');
@@ -284,11 +284,11 @@ export class EtcdConnection {
     return this.#options.side ?? 'destination';
   }
 
-  /** The failure in our words; when no connection came about because of TLS, the words for that. */
+  /** Converts a failure to a SyncerError; when TLS kept the connection from coming about, to one that explains that. */
   async #explained(error: ServiceError, method: string, endpoint: string): Promise<SyncerError> {
     const failure = fromGrpcError(error, method, endpoint, this.#side);
     const { tls } = this.#options;
-    // What etcd itself says came over a connection.
+    // An error from etcd itself proves that there was a connection.
     const hasAnswered = error.details.startsWith('etcdserver');
     if (tls === undefined || error.code !== status.UNAVAILABLE || hasAnswered) return failure;
     return (await tls.explain(urlOf(endpoint), new Error(failure.message))) ?? failure;

@@ -2,8 +2,8 @@ import { isRetried } from '../ops/error-codes.ts';
 import { toSyncerError } from '../ops/errors.ts';
 
 /**
- * Asks once for each endpoint until one answers, for who can't wait until they all are there: a client turns to the next
- * endpoint when one fails, but repeats nothing. Errors: those of `ask`.
+ * Tries once for each endpoint until one answers, for callers that can't wait until all are up: a client turns to the
+ * next endpoint when one fails, but repeats nothing. Errors: those of `ask`.
  */
 export async function askEachEndpoint<T>(
   endpoints: readonly string[],
@@ -13,7 +13,7 @@ export async function askEachEndpoint<T>(
     try {
       return await ask();
     } catch (error) {
-      // One that is away, or whose certificate has expired, says nothing of the others.
+      // An endpoint that is away, or whose certificate has expired, says nothing of the others.
       if (left <= 0 || !isRetried(toSyncerError(error).code)) throw error;
     }
   }

@@ -15,7 +15,7 @@ const ANY_ADDRESS = JSON.stringify({
 /** Largest answer; what is longer is given up before it takes memory. */
 const MAX_RECEIVE_BYTES = 128 * 1024 * 1024;
 
-/** Calls that fail together, or a cluster that is slow, bring one new connection to a name in this time. */
+/** Least time between two new connections to one endpoint, when calls fail together or the cluster is slow. */
 const RECONNECT_MS = 5_000;
 /**
  * gRPC waits for a connection without end. One that hangs for so long will not come any more: its member may have been
@@ -38,12 +38,12 @@ export class Endpoints {
     this.#clients = endpoints.map(() => undefined);
   }
 
-  /** The one in use. */
+  /** The endpoint in use. */
   get current(): string {
     return this.#endpoints[this.#current] ?? '';
   }
 
-  /** A connection to the one in use. */
+  /** A connection to the endpoint in use. */
   get client(): Client {
     const client = this.#clients[this.#current] ?? this.#connect(this.current);
     this.#clients[this.#current] = client;
@@ -58,9 +58,9 @@ export class Endpoints {
   }
 
   /**
-   * Several members may be behind one name, such as a Service of Kubernetes: whoever comes back to it gets another connection.
-   * The old one ends with what is under way there. One that is not there yet may only take longer than a call has: it gets
-   * CONNECT_MS.
+   * Closes the connection to the endpoint in use, with its calls under way: several members may be behind one name,
+   * such as a Service of Kubernetes, and a new connection may reach another. A connection that is not ready yet may
+   * only need longer than a call's deadline: it gets CONNECT_MS.
    */
   #leaveMember(): void {
     const client = this.#clients[this.#current];
@@ -72,7 +72,7 @@ export class Endpoints {
     this.#clients[this.#current] = undefined;
   }
 
-  /** Ends all connections; who asks for one gets a new one. */
+  /** Ends all connections; the next use of `client` opens a new one. */
   disconnect(): void {
     for (const client of this.#clients) client?.close();
     this.#clients = this.#clients.map(() => undefined);

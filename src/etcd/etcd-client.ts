@@ -10,14 +10,14 @@ import { toLong } from './int64.ts';
 import { asBuffer } from './opened-call.ts';
 
 /*
- * Room `etcd`: the v3 client for both sides. Read this file, then connection.ts for how calls get there, and grpc-errors.ts for
- * what becomes of etcd's errors. Retries are its callers' affair.
+ * Room `etcd`: the v3 client for both sides. Read this file, then connection.ts for how calls reach a server, and
+ * grpc-errors.ts for how etcd's errors become ours. Retries are left to the callers.
  */
 
 const AS_BYTES: Decoder<Uint8Array> = { decode: bytes => bytes };
 
 /**
- * Asks etcd for what its v3 API has.
+ * A client for etcd's v3 API.
  *
  * Errors of all calls: SyncerError DEST_UNREACHABLE, DEST_UNAUTHORISED, DEST_PERMISSION, DEST_NOSPACE,
  * DEST_CORRUPT, DEST_LIMITS or DEST_REFUSED with etcd's text in `details.etcd`; SOURCE_UNREACHABLE, SOURCE_UNAUTHORISED,
@@ -49,7 +49,7 @@ export class EtcdClient extends EtcdConnection {
     return this.call('KV/Put', encode(pb.PutRequest, request), pb.PutResponse);
   }
 
-  /** KV/Txn that is put together here; for what is not sent often. */
+  /** KV/Txn encoded by the generated codec; for transactions that are not sent often. */
   txnOf(request: pb.TxnRequest.$Properties): Promise<pb.TxnResponse> {
     return this.txn(encode(pb.TxnRequest, request));
   }
@@ -58,7 +58,7 @@ export class EtcdClient extends EtcdConnection {
     return this.call('KV/Range', encode(pb.RangeRequest, request), pb.RangeResponse);
   }
 
-  /** A RangeResponse as it came: for who reads all keys. */
+  /** A RangeResponse as undecoded bytes, for callers that read all keys. */
   rangeBytes(request: pb.RangeRequest.$Properties): Promise<Uint8Array> {
     return this.call('KV/Range', encode(pb.RangeRequest, request), AS_BYTES);
   }
@@ -115,14 +115,14 @@ export class EtcdClient extends EtcdConnection {
     );
   }
 
-  /** What happens to the keys of a range from now on. The caller handles `data`, `error` and `end`, and cancels it. */
+  /** Watches the keys of a range. The caller handles `data`, `error` and `end`, and cancels the stream. */
   watch(
     range: pb.WatchCreateRequest.$Properties,
   ): Promise<ClientDuplexStream<pb.WatchRequest.$Properties, pb.WatchResponse>> {
     return this.#watchWith(pb.WatchResponse, range);
   }
 
-  /** Watches, and gives each WatchResponse in the bytes that came, for who keeps the events. */
+  /** Watches, and gives each WatchResponse as undecoded bytes, for callers that store the events. */
   watchBytes(
     range: pb.WatchCreateRequest.$Properties,
   ): Promise<ClientDuplexStream<pb.WatchRequest.$Properties, Uint8Array>> {
@@ -167,7 +167,7 @@ export class EtcdClient extends EtcdConnection {
     return this.call('Maintenance/Status', new Uint8Array(0), pb.StatusResponse);
   }
 
-  /** What a member's database holds, as SnapshotResponse messages. The caller handles errors, and cancels it. */
+  /** Streams a member's database as SnapshotResponse messages. The caller handles errors, and cancels the stream. */
   async snapshot(): Promise<ClientReadableStream<Buffer>> {
     const { client, metadata } = await this.forStream();
     return client.makeServerStreamRequest(
@@ -185,7 +185,7 @@ export class EtcdClient extends EtcdConnection {
     return unless('user name not found', this.#names('Auth/UserGet', request));
   }
 
-  /** Whether auth is on, and how often users and roles have changed; undefined = a 3.4 server, which does not say. */
+  /** Returns whether auth is on, and the auth revision; undefined = a 3.4 server, which does not say. */
   async authStatus(): Promise<
     { readonly enabled: boolean; readonly revision: number } | undefined
   > {

@@ -15,7 +15,7 @@ const BY_STATUS: ReadonlyMap<number, ErrorCode> = new Map([
   [status.PERMISSION_DENIED, 'DEST_PERMISSION'],
 ]);
 
-/** What a client of the source reports instead. */
+/** The codes that a client of the source reports in place of the destination's. */
 const AT_SOURCE: Readonly<Partial<Record<ErrorCode, ErrorCode>>> = {
   DEST_UNREACHABLE: 'SOURCE_UNREACHABLE',
   DEST_UNAUTHORISED: 'SOURCE_UNAUTHORISED',
@@ -29,7 +29,7 @@ const AT_SOURCE: Readonly<Partial<Record<ErrorCode, ErrorCode>>> = {
 /** Which cluster a client talks to: the codes of its errors follow from it. */
 export type ClientSide = 'source' | 'destination';
 
-/** A gRPC failure in our words. `etcd` in the details holds the server's own text. */
+/** Converts a gRPC failure to a SyncerError. `etcd` in the details holds the server's own text. */
 export function fromGrpcError(
   error: ServiceError,
   method: string,
@@ -45,7 +45,7 @@ export function fromGrpcError(
   return new SyncerError(sideCode(code, side), message, details, { cause: error });
 }
 
-/** What grpc-js puts around the reason for which there is no connection says nothing to a reader. */
+/** Strips the text that grpc-js puts around the reason for a failed connection: it says nothing to a reader. */
 function withoutFrame(text: string): string {
   const framed =
     /^No connection established\. Last error: (?:Error: )?(.+?)\. Resolution note: (.*)$/s;
@@ -58,7 +58,7 @@ export function sideCode(code: ErrorCode, side: ClientSide): ErrorCode {
   return side === 'source' ? (AT_SOURCE[code] ?? code) : code;
 }
 
-/** Whether another endpoint may do better: nothing, or nothing in time, was heard from this one, or it is a learner. */
+/** Returns true when another endpoint may do better: this one did not answer, or not in time, or is a learner. */
 export function isConnectionTrouble(error: ServiceError): boolean {
   return (
     error.code === status.UNAVAILABLE ||
@@ -68,29 +68,32 @@ export function isConnectionTrouble(error: ServiceError): boolean {
   );
 }
 
-/** Whether a refusal carries this text of etcd's. */
+/** Returns true when a refusal carries this text of etcd's. */
 export function isEtcdError(error: unknown, text: string): boolean {
   return error instanceof SyncerError && String(error.details.etcd ?? '').includes(text);
 }
 
-/** Whether the answer did not come in time. */
+/** Returns true when the answer did not come in time. */
 export function isLate(error: unknown): boolean {
   return error instanceof SyncerError && error.details.status === status.DEADLINE_EXCEEDED;
 }
 
-/** From 3.6 on it comes with the status of a request that can't be repeated. */
+/** A learner's refusal. From 3.6 on it comes with the status of a request that can't be repeated. */
 const LEARNER = 'rpc not supported for learner';
-/** A server's words. Of an answer over our own limit grpc-js says "Received message larger than max". */
+/**
+ * A server's text for a request over its limit. For an answer over ours grpc-js says "Received message larger than
+ * max".
+ */
 const REQUEST_TOO_LARGE = 'grpc: received message larger than max';
 /** `etcd grpc-proxy` can't pass a request on: its own limit is lower than that of the members. */
 const PROXY_SENDS_LESS = 'trying to send message larger than max';
-/** grpc-js of an answer that no gRPC server gave. */
+/** The text of grpc-js for an answer that did not come from a gRPC server. */
 const HTTP_STATUS = 'Received HTTP status code';
 const TOO_LARGE_FOR_HTTP = `${HTTP_STATUS} 413`;
 
 /**
- * What servers say, with our code for it. The status beside a text can't be relied on: `etcd grpc-proxy` passes on the
- * texts of api/v3rpc/rpctypes/error.go with the status UNKNOWN. Texts that are missing here are refusals for good,
+ * Error texts of servers, each with our code. The status beside a text can't be relied on: `etcd grpc-proxy` passes on
+ * the texts of api/v3rpc/rpctypes/error.go with the status UNKNOWN. Texts that are missing here are refusals for good,
  * DEST_REFUSED.
  *
  * Whatever the code is, a write that failed may have been done: its sender looks before it repeats one.
@@ -141,7 +144,7 @@ const KNOWN_TEXTS: readonly (readonly [text: string, code: ErrorCode])[] = [
 const LOWER_BYTES =
   "lower --max-request-bytes to the destination's --max-request-bytes, or raise it there";
 
-/** What to do where a limit on the way is lower than ours. */
+/** Advice for the operator when a limit on the way is lower than ours. */
 const LIMIT_HINTS: readonly (readonly [text: string, hint: string])[] = [
   [
     'too many operations in txn request',

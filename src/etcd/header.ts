@@ -3,8 +3,8 @@ import type { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import type { EtcdClient } from './etcd-client.ts';
 
 /**
- * Who answers, and at which revision it stands. The answer is linearizable: whoever gives it has applied all that was
- * committed before. Status has this header too, but some releases tell it to the role root alone.
+ * Reads the ID and revision of the cluster that answers. The read is linearizable: the member has applied all that was
+ * committed before. Status has this header too, but some releases give it to the role root alone.
  *
  * @param readable a key that our user may read, whether it exists or not; '' = any
  */

@@ -12,7 +12,7 @@ const SESSION_MB = 256;
 
 interface Http2Call {
   readonly endpoint: string;
-  /** As in `/etcdserverpb.KV/Txn`. */
+  /** The method's path, such as `/etcdserverpb.KV/Txn`. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly request: Uint8Array;
@@ -31,7 +31,7 @@ export class Http2Calls {
     this.#tls = tls;
   }
 
-  /** Tells the answer's bytes, or what went wrong as gRPC's library would. */
+  /** Sends a call, and gives `answered` the answer's bytes, or an error like those of gRPC's library. */
   send(
     { endpoint, path, headers, request, deadlineMs }: Http2Call,
     answered: Answered<Buffer>,
@@ -90,7 +90,7 @@ export class Http2Calls {
       ...this.#tls?.material,
       maxSessionMemory: SESSION_MB,
     });
-    // Each call is told of it.
+    // A session's error also reaches each of its calls, which reports it.
     http2.on('error', () => undefined);
     this.#session = { endpoint, http2 };
     return http2;

@@ -7,7 +7,10 @@ export function toLong(value: bigint): Long {
   return Long.fromBits(Number(BigInt.asIntN(32, value)), Number(BigInt.asIntN(32, value >> 32n)));
 }
 
-/** Signed. Absent is 0. By its halves: text in between costs ten times as much, and there may be 100,000 leases. */
+/**
+ * Signed. Absent is 0. Built from the two halves: going through text costs ten times as much, with up to 100,000
+ * leases.
+ */
 export function toBigInt(value: Int64): bigint {
   if (value === null || value === undefined) return 0n;
   if (typeof value === 'number') return BigInt(value);
@@ -20,7 +23,7 @@ export function toId(value: Int64): bigint {
   return BigInt.asUintN(64, toBigInt(value));
 }
 
-/** A member or cluster ID as it is stored, in hex: a JSON number can't hold 64 bits. undefined = it is none. */
+/** Parses a member or cluster ID stored in hex: a JSON number can't hold 64 bits. undefined = the text is no ID. */
 export function parseId(text: unknown): bigint | undefined {
   return typeof text === 'string' && /^[0-9a-f]{1,16}$/.test(text)
     ? BigInt(`0x${text}`)

@@ -3,7 +3,7 @@ import type { EtcdClient } from './etcd-client.ts';
 import { isEtcdError } from './grpc-errors.ts';
 import { toBigInt, toLong, toNumber } from './int64.ts';
 
-/** grpc-js says so of an answer over our own limit. */
+/** The text of grpc-js for an answer over our own limit. */
 const ANSWER_TOO_LARGE = 'Received message larger than max';
 
 /** IDs of all leases of a cluster, whoever granted them. Errors: those of the client. */
@@ -22,8 +22,8 @@ export async function leaseTimes(
 }
 
 /**
- * The keys that are bound to a lease. They come in one answer, which may be too large: undefined, for the next one would
- * be the same. To be asked only where they are needed. Errors: those of the client.
+ * The keys that are bound to a lease. They come in one answer; undefined = it is too large, and a retry would not help.
+ * To be asked only where they are needed. Errors: those of the client.
  */
 export async function leaseKeys(
   client: Pick<EtcdClient, 'leaseTimeToLive'>,

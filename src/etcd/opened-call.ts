@@ -11,7 +11,7 @@ export type Answered<T> = (error: ServiceError | null, response?: T) => void;
 
 interface OpenedCallOptions<T> {
   readonly client: Client;
-  /** As in `/etcdserverpb.KV/Txn`. */
+  /** The method's path, such as `/etcdserverpb.KV/Txn`. */
   readonly path: string;
   readonly decode: (bytes: Buffer) => T;
   readonly metadata: Metadata;
@@ -35,16 +35,16 @@ class OpenedCall<T> {
       clearTimeout(this.#deadline);
       this.#answered?.(...end);
     });
-    // What ends the call is told to the callback, before a request as well as after it.
+    // The error that ends the call reaches the callback, before a request as well as after it.
     this.#call.on('error', () => undefined);
   }
 
-  /** It has failed before there was a request, as when its connection is gone. */
+  /** True when the call has ended, which it may before there is a request, as when its connection is gone. */
   get hasEnded(): boolean {
     return this.#hasEnded;
   }
 
-  /** Call once, and only when it has not ended. The signal ends it as a failure: the request may have arrived. */
+  /** Call once, and only when the call has not ended. The signal ends it as a failure: the request may have arrived. */
   send(request: Uint8Array, deadlineMs: number, answered: Answered<T>, signal?: AbortSignal): void {
     const cancel = (): void => this.cancel();
     signal?.addEventListener('abort', cancel);
@@ -59,7 +59,7 @@ class OpenedCall<T> {
     if (signal?.aborted === true) cancel();
   }
 
-  /** For one that is not needed. */
+  /** Ends a call that is not needed. */
   cancel(): void {
     this.#call.cancel();
   }
@@ -81,7 +81,7 @@ export class CallsAhead<T> {
     this.#metadataOf = metadataOf;
   }
 
-  /** A call for a request that is there: the one that is open, if it is of this client and token, else a new one. */
+  /** Returns a call for a request: the one opened ahead, if it has this client and token, else a new one. */
   take(client: Client, token: string): OpenedCall<T> {
     const next = this.#next;
     if (next !== undefined && next.client === client && next.token === token) {
@@ -92,12 +92,12 @@ export class CallsAhead<T> {
     return this.#open(client, token);
   }
 
-  /** Has one open for the next request. */
+  /** Opens a call for the next request, unless one is open. */
   open(client: Client, token: string): void {
     this.#next ??= { call: this.#open(client, token), client, token };
   }
 
-  /** No request comes, or not on this client. */
+  /** Cancels the call opened ahead: no request comes, or not on this client. */
   drop(): void {
     this.#next?.call.cancel();
     this.#next = undefined;

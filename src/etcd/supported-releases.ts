@@ -2,17 +2,17 @@ import { SyncerError } from '../ops/errors.ts';
 
 /** 3.5.0 to 3.5.2 can corrupt members after a crash; lines before 3.4 have no learners that we know. */
 const UNSUPPORTED = /^3\.5\.[012]$|^3\.[0-3]\.|^2\./;
-/** The patch of 3.5 from which on members mend at their start what they have kept wrongly. */
+/** The first patch of 3.5 whose members repair wrongly stored membership at their start. */
 const HEALED_PATCH = 26;
 
-/** Whether a member's `/version` (N.N.N) names a release that can be followed. */
+/** Returns true when a member's `/version` (N.N.N) names a release that can be followed. */
 export function isSupported(version: string): boolean {
   return !UNSUPPORTED.test(version);
 }
 
 /**
- * SOURCE_PATCH_FIRST, where a member runs a 3.5 before the last of these patches: it may keep one that was promoted as a
- * learner, without showing it. 3.6 goes by that, counts our seat beside it, and does not start.
+ * Returns SOURCE_PATCH_FIRST when a member runs a 3.5 before HEALED_PATCH: it may still store a promoted member as a
+ * learner, without showing it. 3.6 goes by that record, counts our seat as another learner, and does not start.
  */
 export function patchFirst(versions: readonly string[]): SyncerError | undefined {
   const old = versions.find(version => Number(/^3\.5\.(\d+)/.exec(version)?.[1]) < HEALED_PATCH);

@@ -1,8 +1,8 @@
 import type { ByteString } from '../model/bytes.ts';
 
 /**
- * Whether requests that change something may go out: those of a replica that lost leadership must not. A
- * transaction fails by its guard all the same; leases, users, roles and compactions have none.
+ * Decides whether requests that change something may go out: those of a replica that lost leadership must not. A
+ * transaction would fail by its guard anyway; leases, users, roles and compactions have no guard.
  */
 export interface WriteGate {
   /** Errors: DEST_FENCED when somebody else leads; DEST_UNREACHABLE while it is not known who does. */
@@ -11,7 +11,7 @@ export interface WriteGate {
   readonly remainingMs: number;
 }
 
-/** A key that exists as long as we lead, in the shape in which it was made. */
+/** A key that exists with this create revision as long as we lead. */
 export interface Fence {
   readonly key: ByteString;
   readonly createRevision: number;

@@ -32,7 +32,7 @@ export class EntryCache {
     }
   }
 
-  /** Drops the oldest ones over the bound, but nothing above `writtenIndex`. */
+  /** Drops the oldest runs while the cache is over its bound, but nothing above `writtenIndex`. */
   evict(writtenIndex: number): void {
     while (this.#bytes > this.#maxBytes) {
       const first = this.#runs[this.#head];

@@ -15,7 +15,10 @@ export class EntryMarks {
   #list: Mark[] = [];
   #sinceLast = MARK_EVERY;
 
-  /** Ascending by index. A read under way may keep it: `dropSegments` and `clear` put another one in its place. */
+  /**
+   * Ascending by index. A read under way may keep this list: `dropSegments` and `clear` replace it instead of changing
+   * it.
+   */
   get list(): readonly Mark[] {
     return this.#list;
   }

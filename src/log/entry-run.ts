@@ -9,7 +9,7 @@ import type { Entry } from '../wire/types.ts';
 
 export const RUN_FIELDS_BYTES = 12;
 const ENTRY_FIELDS_BYTES = 5;
-/** Bytes after which entries that came together go into another run: what is read or dropped at once. */
+/** Bytes after which entries that came together go into another run; a run is read or dropped as a whole. */
 export const MAX_RUN_BYTES = 32 * 1024;
 
 /** Where the run that begins at `entries[from]` ends, and its bytes. */
@@ -100,7 +100,7 @@ export class EntryRun {
     return this.first + this.count - 1;
   }
 
-  /** What it holds in memory, its entries not yet being objects. */
+  /** Bytes that the run takes in memory, in its encoded form. */
   get bytes(): number {
     return this.#end - this.#start;
   }

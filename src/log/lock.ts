@@ -9,7 +9,10 @@ import { giveToOwner } from '../ops/files.ts';
 const MAX_SOCKET_PATH_BYTES = 100;
 const SETTLE_MS = 50;
 
-/** How the socket is reached. Its server removes it by this name: that has to stay until the server is closed. */
+/**
+ * The path of the socket. The server removes the socket by this path, so it has to stay valid until the server is
+ * closed.
+ */
 interface SocketName {
   readonly path: string;
   free(): Promise<void>;
@@ -78,8 +81,8 @@ function listen(path: string): Promise<Server | undefined> {
       else
         reject(new SyncerError('DATA_DIR', `can't lock: ${error.message}`, {}, { cause: error }));
     });
-    // All may connect who may enter the directory: of the lock that root holds the service would see no more than a dead
-    // one's, and take it.
+    // Anybody who may enter the directory may connect: else the service would mistake a lock that root holds for that
+    // of a dead process, and take it.
     server.listen({ path, readableAll: true, writableAll: true }, () => resolve(server));
   });
 }

@@ -28,7 +28,7 @@ export class LogTerms {
     return this.#runs.at(-1)?.term ?? this.#base.term;
   }
 
-  /** A copy that can go its own way. */
+  /** Returns an independent copy. */
   clone(): LogTerms {
     const copy = new LogTerms(this.#base);
     copy.#last = this.#last;
@@ -48,7 +48,10 @@ export class LogTerms {
     return this.#runs[this.#firstRun(run => run.term >= term)]?.first ?? this.#last + 1;
   }
 
-  /** Where the first run is that `isFound`, which is so for all behind it; their number when there is none. */
+  /**
+   * Finds the first run for which `isFound` holds, as it must for all later ones; the number of runs when there is
+   * none.
+   */
   #firstRun(isFound: (run: { first: number; term: number }) => boolean): number {
     let low = 0;
     let high = this.#runs.length;

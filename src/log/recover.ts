@@ -10,10 +10,10 @@ import { readSegmentCluster, scanSegment, wasDurable } from './segment-scan.ts';
 
 const SEGMENT_NAME = /^(\d{16})\.log$/;
 
-/** What the segments hold. */
+/** The contents of the log, as read from its segments. */
 export interface LogContents {
   readonly segments: Segment[];
-  /** What a reset has replaced, and a crash has kept from being removed. */
+  /** Segments that a reset has replaced, and a crash has kept from being removed. */
   readonly replaced: readonly Segment[];
   readonly marks: EntryMarks;
   readonly terms: LogTerms;

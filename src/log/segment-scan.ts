@@ -74,8 +74,8 @@ export async function scanSegment(
 }
 
 /**
- * Whether bytes from `damagedAt` on had been durable: a later batch record says how far the segment had
- * been fsynced when it was written. If so they are damaged; if not, a crash cut off a write.
+ * Returns true when bytes from `damagedAt` on had been durable: a later batch record says how far the segment had been
+ * fsynced when it was written. If so they are damaged; if not, a crash cut off a write.
  */
 export async function wasDurable(file: FileHandle, damagedAt: number): Promise<boolean> {
   const { size } = await file.stat();

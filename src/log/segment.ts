@@ -9,7 +9,7 @@ export interface Segment {
   readonly path: string;
   /** Made before its first write. */
   file: FileHandle | undefined;
-  /** Its first write, which ends with term and vote, is on disk, so that those before it may go. */
+  /** True when the segment's first write, which ends with term and vote, is on disk, so that earlier segments may go. */
   isDurable: boolean;
   /** The entry before the first one of this segment. */
   readonly base: Position;

@@ -18,7 +18,10 @@ import { WriteBuffer } from './write-buffer.ts';
  */
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
-/** Newest entries in memory. What the destination is further behind than this is read from disk, which costs little. */
+/**
+ * Bytes of the newest entries kept in memory. Older ones that the destination needs are read from disk, which costs
+ * little.
+ */
 const CACHE_BYTES = 8 * 1024 * 1024;
 const MAX_READ_BYTES = 1024 * 1024;
 /** Without another write for so long, a commit index is written alone. */
@@ -185,8 +188,8 @@ export class SegmentedLog {
   }
 
   /**
-   * What was known to be committed when the source died is all that a promotion may bring, also after this process was
-   * killed. The next write has it, but there may be none.
+   * Writes the commit index when no other write, which would carry it, comes soon. A promotion may apply only entries
+   * known to be committed when the source died, also after this process was killed.
    */
   #writeCommitWhenIdle(): void {
     this.#commitTimer ??= setTimeout(() => {
@@ -197,7 +200,7 @@ export class SegmentedLog {
         return;
       }
       this.#needsWrite = true;
-      // The log takes no more then: whoever uses it next is told why.
+      // After a failure the log takes no more writes: the next caller gets the error.
       this.sync().catch(() => undefined);
     }, COMMIT_IDLE_MS).unref();
   }
@@ -232,7 +235,7 @@ export class SegmentedLog {
     }
     const cached = this.#cache.read(from, last, maxBytes);
     if (cached !== undefined) return cached;
-    // What is in memory may not be on disk yet: the next read takes it from there.
+    // Cached entries may not be on disk yet: stop before them, and the next read takes them from the cache.
     const firstCached = this.#cache.firstIndex ?? last + 1;
     return await this.#readFromDisk(from, Math.min(last, firstCached - 1), maxBytes);
   }
@@ -253,7 +256,10 @@ export class SegmentedLog {
     await removeSegments(dropped);
   }
 
-  /** Starts a new segment, so that the current one can be freed: a log at its size limit gets no append that would. */
+  /**
+   * Starts a new segment, so that the full one can be freed: a log at its size limit gets no append that would start
+   * one.
+   */
   async #leaveFullSegment(): Promise<void> {
     const { number, sizeBytes } = this.#current;
     const isFull = sizeBytes >= (this.#options.segmentBytes ?? SEGMENT_BYTES);
@@ -422,8 +428,8 @@ export class SegmentedLog {
 }
 
 /**
- * The newest first: what a crash leaves is then the log as it once was, and recovery sees that what follows does not join
- * on. A segment whose predecessor is gone may hold entries that replace some before its base.
+ * Removes segments, the newest first: a crash then leaves the log as it once was, and recovery sees that what follows
+ * does not join on. A segment whose predecessor is gone may hold entries that replace some before its base.
  */
 async function removeSegments(segments: readonly Segment[]): Promise<void> {
   try {

@@ -47,7 +47,7 @@ export class WriteBuffer {
     return buffers;
   }
 
-  /** What was taken last is on disk. */
+  /** Notes that the buffers taken last are on disk. */
   written(): void {
     this.#taken = 0;
   }

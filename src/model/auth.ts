@@ -1,7 +1,7 @@
 import type { ByteString } from './bytes.ts';
 import type { AuthState, User } from './changes.ts';
 
-/** What a user or a role takes in the map that holds all of them, roughly. */
+/** Approximate bytes of one user or role in the map that holds all of them. */
 const NAME_BYTES = 64;
 
 /** A new auth store: off, nobody in it, revision 1 (auth/store.go NewAuthStore). */
@@ -12,7 +12,7 @@ export const NEW_AUTH_STATE: AuthState = {
   roles: new Map(),
 };
 
-/** Bytes that each change of a user or a role takes, roughly: it makes the maps anew. */
+/** Estimates the bytes that each change of a user or a role allocates: a change copies the maps. */
 export function authBytes({ users, roles }: AuthState): number {
   return NAME_BYTES * (users.size + roles.size);
 }

@@ -13,8 +13,8 @@ export type ByteString = string & { readonly [byteString]: true };
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
 /**
- * Zeros, in memory of their own: for what may be a password. V8 keeps arrays of up to 64 bytes among its objects, and
- * when such an array is sliced or given away, a copy of it stays there.
+ * Allocates zeroed bytes outside V8's heap, for data that may be a password. V8 keeps arrays of up to 64 bytes on its
+ * heap, and when such an array is sliced or given away, a copy stays on the heap.
  */
 export function bytesOutsideOfHeap(length: number): Uint8Array {
   return new Uint8Array(new ArrayBuffer(length));
@@ -48,12 +48,12 @@ export function toByteString(bytes: Uint8Array): ByteString {
   ) as ByteString;
 }
 
-/** `bytes[start..end)` as a byte string. For what is done for every entry: it makes no view of the bytes first. */
+/** `bytes[start..end)` as a byte string. For code that runs for every entry: it creates no view of the bytes first. */
 export function sliceToByteString(bytes: Uint8Array, start: number, end: number): ByteString {
   return latin1Slice.call(bytes, start, end) as ByteString;
 }
 
-/** Node's own, which Buffer.toString calls; it takes any Uint8Array. */
+/** The Node function that Buffer.toString calls; it takes any Uint8Array. */
 const { latin1Slice } = Buffer.prototype as unknown as {
   readonly latin1Slice: (this: Uint8Array, start: number, end: number) => string;
 };

@@ -1,8 +1,8 @@
 import type { ByteString } from './bytes.ts';
 
 /*
- * Room `model`: what all others speak of, keys, leases, users and what changes them, as etcd has them. Pure: types and small helpers,
- * no file, socket or clock. It imports nobody.
+ * Room `model`: the types that all other rooms share: keys, leases, users and their changes, as etcd has them. Pure:
+ * types and small helpers, no file, socket or clock. It imports no other room.
  */
 
 /** The newest record of a live key. Revisions and version are safe integers. */
@@ -76,7 +76,7 @@ export interface MembershipState {
 }
 
 /**
- * What `applyEntry` reads: the state after the entries resolved so far. Synchronous by design: apply is pure and
+ * The state after the entries resolved so far, as `applyEntry` reads it. Synchronous by design: apply is pure and
  * sequential.
  */
 export interface StateReader {
@@ -95,24 +95,24 @@ export interface StateReader {
     start: ByteString,
     end: ByteString | undefined,
   ): Iterable<readonly [ByteString, KeyRecord]>;
-  /** Live keys of a range without their records: what a delete has to know. */
+  /** Live keys of a range without their records, which a delete does not need. */
   liveKeys(start: ByteString, end: ByteString | undefined): readonly ByteString[];
   getLease(id: bigint): LeaseRecord | undefined;
   /**
-   * Whether the lessor's map binds the key to the lease: a record can name a lease that is long gone, and is bound to
-   * nothing then.
+   * True when the lessor's map binds the key to the lease. A record can name a lease that is long gone; its key is then
+   * bound to nothing.
    */
   isAttached(id: bigint, key: ByteString): boolean;
   /** Keys attached to the lease, ascending by bytes (the lessor's map, not the records' lease fields). */
   scanAttachments(id: bigint): Iterable<ByteString>;
-  /** Those of them that are live, ascending by bytes. */
+  /** The live keys attached to the lease, ascending by bytes. */
   liveKeysOf(id: bigint): readonly ByteString[];
 }
 
 /**
- * One change to the state, in execution order. `put` and `delete` also take the key off `previousLease`, and `put` binds it to
- * that of its record (mvcc storeTxnWrite). `delete-keys` stands for very many deletes, ascending by bytes: an entry can delete a
- * million keys, and whoever handles them holds this one list.
+ * One change to the state, in execution order. `put` and `delete` also take the key off `previousLease`, and `put`
+ * binds it to the lease of its record (mvcc storeTxnWrite). `delete-keys` stands for very many deletes, ascending by
+ * bytes: an entry can delete a million keys, and all code that handles them shares this one list.
  */
 export type Change =
   | {
@@ -125,7 +125,7 @@ export type Change =
   | {
       readonly kind: 'delete-keys';
       readonly keys: readonly ByteString[];
-      /** All of them were bound to it; undefined = they were bound to any. */
+      /** The lease that all the keys were bound to; undefined = each may have had any lease. */
       readonly previousLease?: bigint;
     }
   | { readonly kind: 'revision'; readonly revision: number }
@@ -137,7 +137,7 @@ export type Change =
   | { readonly kind: 'alarms'; readonly alarms: AlarmState }
   | { readonly kind: 'membership'; readonly membership: MembershipState };
 
-/** What an auth entry did, for the destination. Passwords are masked by `describe`. */
+/** The change that an auth entry made, to be repeated at the destination. Passwords are masked by `describe`. */
 export type AuthMutation =
   | { readonly kind: 'enable' }
   | { readonly kind: 'disable' }
@@ -161,9 +161,9 @@ export type AuthMutation =
     };
 
 /**
- * What an entry did. `refused` changed nothing (reason is etcd's error in a few words);
- * `none` is an entry that changes nothing by nature; `left-out` changed keys of the v2 API, which are not replicated; `ambiguous` names the readings, the changes are
- * those of a member that did not propose it.
+ * The result of applying an entry. `refused` changed nothing (reason is etcd's error in a few words); `none` is an
+ * entry that changes nothing by nature; `left-out` changed keys of the v2 API, which are not replicated; `ambiguous`
+ * names the possible readings, and the changes are those of a member that did not propose the entry.
  */
 export type Outcome =
   | { readonly kind: 'applied' }
@@ -181,13 +181,13 @@ export interface Applied {
    */
   readonly range?: { readonly start: ByteString; readonly end: ByteString | undefined };
   /**
-   * Of an ambiguous entry: what it may have done, the one taken first, each named by the first reading that has it
-   * so; a crash is left out.
+   * The possible results of an ambiguous entry, the chosen one first. Each is named after the first reading that gives
+   * it; a reading that ends in a crash is left out.
    */
   readonly alternatives?: readonly Alternative[];
 }
 
-/** What an entry did by one reading. */
+/** The result of an entry under one reading. */
 export interface Alternative {
   readonly reading: string;
   readonly applied: Applied;

@@ -1,7 +1,7 @@
 import type { ByteString } from './bytes.ts';
 import type { KeyHead, StateReader } from './changes.ts';
 
-/** From so many on, keys are read in turns of the event loop and deleted by one change: some 10 ms. */
+/** From this many keys on (some 10 ms of work), keys are read over turns of the event loop and deleted by one change. */
 export const MANY_KEYS = 2_000;
 
 type Bound = Pick<StateReader, 'isAttached'>;
@@ -12,7 +12,7 @@ export function attachedLease(state: Bound, key: ByteString, record: KeyHead | u
   return state.isAttached(record.lease, key) ? record.lease : 0n;
 }
 
-/** The live keys in [start, end), read one by one: what `StateReader.liveKeys` gives at once. */
+/** Yields the live keys in [start, end) one by one; `StateReader.liveKeys` returns them all at once. */
 export function* liveKeysIn(
   state: Pick<StateReader, 'scanKeys'>,
   start: ByteString,
@@ -21,7 +21,7 @@ export function* liveKeysIn(
   for (const [key] of state.scanKeys(start, end)) yield key;
 }
 
-/** Those of `keys` that are live, read one by one: with a lease's keys, what `StateReader.liveKeysOf` gives at once. */
+/** Yields the live keys among `keys` one by one; for a lease, `StateReader.liveKeysOf` returns them all at once. */
 export function* liveKeysAmong(
   state: Pick<StateReader, 'getKeyHead'>,
   keys: Iterable<ByteString>,
@@ -29,7 +29,7 @@ export function* liveKeysAmong(
   for (const key of keys) if (state.getKeyHead(key) !== undefined) yield key;
 }
 
-/** Whether a key is in a list that ascends, looked up by halves. */
+/** Returns true when the key is in the ascending list, by binary search. */
 export function isAmong(keys: readonly ByteString[], key: ByteString): boolean {
   let low = 0;
   let high = keys.length;

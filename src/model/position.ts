@@ -7,7 +7,7 @@ export function isSourceKind(value: unknown): value is SourceKind {
   return SOURCE_KINDS.some(kind => kind === value);
 }
 
-/** Names a step in the history of a source: of etcd's log an entry. */
+/** Names a step in the history of a source; in etcd's log, that is an entry. */
 export interface Position {
   readonly index: number;
   readonly term: number;
@@ -17,6 +17,6 @@ export interface Position {
 export interface Step extends Position {
   /** Kind of request, as raftpb.EntryType numbers them. */
   readonly type: number;
-  /** The request as the source keeps it, which may have an ID: see entryId. Empty where a source tells results alone. */
+  /** The request as the source keeps it, which may have an ID: see entryId. Empty when a source reports only results. */
   readonly data: Uint8Array;
 }

@@ -10,8 +10,8 @@ export interface KeyRange {
 export const FROM_KEY = '\0' as ByteString;
 
 /**
- * What a key and range_end of a request mean (apply mkGteRange, mvcc index): no end = the single key,
- * one zero byte = all keys from `key` on, else [key, end). Undefined when it can match nothing.
+ * Returns the range that a request's key and range_end stand for (apply mkGteRange, mvcc index): no end = the single
+ * key, one zero byte = all keys from `key` on, else [key, end). Undefined when it can match nothing.
  */
 export function requestRange(key: ByteString, rangeEnd: ByteString): KeyRange | undefined {
   if (rangeEnd === '') return { start: key, end: successor(key) };

@@ -8,7 +8,7 @@ export function compareVersions(a: string, b: string): number {
   return 0;
 }
 
-/** Major, minor and patch; NaN for what is no number. */
+/** Major, minor and patch; NaN for a part that is not a number. */
 export function numbersOf(version: string): number[] {
   return version.split(/[.+-]/).map(part => Number.parseInt(part, 10));
 }

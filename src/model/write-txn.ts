@@ -3,7 +3,7 @@ import type { Change, KeyHead, KeyRecord, StateReader } from './changes.ts';
 import { attachedLease, isAmong, MANY_KEYS } from './live-keys.ts';
 import { successor } from './ranges.ts';
 
-/** What a transaction has made of a key. */
+/** The state of a key after a transaction has written to it. */
 interface Written {
   /** undefined = deleted. */
   readonly record: KeyRecord | undefined;
@@ -12,7 +12,7 @@ interface Written {
 
 const DELETED: Written = { record: undefined, attached: 0n };
 
-/** What a put makes of a key's record (mvcc storeTxnWrite put). */
+/** Returns a key's record after a put (mvcc storeTxnWrite put). */
 export function putRecord(
   before: KeyHead | undefined,
   revision: number,
@@ -38,10 +38,10 @@ export class WriteTxn {
   readonly #revision: number;
   readonly #changes: Change[] = [];
   readonly #written = new Map<ByteString, Written>();
-  /** Very many keys deleted at once; what is in `#written` came after them. */
+  /** Long lists of keys, each deleted at once; the writes in `#written` came after them. */
   readonly #deleted: (readonly ByteString[])[] = [];
 
-  /** @param revision that it makes; the next one unless given */
+  /** @param revision the revision that the transaction creates; the next one unless given */
   constructor(state: StateReader, revision = state.revision + 1) {
     this.state = state;
     this.#revision = revision;
@@ -52,7 +52,7 @@ export class WriteTxn {
     return written === undefined ? this.state.getKey(key) : written.record;
   }
 
-  /** @param revision that the key says it was written at; the transaction's unless given */
+  /** @param revision the revision stored in the key's record; the transaction's unless given */
   put(key: ByteString, value: Uint8Array, lease: bigint, revision = this.#revision): void {
     const before = this.#head(key);
     const previousLease = this.#attached(key, before);
@@ -97,7 +97,7 @@ export class WriteTxn {
     return this.#changes;
   }
 
-  /** undefined = nothing. */
+  /** Returns the transaction's last write to the key; undefined = it has not written to it. */
   #writtenTo(key: ByteString): Written | undefined {
     const written = this.#written.get(key);
     if (written !== undefined || this.#deleted.length === 0) return written;

@@ -60,7 +60,7 @@ export class Generations {
     await this.#remove(index => index !== keep);
   }
 
-  /** Deletes those of snapshots that the current one, which stands at `index`, has passed. */
+  /** Deletes the generations that began at or before `index`, where the current one stands; the current one stays. */
   async removePassed(index: number): Promise<void> {
     await this.#remove(began => began <= index);
   }

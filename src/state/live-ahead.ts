@@ -7,7 +7,7 @@ import type { TableReader } from './state-tables.ts';
 /** Live keys of the state that an entry deletes, in their order. */
 interface Wanted {
   readonly name: string;
-  /** @param after the last one that is known; undefined = from the first on */
+  /** @param after the last key read so far; undefined = from the first on */
   readonly from: (after: ByteString | undefined) => Iterable<ByteString>;
 }
 
@@ -25,19 +25,20 @@ export class ManyKeys extends Error {
 }
 
 /**
- * The live keys that an entry deletes. What an entry does is decided in one go; where that takes very many keys, they
- * are read before it, in as many turns as it takes. A source's prefix delete of 100,000 keys is one entry.
+ * Reads the live keys that an entry deletes. An entry is applied in one go; where it needs very many keys, they are
+ * read beforehand, over as many turns of the event loop as it takes. A source's prefix delete of 100,000 keys is one
+ * entry.
  */
 export class LiveAhead {
   readonly #reader: TableReader;
   readonly #held = new Map<string, readonly ByteString[]>();
 
-  /** @param reader must not be moved on between `read` and what is decided by it, up to `forget` */
+  /** @param reader must not advance from `read` until the entry is applied and `forget` is called */
   constructor(reader: TableReader) {
     this.#reader = reader;
   }
 
-  /** As `StateReader.liveKeys`. Throws ManyKeys. */
+  /** Implements `StateReader.liveKeys`. Throws ManyKeys. */
   inRange(start: ByteString, end: ByteString | undefined): readonly ByteString[] {
     const reader = this.#reader;
     return this.#all({
@@ -46,7 +47,7 @@ export class LiveAhead {
     });
   }
 
-  /** As `StateReader.liveKeysOf`. Throws ManyKeys. */
+  /** Implements `StateReader.liveKeysOf`. Throws ManyKeys. */
   ofLease(id: bigint): readonly ByteString[] {
     const reader = this.#reader;
     return this.#all({
@@ -58,14 +59,14 @@ export class LiveAhead {
     });
   }
 
-  /** Reads them in turns, and holds them until `forget`. */
+  /** Reads the keys over several turns of the event loop, and holds them until `forget`. */
   async read({ wanted }: ManyKeys): Promise<void> {
     const live: ByteString[] = [];
     while (take(wanted.from(live.at(-1)), live)) await yieldTurn();
     this.#held.set(wanted.name, live);
   }
 
-  /** The state has moved on. */
+  /** Drops the keys that were read, because the state has moved on. */
   forget(): void {
     if (this.#held.size > 0) this.#held.clear();
   }
@@ -79,7 +80,7 @@ export class LiveAhead {
   }
 }
 
-/** Adds a piece of them; true when there may be more. */
+/** Adds up to MANY_KEYS keys to `live`; true when there may be more. */
 function take(keys: Iterable<ByteString>, live: ByteString[]): boolean {
   const full = live.length + MANY_KEYS;
   for (const key of keys) {

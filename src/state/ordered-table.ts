@@ -37,12 +37,12 @@ export class OrderedTable {
     this.#db = db;
   }
 
-  /** Its file was closed and opened again. */
+  /** Takes the new handle after the file was closed and opened again. */
   reopened(db: Database<Buffer, ByteString>): void {
     this.#db = db;
   }
 
-  /** Records, about: keys that share a group count as one. */
+  /** Approximate number of keys: those that share a group count as one. */
   get count(): number {
     return (this.#db.getStats() as { entryCount: number }).entryCount;
   }
@@ -53,13 +53,13 @@ export class OrderedTable {
     return this.#group(key).find(([held]) => held === suffix)?.[1];
   }
 
-  /** What `read` makes of the bytes under the key, which are its own only until the next look into a table. */
+  /** Passes the key's bytes to `read` and returns its result; the bytes are valid only until the next read of a table. */
   peek<T>(key: ByteString, read: (bytes: Buffer) => T): T | undefined {
     const bytes =
       key.length <= PLAIN_KEY_BYTES ? this.#db.getBinaryFast(toKey(key)) : this.get(key);
     if (bytes === undefined) return undefined;
     if (Buffer.isBuffer(bytes)) return read(bytes);
-    // lmdb gives one of more than 16 MiB as it lies in its file.
+    // lmdb returns a value of more than 16 MiB as a plain view of its file, not as a Buffer.
     const { buffer, byteOffset, byteLength } = bytes as Uint8Array<ArrayBuffer>;
     return read(Buffer.from(buffer, byteOffset, byteLength));
   }

@@ -26,7 +26,7 @@ interface Cell<Value> {
 /** Changes that are dropped in one turn of the event loop. */
 const MOST_IN_A_TURN = 20_000;
 
-/** What the overlay needs of the table below it. */
+/** The reads that the overlay needs from the table below it. */
 export interface BaseTable<Value, Head = Value> {
   get(key: ByteString): Value | undefined;
   /** A part of the value, if that is cheaper. */
@@ -45,7 +45,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
 {
   readonly #base: BaseTable<Value, Head>;
   readonly #keyOf: (row: ByteString) => ByteString;
-  /** The last change of each key; those of `#deletes` are before it. */
+  /** The last change of each key; it is newer than any delete of the key in `#deletes`. */
   readonly #cells = new Map<ByteString, Cell<Value>>();
   /** Keys that were deleted at once, oldest first: in the table below they do not count. */
   readonly #deletes: (readonly ByteString[])[] = [];
@@ -57,13 +57,13 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   #unordered: ByteString[] = [];
   #bytes = 0;
 
-  /** @param keyOf what `deleteKeys` is told of a row; the row's own key unless given */
+  /** @param keyOf maps a row's key to the key by which `deleteKeys` names it; the row's own key unless given */
   constructor(base: BaseTable<Value, Head>, keyOf = (row: ByteString): ByteString => row) {
     this.#base = base;
     this.#keyOf = keyOf;
   }
 
-  /** What the pending changes take, also those that later ones have replaced. */
+  /** Bytes of the pending changes, including those that later ones have replaced. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -85,7 +85,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     return this.#isDeleted(key) ? undefined : this.#base.head(key);
   }
 
-  /** `bytes` is what the value takes, for the bound on memory. */
+  /** `bytes` is the size of the value, for the bound on memory. */
   set(key: ByteString, value: Value | undefined, index: number, bytes: number): void {
     const cost = bytes + key.length + CELL_BYTES;
     const cell: Cell<Value> = { key, value, index, bytes: cost, next: undefined };
@@ -98,9 +98,9 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   }
 
   /**
-   * Removes very many keys at once: their list is all that it takes, and a look for a key goes through it by halves.
+   * Removes very many keys at once: only their list is stored, and a lookup goes through it by binary search.
    *
-   * @param keys ascending. `bytes` is what they take
+   * @param keys ascending. `bytes` is their size in memory
    */
   deleteKeys(keys: readonly ByteString[], index: number, bytes: number): void {
     const cell: Cell<Value> = { key: keys, value: undefined, index, bytes, next: undefined };
@@ -132,9 +132,9 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   }
 
   /**
-   * The same write by write, where they are very many.
+   * Yields the writes of `writeTo` one by one, for when they are very many.
    *
-   * @param deletes what goes with keys that were deleted at once; nothing where another table sees to it
+   * @param deletes gives the writes for keys that were deleted at once; none where another table sees to them
    */
   *toWrites(
     table: TableName,
@@ -189,7 +189,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     if (value !== undefined) yield [key, value];
   }
 
-  /** Whether a row that has no cell is deleted. */
+  /** Returns true when a row that has no cell was removed by `deleteKeys`. */
   #isDeleted(row: ByteString): boolean {
     return this.#deletes.length > 0 && this.#deletes.some(keys => isAmong(keys, this.#keyOf(row)));
   }
@@ -202,7 +202,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   /** Notes the key of an existing cell. */
   #addKey(key: ByteString): void {
     this.#unordered.push(key);
-    // Without scans nobody else takes away keys whose changes were dropped.
+    // Without scans nothing else removes the keys whose changes were dropped.
     if (this.#unordered.length > 2 * this.#cells.size + MIN_UNORDERED) {
       const live = new Set(this.#unordered.filter(held => this.#cells.has(held)));
       this.#unordered = [...live];

@@ -11,7 +11,7 @@ const LEASE_AT = 18;
 const KEY_FIELDS_BYTES = 26;
 const LEASE_BYTES = 16;
 
-/** @param room what it is written into when it is large enough; for whoever has done with it before the next one */
+/** @param room a buffer to reuse if it is large enough; the caller must be done with the result before the next call */
 export function encodeKeyRecord(record: KeyRecord, room?: Buffer): Buffer {
   const length = KEY_FIELDS_BYTES + record.value.length;
   const bytes =
@@ -28,7 +28,7 @@ export function encodeKeyRecord(record: KeyRecord, room?: Buffer): Buffer {
   return bytes;
 }
 
-/** What writeUIntBE does, without its checks of arguments that can't be wrong: they cost more than the writing. */
+/** Writes like writeUIntBE, without its checks of arguments that can't be wrong: they cost more than the writing. */
 function putUint48(bytes: Buffer, at: number, value: number): void {
   const high = Math.floor(value / 2 ** 32);
   if (high > 0xffff) throw new RangeError(`${value} does not fit into 48 bits`);

@@ -4,19 +4,19 @@ import { SyncerError } from '../ops/errors.ts';
 const TABLE_NAMES = ['key', 'lease', 'attachment'] as const;
 export type TableName = (typeof TABLE_NAMES)[number];
 
-/** What a table is to hold under a key; undefined = nothing. */
+/** One write to a table; `value` undefined = the key is removed. */
 export interface TableWrite {
   readonly table: TableName;
   readonly key: ByteString;
   readonly value: Buffer | undefined;
 }
 
-/** A row of the small values. */
+/** A row of the meta table, which holds the small values of the state. */
 export type MetaRow = readonly [name: string, text: string];
 
 /**
- * A piece of what is written in several transactions, as it is noted before, or the record that commits the pieces.
- * Writing it once more changes nothing.
+ * A redo record of a write that takes several transactions: one of its pieces, stored before it is applied, or the
+ * record that commits the pieces. Applying it again changes nothing.
  */
 export interface Redo {
   readonly rows: readonly MetaRow[];
@@ -48,10 +48,10 @@ export function* inPieces(writes: Iterable<TableWrite>): Generator<TableWrite[]>
   if (piece.length > 0) yield piece;
 }
 
-/** Under which name the commit record is noted, after all pieces: without it they count for nothing. */
+/** Name of the commit record, which is stored after all pieces: without it they count for nothing. */
 export const REDO_COMMIT = 'redo';
 
-/** Under which name a piece is noted; the first is 1. */
+/** Name under which a piece is stored; the first is 1. */
 export function redoName(piece: number): string {
   return `redo/${piece}`;
 }

@@ -26,7 +26,7 @@ export async function checkStateFile(dir: string): Promise<void> {
       file: path,
     });
   }
-  // As lmdb will open it: a file that may not be written is no damage.
+  // Opened for writing, as lmdb will do, so that a file that may not be written is not reported as damaged.
   await using file = await open(path, 'r+');
   const pageSize = await metaPageSize(file, 0);
   if (pageSize === undefined || (await metaPageSize(file, pageSize)) !== pageSize) {
@@ -62,7 +62,7 @@ async function recordedSize(dir: string): Promise<number> {
   }
 }
 
-/** The page size that a meta page names; undefined when it is none. */
+/** The page size that a meta page names; undefined when there is no valid meta page at `at`. */
 async function metaPageSize(
   file: Awaited<ReturnType<typeof open>>,
   at: number,

@@ -20,8 +20,8 @@ import {
 import { type Meta, Store } from './store.ts';
 
 /*
- * Room `state`: what the source held at a position, durable up to what the destination has, beyond that in memory. Read this file,
- * then store.ts. It takes changes and does not ask where they come from.
+ * Room `state`: the source's data at a position, durable as far as the destination has it, beyond that in memory. Read
+ * this file, then store.ts. It takes changes and does not ask where they come from.
  */
 
 interface OverlayTables extends Tables {
@@ -36,7 +36,7 @@ interface Confirmation {
   readonly checkpointIndex: number;
 }
 
-/** What changes the tables; the other changes are of the small values. */
+/** A change to the tables; the other changes affect only the small values of Meta. */
 type TableChange = Exclude<
   Change,
   { readonly kind: 'revision' | 'compact' | 'auth' | 'alarms' | 'membership' }
@@ -44,9 +44,9 @@ type TableChange = Exclude<
 
 /** Changes that go into the store in one turn of the event loop. */
 const MOST_IN_A_TURN = 20_000;
-/** What a key takes beside its bytes. */
+/** Bytes that a key takes in memory beyond its length. */
 const KEY_BYTES = 24;
-/** Most records fit; a larger one gets room of its own. */
+/** Size of the buffer that records are encoded into. Most fit; a larger record gets a buffer of its own. */
 const ROOM_BYTES = 16 * 1024;
 
 /**
@@ -62,7 +62,7 @@ export class State extends TableReader {
   readonly #overlay: OverlayTables;
   /** The small values after each entry that is not in the store yet. */
   readonly #metas: Meta[] = [];
-  /** What was asked to be confirmed. */
+  /** The highest confirmation that was asked for so far. */
   #wanted: Confirmation = { index: 0, checkpointIndex: 0 };
   readonly #current: { meta: Meta };
   /** Bytes of users and roles in `#metas`, each as often as they have changed. */
@@ -71,10 +71,10 @@ export class State extends TableReader {
   #durable: Position;
   #flushing = false;
   readonly #liveAhead = new LiveAhead(this);
-  /** Where records are put together one after the other: the store copies each at once. */
+  /** The buffer into which records are encoded one after the other: the store copies each at once. */
   readonly #room = Buffer.allocUnsafeSlow(ROOM_BYTES);
 
-  /** What is confirmed only: the state that the destination holds. */
+  /** Reads only the confirmed entries: the state that the destination holds. */
   readonly confirmedReader: TableReader;
 
   private constructor(
@@ -105,12 +105,12 @@ export class State extends TableReader {
   /**
    * Opens or creates the state of a source in `dir`. Errors: STATE_FORMAT, STATE_DAMAGED, SOURCE_CLUSTER_MISMATCH.
    *
-   * @param kind of the source whose positions it is to have; undefined = as it is
+   * @param kind the kind of source whose positions the state is to have; undefined = whichever it has
    */
   static async open(dir: string, clusterId: bigint, kind?: SourceKind): Promise<State> {
     const generations = await Generations.open(dir);
     const store = await Store.open(generations.currentDir, clusterId, kind);
-    // A crash may have left the one before, as large as this one.
+    // A crash may have left the previous generation, which is as large as this one.
     await generations.removePassed(store.meta.position.index);
     return new State(store, generations, clusterId, kind);
   }
@@ -156,7 +156,7 @@ export class State extends TableReader {
     return this.#liveAhead.ofLease(id);
   }
 
-  /** Reads what was too much to be read at once, in turns of the event loop; it is there until the next `advance`. */
+  /** Reads the keys of a ManyKeys error over several turns of the event loop, and keeps them until the next `advance`. */
   async readAhead(keys: ManyKeys): Promise<void> {
     await this.#liveAhead.read(keys);
   }
@@ -219,8 +219,8 @@ export class State extends TableReader {
 
   /**
    * Opens the store in which the state of the snapshot at `index` is, or is to be loaded: it is complete when
-   * its position is that index, else empty. The caller hands it to `switchTo` or `leaveGeneration`. Errors: INTERNAL when
-   * it is the current one and has gone on since, for it would be loaded over.
+   * its position is that index, else empty. The caller hands it to `switchTo` or `leaveGeneration`. Errors: INTERNAL
+   * when that is the current store and it has advanced since, for the load would overwrite it.
    */
   async openGeneration(index: number): Promise<Store> {
     const dir = this.#generations.dirOf(index);
@@ -231,7 +231,7 @@ export class State extends TableReader {
     await this.#generations.removeOthers(index);
     const store = await Store.open(dir, this.#clusterId, this.#kind);
     if (store.meta.position.index === index || store.isEmpty) return store;
-    // What is left of a load that broke off may be of another file: two of 3.4 can stand at one index.
+    // The remains of a load that broke off may be from another file: two 3.4 snapshots can have the same index.
     await store.close();
     await this.#generations.removeOthers();
     return await Store.open(dir, this.#clusterId, this.#kind);
@@ -266,7 +266,7 @@ export class State extends TableReader {
     await this.#generations.removeOthers();
   }
 
-  /** What a copy takes on the disk. Errors: those of the file system. */
+  /** Bytes that a copy takes on the disk. Errors: those of the file system. */
   async copyBytes(): Promise<number> {
     return await this.#store.copyBytes();
   }
@@ -280,8 +280,8 @@ export class State extends TableReader {
   }
 
   /**
-   * The entry at which a copy of a state stands, which lies in `dir` as its file. Errors: STATE_DAMAGED, STATE_FORMAT,
-   * SOURCE_CLUSTER_MISMATCH, STATE_WRITE.
+   * Returns the index of the last entry in the copy of a state whose file lies in `dir`. Errors: STATE_DAMAGED,
+   * STATE_FORMAT, SOURCE_CLUSTER_MISMATCH, STATE_WRITE.
    */
   async indexOfCopy(dir: string): Promise<number> {
     const copy = await Store.open(dir, this.#clusterId, this.#kind);
@@ -289,7 +289,10 @@ export class State extends TableReader {
     return copy.meta.position.index;
   }
 
-  /** Takes a copy that stands at entry `index`, newer than ours, for our own; nothing may be unconfirmed. Errors: as there. */
+  /**
+   * Makes a copy that stands at entry `index`, newer than ours, the state; nothing may be unconfirmed. Errors: those of
+   * `indexOfCopy`.
+   */
   async adoptCopy(dir: string, index: number): Promise<void> {
     const place = this.#generations.dirOf(index);
     try {
@@ -328,7 +331,7 @@ export class State extends TableReader {
         const { key, attachment } = this.#overlay;
         const bytes = change.keys.reduce((sum, { length }) => sum + length + KEY_BYTES, 0);
         key.deleteKeys(change.keys, index, bytes);
-        // The same list.
+        // Both tables share the list, so its bytes are counted once.
         attachment.deleteKeys(change.keys, index, 0);
         return;
       }
@@ -440,5 +443,5 @@ export class State extends TableReader {
 
 const PRESENT = Buffer.from(EMPTY_BYTES);
 
-/** What the destination has already waits in memory no longer than that to be confirmed. */
+/** Most bytes of changes that the destination already has and that wait in memory to be confirmed. */
 export const MAX_SILENT_BYTES = 8 * 1024 * 1024;

@@ -32,8 +32,9 @@ const FORMAT_VERSION = 1;
 /** Format of the state of a source that is not followed by its raft log: its positions are no entries. */
 const KINDS_FORMAT_VERSION = 2;
 /**
- * Address space for the file, twice what etcd advises as its largest database; beyond it lmdb maps anew. Begun small,
- * the library would double it again and again and keep every map: what is read through several counts several times.
+ * Address space for the file, twice what etcd advises as its largest database; beyond it lmdb maps anew. From a small
+ * start the library would double it again and again and keep every map: a page read through several maps counts several
+ * times as our memory.
  */
 const MAP_BYTES = 16 * 1024 ** 3;
 
@@ -95,7 +96,7 @@ export class Store {
   /**
    * Errors: STATE_FORMAT, STATE_DAMAGED, STATE_WRITE, SOURCE_CLUSTER_MISMATCH.
    *
-   * @param kind of the source whose positions it is to have; undefined = as it is
+   * @param kind the kind of source whose positions the store is to have; undefined = whichever it has
    */
   static async open(dir: string, clusterId: bigint, kind?: SourceKind): Promise<Store> {
     try {
@@ -109,7 +110,7 @@ export class Store {
     try {
       last = await readMeta(meta, clusterId, kind, dir);
     } catch (error) {
-      // Not behind a write that failed: lmdb would wait for its flush without end.
+      // Not closed after a failed write: lmdb would wait for its flush without end.
       if (error instanceof SyncerError) await env.close();
       throw error;
     }
@@ -128,7 +129,7 @@ export class Store {
     return store;
   }
 
-  /** What a learner has left stands at a revision as well as at an entry: a watch goes on behind it. */
+  /** Converts the position of a learner's state from an entry to its revision, after which a watch can go on. */
   async #countByRevisions(clusterId: bigint): Promise<void> {
     const { source = 'raft' } = JSON.parse(
       this.#meta.get('format') ?? '{}',
@@ -136,7 +137,7 @@ export class Store {
     if (source !== 'raft') return;
     const before = this.#last;
     const index = before.position.index === 0 ? 0 : before.revision;
-    // Of the checkpoint it is only known that there was one.
+    // The checkpoint's revision is not known, only whether there was a checkpoint.
     const checkpointIndex = Math.min(before.checkpointIndex, 1);
     const meta = { ...before, position: { index, term: 0 }, checkpointIndex };
     await this.#transaction(() => {
@@ -170,9 +171,10 @@ export class Store {
   }
 
   /**
-   * The same for so many writes that the event loop would stand still: in several transactions, each in a turn of its
-   * own. All are taken and noted before the first is done, and `open` ends what a crash has broken off. Until the last
-   * one, readers may find some of the writes beside the meta values from before. Errors: as of `commit`.
+   * Commits so many writes that one transaction would stall the event loop: in several, each in a turn of its own. All
+   * writes are stored as redo records before the first is applied, and `open` finishes what a crash has broken off.
+   * Until the last one, readers may find some of the writes beside the meta values from before. Errors: those of
+   * `commit`.
    */
   async commitInTurns(meta: Meta, writes: Iterable<TableWrite>): Promise<void> {
     let number = 1;
@@ -180,7 +182,7 @@ export class Store {
       await this.#note(redoName(number), { rows: [], writes: piece });
       number += 1;
     }
-    // From here on it will be done, if need be by the next open.
+    // From this record on the writes will be applied, if need be by the next open.
     await this.#note(REDO_COMMIT, { rows: metaRows(meta, this.#last), writes: [] });
     await this.#redo();
     this.#last = meta;
@@ -193,7 +195,7 @@ export class Store {
   }
 
   /**
-   * Does what is noted, which changes nothing where it is done already. False when there was nothing to be done.
+   * Applies the redo records, which changes nothing where they were applied before. False when none were committed.
    * Errors: STATE_DAMAGED, STATE_WRITE.
    */
   async #redo(): Promise<boolean> {
@@ -255,7 +257,7 @@ export class Store {
     }
   }
 
-  /** What a copy takes on the disk. Errors: those of the file system. */
+  /** Bytes that a copy takes on the disk. Errors: those of the file system. */
   async copyBytes(): Promise<number> {
     return (await stat(join(this.#dir, 'data.mdb'))).size;
   }
@@ -298,8 +300,8 @@ export class Store {
   }
 
   /**
-   * Gives back the memory that the file is mapped into: whatever is read stays there, and counts as ours. For a store
-   * that only its caller uses, on a long way through the whole of it: nothing may be asked of the tables meanwhile.
+   * Gives back the memory that the file is mapped into: every page that was read stays mapped, and counts as ours. For
+   * a caller that alone uses the store and reads through all of it: the tables must not be used meanwhile.
    * Errors: STATE_WRITE, STATE_DAMAGED, after which the store takes no more.
    */
   async relieve(): Promise<void> {
@@ -352,7 +354,7 @@ function openFile(dir: string): OpenFile {
       maxDbs: 8,
       mapSize: MAP_BYTES,
       separateFlushed: true,
-      // Its internal promise of a batch would be rejected unhandled when a commit fails.
+      // With batching, lmdb's internal promise of a batch would be rejected unhandled when a commit fails.
       eventTurnBatching: false,
       permissionsMode: 0o600,
     } as Parameters<typeof open>[0]) as RootDatabase<Buffer, Buffer>;

@@ -1,7 +1,7 @@
 import { file, NEEDING, type OptionTable, type ValuesOf } from '../option.ts';
 import { count, endpoint, flag, list, size, text, word } from '../values.ts';
 
-/** What is replicated to. */
+/** The cluster that is replicated to. */
 export const DESTINATION_OPTIONS = {
   destEndpoints: {
     schema: list(endpoint),

@@ -1,7 +1,7 @@
 import { file, NEEDING, type OptionTable, type ValuesOf } from '../option.ts';
 import { count, electionTimeout, endpoint, list, peerUrl, text, word } from '../values.ts';
 
-/** What is replicated from, and how its client API is reached. */
+/** The cluster that is replicated from, and how its client API is reached. */
 export const SOURCE_OPTIONS = {
   source: {
     schema: word('raft', 'watch', 'zookeeper'),

@@ -28,16 +28,16 @@ export interface Batch {
   readonly compactRevision: number | undefined;
 }
 
-/** One entry that does not fit into a transaction, and its batch as if it did. */
+/** One entry that does not fit into a transaction, and the batch that it would be without limits. */
 export interface OversizeEntry {
   readonly entry: EntryEffects;
   readonly batch: Batch;
 }
 
-/** What is to be sent next. */
+/** The next thing to send: a batch, or one entry that is too large for a transaction. */
 export type Planned = { readonly batch: Batch } | { readonly oversize: OversizeEntry };
 
-/** Whether the destination has to hear of it at all. */
+/** Returns true when the batch changes keys, leases, users or roles at the destination. */
 export function hasEffects(batch: Batch): boolean {
   return (
     batch.ops.size > 0 || batch.grants.size > 0 || batch.revokes.size > 0 || batch.auth.length > 0
@@ -45,8 +45,8 @@ export function hasEffects(batch: Batch): boolean {
 }
 
 /**
- * Whether it may be sent before those in front of it are confirmed: there is nothing to be done before or
- * after it that has an order against them.
+ * Returns true when the batch may be sent before earlier ones are confirmed: it only writes keys, and needs no lease or
+ * auth request before or after it.
  */
 export function isPlain(batch: Batch): boolean {
   const { ops, grants, revokes, brief, auth } = batch;

@@ -11,12 +11,12 @@ export interface DifferencePiece {
 }
 
 /**
- * What has to be written to get from what is held to what is wanted: puts for keys that are missing or
- * differ in value or lease, deletes for keys that are not wanted. Both sides ascend by key; memory holds
- * a page of each. Pure but for the pages it is given. Errors: INTERNAL when a side does not ascend.
+ * Yields the operations that turn `held` into `wanted`: puts for keys that are missing or differ in value or lease,
+ * deletes for keys that are not wanted. Both sides ascend by key; memory holds a page of each. Pure but for the pages
+ * it is given. Errors: INTERNAL when a side does not ascend.
  *
  * @param mayDelete false keeps a key that is not wanted
- * @param sharesKeys the operations say what they expect: see KeyOp
+ * @param sharesKeys true = each operation names the lease that it expects its key to have: see `was` of KeyOp
  */
 export async function* difference(
   held: AsyncIterable<KeyPage>,

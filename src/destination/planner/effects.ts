@@ -5,11 +5,11 @@ import type { KeyFilter } from './filter.ts';
 import { renamedAuth, renamedMutation } from './renamed-auth.ts';
 
 /**
- * What has to happen at the destination for an entry. Changes of the key space go through the filter;
+ * Returns an entry's effects at the destination. Changes of the key space go through the filter;
  * leases are all granted there, whatever the filter says: a key may be bound to any of them later.
  *
- * @param state the source's before the entry
- * @param entry as it is in the source's log
+ * @param state the source's state before the entry
+ * @param entry the entry as it is in the source's log
  */
 export function effectsOf(
   position: Position,
@@ -20,7 +20,7 @@ export function effectsOf(
 ): EntryEffects {
   let { revision } = state;
   const effects: Effect[] = [];
-  // By the same entry, where a source tells of a lease with the first key that is bound to it.
+  // Leases granted by this same entry: some sources report a lease together with the first key bound to it.
   let granted: bigint[] | undefined;
   const hasLease = (id: bigint): boolean =>
     state.getLease(id) !== undefined || granted?.includes(id) === true;

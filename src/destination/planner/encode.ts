@@ -21,7 +21,7 @@ interface GuardedTxn {
   readonly checkpointKey: ByteString;
   /** The transaction does nothing unless the checkpoint key has this version; 0 = does not exist. */
   readonly guardVersion: number;
-  /** Nor unless this key was created at this revision; undefined = nobody else may lead. */
+  /** The transaction also does nothing unless this key was created at this revision; undefined = nobody else may lead. */
   readonly fence?: Fence | undefined;
   /** The value that the checkpoint key must have besides; undefined = it follows from the version. */
   readonly guardValue?: Uint8Array | undefined;

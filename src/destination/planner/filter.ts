@@ -5,24 +5,24 @@ export interface FilterOptions {
   /** Replicate keys under any of these; none = all keys. */
   readonly prefixes: readonly ByteString[];
   readonly excludePrefixes: readonly ByteString[];
-  /** What replaces the prefix at the destination; undefined = the same prefix. */
+  /** The replacement for the prefix at the destination; undefined = the prefix is kept. */
   readonly destPrefix: ByteString | undefined;
   /** Keys under it are positions of syncers and are never replicated. */
   readonly checkpointPrefix: ByteString;
   /**
-   * Keys are paths of a registry of services: a prefix is a whole path, `/dubbo` is not `/dubbo2`. Who is registered at the
-   * destination as well has keys of the same names there, which stay his.
+   * True when keys are paths of a service registry: a prefix is a whole path, `/dubbo` is not `/dubbo2`. A service that
+   * is registered at the destination as well has keys of the same names there, which stay its own.
    */
   readonly isRegistry?: boolean;
 }
 
-/** As in a request. */
+/** A range in the form of etcd's requests: key and range_end. */
 interface KeyRange {
   readonly key: ByteString;
   readonly rangeEnd: ByteString;
 }
 
-/** As the end of a range: behind the last key. As its beginning: the first key that there can be. */
+/** The zero byte. At the end of a range it means behind the last key; at the start, the first possible key. */
 const ZERO = '\0' as ByteString;
 
 /**
@@ -72,12 +72,12 @@ export class KeyFilter {
     return this.#options.checkpointPrefix;
   }
 
-  /** Others may have keys of the same names at the destination, bound to leases of theirs. */
+  /** True when others may have keys of the same names at the destination, bound to leases of theirs. */
   get sharesKeys(): boolean {
     return this.#options.isRegistry === true;
   }
 
-  /** Whether keys may have another name at the destination. */
+  /** True when keys may have another name at the destination. */
   get renames(): boolean {
     return this.#options.destPrefix !== undefined;
   }
@@ -103,8 +103,8 @@ export class KeyFilter {
   }
 
   /**
-   * What a range of source keys is called at the destination, both as in requests ('' = the single key): the part of it
-   * that lies under the prefix that is replaced; undefined = there is none.
+   * Maps a range of source keys to the destination's names, both as in requests (rangeEnd '' = the single key). Only
+   * the part under the replaced prefix is mapped; undefined = there is no such part.
    */
   mapRange(key: ByteString, rangeEnd: ByteString): KeyRange | undefined {
     const { destPrefix } = this.#options;
@@ -116,7 +116,7 @@ export class KeyFilter {
       const isNamed = key.startsWith(prefix) && renamed(key) !== '';
       return isNamed ? { key: renamed(key), rangeEnd } : undefined;
     }
-    // Who may read all keys may read all of a prefix, its own name included.
+    // A permission for all keys covers the whole prefix, including the key that equals the prefix.
     const start = key === ZERO || key < prefix ? prefix : key;
     if (!start.startsWith(prefix)) return undefined;
     const first = renamed(start) || ZERO;
@@ -129,7 +129,7 @@ export class KeyFilter {
       : undefined;
   }
 
-  /** Whether a key of the destination is where a replicated source key lands. */
+  /** Returns true when a key of the destination is where a replicated source key lands. */
   isTarget(destinationKey: ByteString): boolean {
     const { destPrefix } = this.#options;
     if (destPrefix !== undefined && !destinationKey.startsWith(destPrefix)) return false;

@@ -1,4 +1,4 @@
-/** One turn of the wheel covers any TTL: later ones go round again. */
+/** One turn of the wheel covers any usual TTL: leases that are due later go round again. */
 const SLOTS = 512;
 
 /**
@@ -42,7 +42,7 @@ export class KeepaliveWheel {
       for (const [id, slot] of this.#slots[this.#nextSlot % SLOTS] ?? []) {
         if (slot > this.#nextSlot) continue;
         if (ids.length >= limit) return ids;
-        // Its slot stays noted: a large map whose keys come and go is made anew all the time.
+        // The lease stays in `#dueSlot`: a large map whose keys come and go is rebuilt all the time.
         this.#slots[slot % SLOTS]?.delete(id);
         ids.push(id);
       }

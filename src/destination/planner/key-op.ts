@@ -4,10 +4,10 @@ import { bindOpBytes, deleteOpBytes, guardedOpBytes, putOpBytes } from '../../wi
 import type { TxnLimits } from './limits.ts';
 
 /**
- * What brings a key, or the keys of a range, to what they are at the source.
+ * An operation that brings a key, or the keys of a range, to their state at the source.
  *
- * `was` is there where others may have keys of the same names: the lease that ours has at the destination before, as far as
- * we know. A key that is bound to another one is somebody else's, and left alone.
+ * `was` is set where others may have keys of the same names: the lease that our key has at the destination before the
+ * operation, as far as we know. A key that is bound to another lease is somebody else's, and left alone.
  */
 export type KeyOp =
   | {
@@ -18,7 +18,7 @@ export type KeyOp =
     }
   | { readonly kind: 'delete'; readonly rangeEnd: ByteString; readonly was?: bigint };
 
-/** What a transaction can do with a key: `bind` gives it another lease, 0 = none, and leaves its value. */
+/** An operation of a transaction: a KeyOp, or `bind`, which gives a key another lease (0 = none) and keeps its value. */
 export type TxnOp = KeyOp | { readonly kind: 'bind'; readonly lease: bigint };
 
 const DELETE_KEY: KeyOp = { kind: 'delete', rangeEnd: '' as ByteString };
@@ -32,7 +32,7 @@ export function deleteOf(was?: bigint): KeyOp {
 const NESTING_BYTES = 1;
 
 /**
- * What makes a key at the destination what it is at the source.
+ * Returns the operation that gives a key the source's record at the destination; a delete when there is no record.
  *
  * @param liveLease see liveLeases
  */
@@ -41,14 +41,14 @@ export function opOf(record: KeyRecord | undefined, liveLease: (id: bigint) => b
   return { kind: 'put', value: record.value, lease: liveLease(record.lease) };
 }
 
-/** The leases that a key may have at the destination to be ours; undefined = it is, whatever it has. */
+/** The leases under which a key at the destination counts as ours; undefined = it is ours whatever its lease. */
 export function leasesOfOurs(op: TxnOp): readonly bigint[] | undefined {
   if (op.kind === 'bind' || op.was === undefined) return undefined;
   if (op.kind === 'delete') return [op.was];
   return [...new Set([0n, op.was, op.lease])];
 }
 
-/** The second of two operations on a key, when it takes the place of both. */
+/** Merges two operations on a key into one: the second, with the `was` of the first. */
 export function inPlaceOf(before: KeyOp, op: KeyOp): KeyOp {
   return before.was === undefined || before.was === op.was ? op : { ...op, was: before.was };
 }
@@ -59,13 +59,13 @@ export function opBytes(key: ByteString, op: TxnOp): number {
   return leases === undefined ? bytes : guardedOpBytes(key, leases, bytes);
 }
 
-/** Without what asks whose the key is. */
+/** Bytes of an operation without the compares that check who owns the key. */
 export function plainBytes(key: ByteString, op: TxnOp): number {
   if (op.kind === 'put') return putOpBytes(key, op.value, op.lease);
   return op.kind === 'delete' ? deleteOpBytes(key, op.rangeEnd) : bindOpBytes(key, op.lease);
 }
 
-/** Whether so many operations of so many bytes fit into one transaction. */
+/** Returns true when so many operations of so many bytes fit into one transaction. */
 export function fitsRequest(ops: number, bytes: number, { maxOps, maxBytes }: TxnLimits): boolean {
   return ops <= maxOps && bytes + NESTING_BYTES * ops <= maxBytes;
 }

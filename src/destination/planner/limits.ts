@@ -4,7 +4,7 @@ import { SyncerError } from '../../ops/errors.ts';
 const BATCH_OPS = 2_000;
 /** Bytes of a usual batch. */
 const BATCH_BYTES = 512 * 1024;
-/** What the request around the operations takes: guard, checkpoint, header, user name, auth revision. */
+/** Bytes of a request beside its operations: guard, checkpoint, header, user name, auth revision. */
 const ENVELOPE_BYTES = 4 * 1024;
 
 /**
@@ -23,13 +23,13 @@ export interface TxnLimits {
   readonly batchBytes: number;
 }
 
-/** What an operation takes of the depth that asks whose its key is: see leasesOfOurs. */
+/** The part of --max-txn-ops taken by the nested transaction that checks who owns a key: see leasesOfOurs. */
 const ASKING_OPS = 3;
 
 /**
  * Errors: CONFIG_INVALID for limits that leave no room.
  *
- * @param sharesKeys of the filter
+ * @param sharesKeys see KeyFilter.sharesKeys
  */
 export function txnLimits(
   mostTxnOps: number,

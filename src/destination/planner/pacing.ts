@@ -16,9 +16,9 @@ const LEAST_UNDER_WAY = 2;
 const MEASURE_AGAIN_MS = 1_000;
 
 /**
- * When the next batch may be sent while others are under way. As many as fit into the time that an answer
- * takes, some milliseconds apart: one or two where answers come at once, several over a long way.
- * More would only queue up at the server; without a gap they would overtake each other. Pure: told the time.
+ * Decides when the next batch may be sent while others are under way: as many as fit into one round trip, some
+ * milliseconds apart. That is one or two where answers come at once, several over a long distance. More would only
+ * queue up at the server; without a gap they would overtake each other. Pure: the caller passes the time.
  */
 export class Pacing {
   #gapMs = LEAST_GAP_MS;
@@ -28,7 +28,7 @@ export class Pacing {
   #measuredMs = Number.NEGATIVE_INFINITY;
   #inOrder = 0;
 
-  /** Milliseconds until the next one may be sent; Infinity = not before one under way is answered. */
+  /** Milliseconds until the next batch may be sent; Infinity = not before one under way is answered. */
   waitMs(underWay: number, nowMs: number): number {
     if (underWay === 0) return 0;
     if (underWay >= this.#window(nowMs)) return Number.POSITIVE_INFINITY;
@@ -52,7 +52,7 @@ export class Pacing {
     this.#gapMs = Math.max(LEAST_GAP_MS, this.#gapMs / 2);
   }
 
-  /** One has overtaken another: they were too close. */
+  /** Widens the gap after a batch has overtaken another: they were too close. */
   overtaken(): void {
     this.#inOrder = 0;
     this.#gapMs = Math.min(MAX_GAP_MS, this.#gapMs * 2);

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../model/bytes.ts';
 import { SyncerError } from '../../ops/errors.ts';
 
-/** What a key holds as far as the destination is concerned. `lease` 0n = bound to none. */
+/** The value and lease of a key, which is all that is replicated of it. `lease` 0n = bound to none. */
 export interface HeldKey {
   readonly value: Uint8Array;
   readonly lease: bigint;
@@ -22,7 +22,7 @@ export class PageCursor {
     this.#pages = pages[Symbol.asyncIterator]();
   }
 
-  /** The key here; undefined at the end of everything, or where `fill` is needed. */
+  /** The key at the cursor; undefined after the last page, or when `fill` is needed. */
   get current(): KeyPage[number] | undefined {
     return this.#page[this.#at];
   }

@@ -15,8 +15,8 @@ export function renamedAuth(auth: AuthState, filter: KeyFilter): AuthState {
 }
 
 /**
- * A change of the source's that leads to `after`, which is renamed already; undefined = it is about keys that have no
- * name at the destination.
+ * Translates an auth change of the source to the destination's key names. `after` is the state that it leads to,
+ * renamed already. undefined = the change is about keys that have no name at the destination.
  */
 export function renamedMutation(
   mutation: AuthMutation,
@@ -29,14 +29,14 @@ export function renamedMutation(
   const { key, rangeEnd } = isGrant ? mutation.permission : mutation;
   const range = filter.mapRange(key, rangeEnd);
   if (range === undefined) return undefined;
-  // Several of the source's may be one here, which stays until the last of them goes.
+  // Several permissions of the source may map to one at the destination, which stays until the last of them goes.
   const permission = after.roles.get(name)?.permissions.find(held => isSameRange(held, range));
   return permission === undefined
     ? { kind: 'role-revoke-permission', name, ...range }
     : { kind: 'role-grant-permission', name, permission };
 }
 
-/** Each range is there once, with all that is granted on it. */
+/** Renames permissions, and merges those that map to the same range into one with all their rights. */
 function renamedPermissions(permissions: readonly Permission[], filter: KeyFilter): Permission[] {
   const renamed: Permission[] = [];
   for (const { permType, key, rangeEnd } of permissions) {
