@@ -65,8 +65,8 @@ export function applyRequest(
 }
 
 /**
- * Whether an applier stands in front of the backend. Up to 3.5 an alarm that is raised at run time puts its own in place
- * of all others, auth included; later members, and restarted ones, go by the alarms that are stored.
+ * True when this applier stands in front of the backend. Up to 3.5 an alarm that is raised at run time puts its own
+ * applier in place of all others, auth included; later members, and restarted ones, go by the stored alarms.
  */
 function isActive(
   applier: 'auth' | 'corrupt' | 'capped',

@@ -61,7 +61,7 @@ export function applyPayload(
   );
 }
 
-/** While any member may still be of a line that decodes v2 requests, there may be some. */
+/** Allows v2 requests as long as any member may be of a line that decodes them. */
 function optionsOf({ readings }: SourceProfile): { readonly v2Requests: boolean } {
   return { v2Requests: readings.some(({ semantics }) => semantics.v2Requests) };
 }

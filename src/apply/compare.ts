@@ -3,7 +3,7 @@ import type { KeyRecord, StateReader } from '../model/changes.ts';
 import { isSingleKey, requestRange } from '../model/ranges.ts';
 import type { Compare, TxnRequest } from '../wire/types.ts';
 
-/** Whether a transaction takes its success branch: all its compares hold on the state before it (applyCompares). */
+/** True when a transaction takes its success branch: all its compares hold on the state before it (applyCompares). */
 export function comparesHold(txn: TxnRequest, state: StateReader): boolean {
   return txn.compare.every(compare => compareHolds(compare, state));
 }

@@ -141,7 +141,7 @@ export function withoutTopLevelRanges(request: TxnRequest): TxnRequest {
   };
 }
 
-/** Whether a transaction costs quota: it has a put in either branch (costTxnReq); nested ones only in late patches. */
+/** True when a transaction costs quota: a put in either branch (costTxnReq); nested puts count only in late patches. */
 export function costsQuota(request: TxnRequest, countsNested: boolean): boolean {
   const costs = (op: RequestOp): boolean =>
     op.kind === 'put' || (countsNested && op.kind === 'txn' && costsQuota(op, true));

@@ -109,12 +109,12 @@ const V2_VERSION = '/0/version';
 /** Methods of the v2 API that change keys: others read, or let keys run out. */
 const V2_WRITES: ReadonlySet<string> = new Set(['PUT', 'POST', 'DELETE']);
 
-/** Whether a v2 request changes what clients keep: what members keep for themselves is below /0. */
+/** True when a v2 request changes keys of clients; the members' own keys are below /0. */
 export function isV2Write(method: string, path: string): boolean {
   return V2_WRITES.has(method) && !path.startsWith('/0/');
 }
 
-/** What of a v2 request concerns us: published members and the cluster version (apply_v2.go). */
+/** Applies the v2 requests that concern us: member attributes and the cluster version (apply_v2.go). */
 export function applyV2(
   method: string,
   path: string,

@@ -32,8 +32,8 @@ export function relevantSwitches(request: Request, state: StateReader): readonly
 }
 
 /**
- * Whether a member that was restarted under the alarm may do otherwise than one that saw it being raised. With auth off,
- * and one type of alarm, it does not: then no entry has to be evaluated twice, such as the large deletes that make room.
+ * True when a member that was restarted under the alarm may act differently from one that saw it being raised. With auth
+ * off and one type of alarm it does not: then no entry is evaluated twice, such as the large deletes that make room.
  */
 function restartsMatter({ auth, alarms }: StateReader): boolean {
   const { runtimeApplier } = alarms;
@@ -73,7 +73,7 @@ function switchesOf(request: Request, authOn: boolean): readonly Switch[] {
   }
 }
 
-/** Whether auth has always checked this operation of a transaction in the same way. */
+/** True when auth checks this operation of a transaction in the same way in all releases. */
 function isCheckedAlike(op: RequestOp): boolean {
   return op.kind === 'put' ? op.lease === 0n && !op.prevKv : op.kind !== 'txn';
 }
@@ -81,7 +81,7 @@ function isCheckedAlike(op: RequestOp): boolean {
 /** The switches that conf changes depend on. */
 export const CONF_CHANGE_SWITCHES: readonly Switch[] = ['updateNodeKeepsLearner', 'maxLearners'];
 
-/** The one to take. */
+/** The reading to take by default. */
 export function firstReading([first]: readonly Reading[]): Reading {
   if (first === undefined) throw new SyncerError('INTERNAL', 'no reading to apply entries by');
   return first;
@@ -101,7 +101,7 @@ export function evaluateReadings(
   if (switches.length === 0) return evaluate(first.semantics);
   const taken = survived(() => evaluate(first.semantics));
   if (taken === undefined) {
-    // Members that read it so have crashed: what it did is for those to say that go on, perhaps after an upgrade.
+    // Members with the first reading have crashed: the readings of those that go on decide, perhaps after an upgrade.
     const others = toldApart(readings, switches).filter(reading => reading !== first);
     return others.length === 0
       ? evaluate(first.semantics)
@@ -115,7 +115,7 @@ export function evaluateReadings(
     if (other !== undefined && sameChanges(taken.changes, other.changes)) continue;
     differing.push(reading.name);
     if (other === undefined) continue;
-    // Readings that do the same are one: a member that is asked can't tell them apart.
+    // Readings with equal changes count as one: asking a member can't tell them apart.
     if (alternatives.some(({ applied }) => sameChanges(applied.changes, other.changes))) continue;
     alternatives.push({ reading: reading.name, applied: other });
   }
@@ -128,7 +128,7 @@ export function evaluateReadings(
   };
 }
 
-/** By readings and switches: there may be dozens of readings, and each entry of a catch-up asks. */
+/** Cache of `toldApart`, by readings and switches: there may be dozens of readings, and each entry of a catch-up asks. */
 const TOLD_APART = new WeakMap<readonly Reading[], Map<string, readonly Reading[]>>();
 
 /** One reading for each setting of the switches, the first that has it. */
@@ -148,7 +148,7 @@ function toldApart(readings: readonly Reading[], switches: readonly Switch[]): r
   return apart;
 }
 
-/** undefined: members that read it so crash. */
+/** Evaluates a reading; undefined when members with that reading crash. */
 function survived(evaluate: () => Applied): Applied | undefined {
   try {
     return evaluate();
@@ -158,7 +158,7 @@ function survived(evaluate: () => Applied): Applied | undefined {
   }
 }
 
-/** Whether two lists of changes move the state the same way. */
+/** True when two lists of changes move the state the same way. */
 export function sameChanges(a: readonly Change[], b: readonly Change[]): boolean {
   return deepEqual(a, b);
 }
@@ -166,7 +166,7 @@ export function sameChanges(a: readonly Change[], b: readonly Change[]): boolean
 function deepEqual(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
-  // As any other object, each byte would be a field with a name.
+  // Compared like any other object, each byte would be a named field.
   if (a instanceof Uint8Array) return b instanceof Uint8Array && compareBytes(a, b) === 0;
   if (Array.isArray(a)) {
     return Array.isArray(b) && a.length === b.length && a.every((item, i) => deepEqual(item, b[i]));

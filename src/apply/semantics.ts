@@ -55,7 +55,7 @@ export function semanticsOf(version: string): Semantics {
   };
 }
 
-/** The lines of these versions by their releases, of which one stands for all that apply entries alike. */
+/** The releases of these versions' lines, one for each run of patches that apply entries alike. */
 export function releasesOfLines(versions: readonly string[]): string[] {
   const lines = LINES.filter(line => versions.some(version => version.startsWith(`${line}.`)));
   const changes: readonly Patches[] = [...Object.values(SINCE), ...Object.values(UNTIL)];
@@ -95,13 +95,13 @@ export function sourceProfile(
   return { readings, minLeaseTtl };
 }
 
-/** With no version known, each line may be the one. */
+/** One release of each line: with no version known, the source may run any of them. */
 const ANY_LINE = ['3.6.14', '3.7.1', '3.5.33', '3.4.45'];
 const DEFAULT_MAX_LEARNERS = 1;
 
 /**
- * The same source with the one reading of this name, for an entry that was applied by it and has to come out the same
- * when the members run another release. As it is when no release has such a reading.
+ * Returns `profile` with only the named reading, for an entry that was applied by that reading and must come out the same
+ * when the members run another release. Returns `profile` unchanged when no release has such a reading.
  */
 export function onlyReading(name: string, profile: SourceProfile): SourceProfile {
   // All names begin with the version.
@@ -113,7 +113,7 @@ export function onlyReading(name: string, profile: SourceProfile): SourceProfile
   return found === undefined ? profile : { ...profile, readings: [found] };
 }
 
-/** They decide about the order of readings only. */
+/** Any number will do: the count of voters only decides the order of readings. */
 const SOME_VOTERS = 3;
 
 function readingsOf(version: string, voters: number, maxLearners: number): Reading[] {
@@ -129,7 +129,7 @@ function readingsOf(version: string, voters: number, maxLearners: number): Readi
     ];
     readings = voters === 1 ? pair.reverse() : pair;
   }
-  // Up to 3.5 a distribution may have built it with a Go of before or after; the version does not tell.
+  // Up to 3.5 a distribution may have built the release with an older or newer Go; the version does not tell.
   if (isBefore36(version)) {
     const { sortsAsGo119 } = semantics;
     readings.push({

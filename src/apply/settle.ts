@@ -1,10 +1,10 @@
 import type { ByteString } from '../model/bytes.ts';
 import type { Alternative, Applied, Change, KeyRecord, StateReader } from '../model/changes.ts';
 
-/** Keys that a member is asked for, at most: they tell readings apart, more of them do so no better. */
+/** The most keys that a member is asked for: more would not tell the readings apart any better. */
 const MAX_KEYS = 16;
 
-/** What a member holds of keys at a revision; `future` when it has not made that revision. */
+/** A member's records of some keys at a revision; `future` when it has not reached that revision. */
 export type Observed = ReadonlyMap<ByteString, KeyRecord | undefined> | 'future';
 
 /** The keys that an ambiguous entry changes by any of its readings; empty when it is about something else. */
@@ -13,16 +13,16 @@ export function keysToAsk({ alternatives = [] }: Applied): readonly ByteString[]
   return [...keys].slice(0, MAX_KEYS);
 }
 
-/** Whether the member held the same of the keys before the entry: else its revisions are not ours, and tell nothing. */
+/** True when the member had our records of the keys before the entry. If not, its revisions are not ours and tell nothing. */
 export function agreesBefore(observed: Observed, before: StateReader): boolean {
   if (observed === 'future') return false;
   return [...observed].every(([key, record]) => isSame(record, before.getKey(key)));
 }
 
 /**
- * The reading by which a member has applied an ambiguous entry, from what it holds of `keysToAsk` at the revision
- * behind that of the state before. A reading that writes must have left exactly its own records. One that
- * writes nothing is told by that alone: the revision may be of a later entry. Undefined when this does not decide.
+ * Finds the reading by which a member has applied an ambiguous entry, from its records of `keysToAsk` one revision after
+ * the state before. A reading that writes must have left exactly its own records. A reading that writes nothing is chosen
+ * only when no writing one fits: the revision may be of a later entry. Undefined when this does not decide.
  */
 export function readingOf(
   { alternatives = [] }: Applied,
@@ -47,7 +47,7 @@ function fits(
   );
 }
 
-/** The last that an entry did to each key: a record, or undefined for a delete. */
+/** An entry's last write to each key: a record, or undefined for a delete. */
 function writtenBy({
   changes,
 }: {

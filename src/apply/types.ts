@@ -39,12 +39,12 @@ export interface Semantics {
 
 /** A way in which a member may apply an entry. */
 export interface Reading {
-  /** Names it in outcomes, logs and reports. */
+  /** The name of the reading in outcomes, logs and reports. */
   readonly name: string;
   readonly semantics: Semantics;
 }
 
-/** What is known of the source when an entry is applied. */
+/** The facts about the source that are needed to apply an entry. */
 export interface SourceProfile {
   /** First the reading to take; further ones are other possible readings. */
   readonly readings: readonly Reading[];

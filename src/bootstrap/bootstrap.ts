@@ -52,7 +52,7 @@ export interface BootstrapReport {
   readonly clusterId: bigint;
   readonly index: number;
   readonly revision: number;
-  /** What would change; undefined when it was done. */
+  /** The changes that a dry run has found; undefined when it was no dry run, or there was nothing to compare. */
   readonly preview: SeedingPreview | undefined;
   /** Where the destination stands now. */
   readonly checkpoint: number;
@@ -65,8 +65,8 @@ export interface BootstrapReport {
 type Outcome = Pick<BootstrapReport, 'preview' | 'checkpoint' | 'operations' | 'comparisonDue'>;
 
 /**
- * Seeds the local state and the destination from a snapshot file. What broke off is resumed by the
- * same call; what is done already is left as it is.
+ * Seeds the local state and the destination from a snapshot file. The same call resumes a run that broke off, and leaves
+ * finished work as it is.
  */
 export class Bootstrap {
   readonly #options: BootstrapOptions;
@@ -98,7 +98,7 @@ export class Bootstrap {
     return this.progress === undefined ? status : { ...status, bootstrap: this.progress };
   }
 
-  /** Ends as soon as what is under way is answered; `run` rejects. */
+  /** Stops as soon as the pending requests are answered; `run` rejects. */
   stop(): void {
     this.#abort.abort();
     this.#destination?.writer.stop();
@@ -170,7 +170,7 @@ export class Bootstrap {
       onTrouble: error => this.#errors.note(error),
     });
     this.#destination = destination;
-    // Whoever asked before this had no writer to stop.
+    // A `stop` before this point had no writer to stop.
     this.#abort.signal.throwIfAborted();
     const { writer } = destination;
     const { confirmed, checkpointIndex } = state;
@@ -184,7 +184,7 @@ export class Bootstrap {
     const writing = writer.run();
     const bringing = install.bring(pending);
     try {
-      // A writer that was stopped ends without an error: then the other says why.
+      // A writer that was stopped ends without an error: then `bringing` gives the reason.
       await Promise.race([bringing, writing.then(() => bringing)]);
     } finally {
       writer.stop();
@@ -207,13 +207,13 @@ export class Bootstrap {
     const { confirmed, checkpointIndex } = storage.state;
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
     const { checkpoint, answeredBy } = await readCheckpoint(client, key);
-    // What would be refused is refused here as well.
+    // A dry run refuses whatever a real run would refuse.
     await refuseSource(client, answeredBy, { clusterId });
     const { history } = storage;
     judgeCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
     const needed = await neededSeeding(checkpoint, client, filter, config.onNonempty);
     const index = checkpoint?.index ?? 0;
-    // Behind the snapshot the destination is left as it is, too: see SnapshotInstall.
+    // A destination that is at or past the snapshot is left as it is, too: see SnapshotInstall.
     if (this.#isPast(confirmed, pending) || index >= pending.position.index) {
       const lacksAuth = checkpoint?.skipsAuth === true && config.auth !== 'skip';
       const outcome = outcomeAt(checkpoint, 0);
@@ -236,7 +236,7 @@ export class Bootstrap {
     return { preview, checkpoint: index, operations: 0, comparisonDue: false };
   }
 
-  /** Whether there is nothing to be done: an older snapshot must not take the place of the state. */
+  /** True when the state is already at or past the snapshot, which then must not replace it. */
   #isPast(confirmed: Position, { position }: PendingSnapshot): boolean {
     if (confirmed.index < position.index) return false;
     const { logger } = this.#options;

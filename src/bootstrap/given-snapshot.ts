@@ -16,7 +16,7 @@ export interface GivenSnapshot extends PendingSnapshot {
 /**
  * Goes through the whole file before anything is written. Errors: those of SnapshotFile.
  *
- * @param isReadNext every row is read before anything counts: a right hash at its end is enough for now
+ * @param isReadNext the caller reads every row before it uses any, so a valid hash at the file's end is enough for now
  */
 export async function checkSnapshot(
   path: string,
@@ -54,7 +54,7 @@ export async function leaveForRun(
   const own = join(snapshots.dir, `${RECEIVING}${position.index}.db`);
   try {
     if (dirname(file) === snapshots.dir) await rename(file, own);
-    // A file system that can shares the blocks.
+    // The copy shares its blocks with the original where the file system can do that.
     else await copyFile(file, own, constants.COPYFILE_FICLONE);
     const copy = await open(own, 'r+');
     try {

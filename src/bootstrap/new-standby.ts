@@ -42,20 +42,20 @@ interface NewStandbyOptions {
   readonly meet: MeetSource;
   /** The file to make. */
   readonly out: string;
-  /** That the standby is to begin with; undefined = one far above the source's. */
+  /** The revision that the standby is to begin with; undefined = one far above the source's. */
   readonly revision: number | undefined;
 }
 
 export interface NewStandbyReport {
   readonly clusterId: bigint;
-  /** The entry of the source at which it stands. */
+  /** The entry of the source at which the standby stands. */
   readonly index: number;
   readonly sourceRevision: number;
-  /** That the standby begins with. */
+  /** The revision that the standby begins with. */
   readonly revision: number;
   readonly bytes: number;
   readonly isAuthOn: boolean;
-  /** What the source has of users and roles, and the standby did not get. */
+  /** Descriptions of the source's users, roles and auth settings that the standby did not get. */
   readonly held: readonly string[];
 }
 
@@ -66,8 +66,9 @@ interface Written {
 }
 
 /**
- * Makes the database file of a new standby from a snapshot of the source, and leaves the snapshot in the data directory, so
- * that `run` goes on behind it. What broke off is done by the same call: the file has its name when all else is done.
+ * Makes the database file of a new standby from a snapshot of the source, and leaves the snapshot in the data directory,
+ * so that `run` goes on after it. A call that broke off can be repeated: the file gets its name only when all else is
+ * done.
  */
 export class NewStandby {
   readonly #options: NewStandbyOptions;
@@ -113,7 +114,7 @@ export class NewStandby {
     return given === undefined ? met.clusterId : clusterOf(given.meta, met);
   }
 
-  /** What breaks off is removed from the data directory at the next start. */
+  /** Saves a snapshot of the source. A partial file is removed from the data directory at the next start. */
   async #save({ snapshots }: Storage): Promise<GivenSnapshot> {
     const { config, environment, logger } = this.#options;
     using client = await openSourceClient(config, environment, logger);

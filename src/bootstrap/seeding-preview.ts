@@ -16,7 +16,7 @@ import { retry } from '../ops/retry.ts';
 
 const NONE = '' as ByteString;
 
-/** What seeding would change at the destination. */
+/** Counts of the changes that seeding would make at the destination. */
 export interface SeedingPreview {
   /** Keys of the snapshot that are replicated. */
   readonly keys: number;
@@ -30,7 +30,7 @@ export interface SeedingPreview {
 interface PreviewOptions {
   readonly client: EtcdClient;
   readonly filter: KeyFilter;
-  /** What the source lacks stays. */
+  /** True when keys that only the destination has are kept. */
   readonly keepsForeign: boolean;
   readonly withAuth: boolean;
   readonly state: ConfirmedState;

@@ -4,7 +4,7 @@ import { isAdmin, NEW_AUTH_STATE, ROOT } from '../model/auth.ts';
 import { type ByteString, utf8ToByteString } from '../model/bytes.ts';
 import type { AuthState, Role, User } from '../model/changes.ts';
 
-/** Whom `run` logs in as at the standby, with the bcrypt hash of the password. */
+/** The user that `run` logs in as at the standby, with the bcrypt hash of the password. */
 interface OwnLogin {
   readonly user: string;
   readonly hash: string;
@@ -12,7 +12,7 @@ interface OwnLogin {
 
 export interface StandbyAuth {
   readonly auth: AuthState;
-  /** What the source has and the standby does not get. */
+  /** The source's users, roles and auth settings that the standby does not get. */
   readonly held: readonly HeldAuth[];
 }
 

@@ -22,21 +22,21 @@ const NO_LEASE = 0n;
 export interface StandbyContents {
   readonly snapshot: SnapshotFile;
   readonly filter: KeyFilter;
-  /** undefined = the standby has its own. */
+  /** The standby's users and roles; undefined = it manages its own. */
   readonly auth: AuthState | undefined;
-  /** Seconds that a lease of the source has there. */
+  /** Returns the TTL in seconds that a lease of the source gets at the standby. */
   readonly ttlOf: (sourceTtl: number) => number;
   readonly checkpoint: { readonly key: ByteString; readonly value: Uint8Array };
-  /** That the standby begins with. Everything before it is to be compacted. */
+  /** The revision that the standby begins with. Everything before it is to be compacted. */
   readonly revision: number;
   readonly onProgress: (rows: number) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * Writes the database of a standby that holds what a snapshot holds, and our checkpoint. Each key has the revisions that it has
- * at the source: who swaps by one that is right there is right here, and no later write gives one of them again. Rows that
- * were replaced since are there as well: members compact them when they start, as the revision tells them to.
+ * Writes the database of a standby with the contents of a snapshot, and our checkpoint. Each key keeps the revisions that
+ * it has at the source: a compare-and-swap that is right there is right here, and no later write reuses one of them.
+ * Replaced rows are included too: members compact them when they start, as the scheduled compaction tells them to.
  *
  * Returns the bytes of the database. Errors: those of SnapshotFile and the file system, the signal's reason.
  */
@@ -106,7 +106,7 @@ function rowOf(
   const mapped = filter.map(key);
   if (mapped === undefined) return undefined;
   const keySize = leaf.keySize(index);
-  // One that has ended binds a key to nothing.
+  // A key whose lease has ended gets no lease.
   const lease = leases.has(fields.lease) ? fields.lease : NO_LEASE;
   if (mapped === key && lease === fields.lease) {
     return { bytes, start: leaf.keyStart(index), keySize, valueSize: leaf.valueSize(index) };
@@ -118,7 +118,7 @@ function rowOf(
   return elementOf(leaf.key(index), encodeKeyValue(row));
 }
 
-/** @param ids takes those that there are */
+/** @param ids receives the IDs of all leases */
 async function* leaseRows(
   snapshot: SnapshotFile,
   ttlOf: (sourceTtl: number) => number,

@@ -7,9 +7,9 @@ import type { Logger } from '../ops/logger.ts';
 
 const STAND_BACK_PATH = '/ha/stand-back';
 const RETRY_MS = 1_000;
-/** A writer that hears the source is doubted for as long as it has nothing for us to follow: for weeks, with a full disk. */
+/** Longest pause between challenges. A writer that hears the source may have no log for us for weeks, as with a full disk. */
 const MAX_RETRY_MS = 60_000;
-/** When the source is not reached: it may be away for all, and for long. */
+/** The pause when we do not reach the source either: it may be down for everybody, and for long. */
 const AWAY_RETRY_MS = 5_000;
 
 export interface ChallengeOptions {
@@ -21,14 +21,14 @@ export interface ChallengeOptions {
 }
 
 /**
- * A standby's side of what happens when the writer does not hear the source: if the source is reached from
- * here, the writer is asked to stand back. It decides itself: what it heard meanwhile counts.
+ * A standby's reaction when the writer does not hear the source: if the source is reached from here, the writer is asked
+ * to stand back. The writer decides, since it may have heard the source meanwhile.
  */
 export class Challenge {
   readonly #options: ChallengeOptions;
   #isUnderWay = false;
   #url: string | undefined;
-  /** Doubled each time that this writer does not stand back: the source is asked, too, which costs it a login. */
+  /** Doubled each time this writer does not stand back: each attempt also asks the source, which costs it a login. */
   #retryMs = RETRY_MS;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
 
@@ -85,7 +85,7 @@ export class Challenge {
   }
 }
 
-/** The writer's side. @param standBack whether we do */
+/** The writer's side of a challenge. @param standBack decides, and returns true if we stand back */
 export function standBackRoute(standBack: () => boolean): Route {
   return {
     method: 'POST',

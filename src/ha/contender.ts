@@ -33,15 +33,15 @@ import { fencedBy, Leadership } from './leadership.ts';
 
 /** How often a standby looks who leads: a leader that left in order is followed within this. */
 const LOOK_MS = 200;
-/** What a standby without the writer's log waits when nobody leads. */
+/** How long a standby without the writer's log waits before it campaigns when nobody leads. */
 const COLD_MS = 800;
 /** The leadership of a writer that died outlives it by a lease, which the destination may have made longer than we ask. */
 const OUTLIVED_LEASES = 3;
 /** How long a replica that stood back leaves the leadership to the others. */
 const STOOD_BACK_MS = 10_000;
-/** How often it looks whether somebody has decided how to go on with a source that has another history. */
+/** How often a halted replica checks whether an operator has decided how to go on with a diverged source. */
 const HALTED_MS = 2_000;
-/** How often it looks whether the destination was promoted, in looks at the leader: every 2 s. */
+/** The checkpoint is checked for a promotion at every so many looks at the leader: every 2 s. */
 const LOOKS_A_CHECKPOINT = 10;
 /** Errors of the destination that a retry cannot fix. */
 const PERMANENT: ReadonlySet<ErrorCode> = new Set([
@@ -67,28 +67,28 @@ export interface ContenderOptions<Has> {
   readonly signal: AbortSignal;
   /** Opens what a standby needs. */
   readonly standBy: () => Promise<Follower<Has>>;
-  /** Closes what a standby had, when it does not come to lead. */
+  /** Closes a standby's data when it does not come to lead. */
   readonly close: (had: Has) => Promise<void>;
-  /** How often a source that is well is heard at the least, in milliseconds. */
+  /** The longest time between two messages of a healthy source, in milliseconds. */
   readonly heardEachMs: number;
   /** Rejects when the source is not reached from here. */
   readonly meetSource: () => Promise<unknown>;
-  /** Whether we do what is left of a promotion when we lead; otherwise we end with DEST_PROMOTED. */
+  /** True when, as leader, we finish a promotion that was begun; otherwise we end with DEST_PROMOTED. */
   readonly finishesPromotion: () => boolean;
-  /** Whether a promotion was asked of us: that is one way to go on when the source has another history. */
+  /** True when a promotion was asked of us: that is one way to go on when the source has another history. */
   readonly isPromoting: () => boolean;
 }
 
 /** A term of leadership. */
 export interface Lead<Has> {
   readonly leadership: Leadership;
-  /** What we had as a standby. Whoever gets it closes it. */
+  /** The data that we kept as a standby. The receiver must close it. */
   readonly has: Has;
   /** Aborted with DEST_FENCED when somebody else leads, with SOURCE_UNHEARD when somebody else should. */
   readonly signal: AbortSignal;
-  /** Ends the term before `write` does, which writes nothing any more. */
+  /** Ends the term before `write` returns; `write` must not write anything after it. */
   readonly resign: () => Promise<void>;
-  /** Told in how many milliseconds a seat is taken: silence of the source before that is no reason to take our place. */
+  /** Announces in how many milliseconds a seat is taken: until then, a silent source is no reason to replace us. */
   readonly seatDueIn: (delayMs: number) => void;
 }
 
@@ -114,7 +114,7 @@ export class Contender<Has> {
   #takeovers = 0;
   #term: Term | undefined;
   #hasStoodBack = false;
-  /** Why nobody may lead until somebody has decided; undefined = who wants to may. */
+  /** The reason why nobody may lead until an operator has decided; undefined = any replica may. */
   #halted: SyncerError | undefined;
 
   constructor(options: ContenderOptions<Has>) {
@@ -148,7 +148,7 @@ export class Contender<Has> {
     };
   }
 
-  /** A standby from which a takeover would go on. */
+  /** True when we stand by and a takeover would go on from our data. */
   get isWarm(): boolean {
     return this.#standby?.isWarm === true;
   }
@@ -159,7 +159,7 @@ export class Contender<Has> {
     return isDeaf({ ledMs, silentMs }, this.#options.heardEachMs);
   }
 
-  /** A standby that reaches the source wants to write. Whether we let it: when we do not hear the source. */
+  /** Answers a standby that wants to write: stands back and returns true if we do not hear the source. */
   standBack(silentMs: number | undefined): boolean {
     const term = this.#term;
     if (term === undefined || !this.isDeaf(silentMs)) return false;
@@ -169,9 +169,9 @@ export class Contender<Has> {
   }
 
   /**
-   * Has `write` called whenever we lead, until it returns because it was told to stop. When it fails
-   * because another replica leads, or should, we stand by again. Rejects with any other error of it, permanent ones
-   * of the destination, the signal's reason.
+   * Calls `write` whenever we lead, until it returns because it was told to stop. When it fails because another replica
+   * leads, or should, we stand by again. Rejects with any other error of `write`, permanent errors of the destination, or
+   * the signal's reason.
    */
   async run(write: (lead: Lead<Has>) => Promise<void>): Promise<void> {
     const { errors, logger } = this.#options;
@@ -240,7 +240,7 @@ export class Contender<Has> {
       if (standby.failure !== undefined) throw standby.failure;
       try {
         const leader = await this.#findLeader();
-        // Who leads anew may have another history of the source: its log must not be put behind ours.
+        // A new leader may follow another history of the source: its log must not be appended to ours.
         const isNew =
           leader !== undefined && leader.createRevision !== this.#leader?.createRevision;
         if (isNew || looks % LOOKS_A_CHECKPOINT === 0) {
@@ -251,7 +251,7 @@ export class Contender<Has> {
         if (leader === undefined) {
           vacantSinceMs ??= performance.now();
           if (performance.now() - vacantSinceMs >= this.#vacancyMs(standby)) {
-            // It may have been promoted since the last look.
+            // The destination may have been promoted since the last look.
             await this.#judgeCheckpoint(standby);
             const mandate = await campaign(client, this.#key, this.self, config.haLeaseTtl);
             if (mandate !== undefined) return new Leadership(options, mandate);
@@ -272,19 +272,19 @@ export class Contender<Has> {
     }
   }
 
-  /** It stays, so that it can be asked, and goes on as soon as somebody has decided. */
+  /** Halts the campaign. The process stays up so that it can be asked, and goes on once an operator has decided. */
   #halt(error: SyncerError): void {
     if (this.#halted === undefined) this.#options.errors.report(error);
     this.#halted = error;
   }
 
-  /** For how long nobody leads before we want to: one that has the writer's log goes first, one that stood back last. */
+  /** How long nobody must lead before we campaign: a replica with the writer's log goes first, one that stood back last. */
   #vacancyMs(standby: Follower<Has>): number {
     if (this.#hasStoodBack) return STOOD_BACK_MS;
     return this.#hasLog(standby) ? 0 : COLD_MS;
   }
 
-  /** Whether it followed the writer when that was last there. */
+  /** True when the standby still followed the writer when that was last alive. */
   #hasLog(standby: Follower<Has>): boolean {
     return standby.wasWarm(OUTLIVED_LEASES * this.#options.config.haLeaseTtl * 1_000);
   }
@@ -304,12 +304,12 @@ export class Contender<Has> {
     return checkpoint;
   }
 
-  /** Who leads; undefined = nobody. Errors: those of readLeader and the client. */
+  /** The current leader; undefined = nobody leads. Errors: those of readLeader and the client. */
   async #findLeader(): Promise<Leader | undefined> {
     const { client } = this.#options;
     const leader = await readLeader(client, this.#key);
     if (leader === undefined || !isSameReplica(leader, this.self)) return leader;
-    // A process before us had this data directory, whose lock we hold: it is gone.
+    // The key is of an earlier process with this data directory. We hold its lock, so that process is gone.
     await client.leaseRevoke(toLong(leader.leaseId));
     return undefined;
   }
@@ -331,8 +331,8 @@ export class Contender<Has> {
   }
 
   /**
-   * Whether it ended since another replica leads, or should; the seat goes as well then. Rejects with the signal's
-   * reason.
+   * True when writing ended because another replica leads, or should; that replica may also have removed our seat.
+   * Rejects with the signal's reason.
    */
   async #isDeposed(error: unknown, leadership: Leadership): Promise<boolean> {
     const { signal } = this.#options;

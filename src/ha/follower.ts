@@ -1,26 +1,26 @@
 import type { SyncerError } from '../ops/errors.ts';
 import type { StandbyStatus } from './ha-status.ts';
 
-/** What a replica does while another one writes: it keeps up, to be able to take over with what it `Has` then. */
+/** Keeps a replica up to date while another one writes, so that it can take over with its data, of type `Has`. */
 export interface Follower<Has> {
   readonly status: StandbyStatus;
-  /** Why it can't go on; undefined = it does. */
+  /** The error that has stopped the follower; undefined = it is running. */
   readonly failure: SyncerError | undefined;
-  /** Which history of the source its data is of. */
+  /** The number of the source's history that the follower's data belongs to. */
   readonly history: number;
-  /** It has all that the writer has: a takeover would go on from here. */
+  /** True when the follower keeps up with the writer: a takeover would go on from its data. */
   readonly isWarm: boolean;
   /** The writer does not seem to hear the source, or has nothing to follow: it may lack a seat. */
   readonly doubtsWriter: boolean;
   start(): void;
-  /** Whom to follow from now on. While nobody leads that stays as it is: who led may have more to say. */
+  /** Sets the writer to follow. While nobody leads, the last one is kept: it may have more to send. */
   follow(url: string): void;
-  /** Whether it was warm that many milliseconds ago, or is since. */
+  /** True when the follower was warm `agoMs` milliseconds ago or at any time since. */
   wasWarm(agoMs: number): boolean;
-  /** The destination holds one history whole: nothing of a former one is needed any more. */
+  /** Drops what was kept of a former history, now that the destination holds one history completely. */
   compared(): Promise<void>;
-  /** There is nothing to follow any more: lets go of it. `stop` is called all the same. */
+  /** Stops following, because there is nothing to follow any more. `stop` is still called later. */
   rest(): Promise<void>;
-  /** Ends it. What it has is durable then, and is the caller's to close. */
+  /** Stops following and returns the data, which is durable then. The caller must close it. */
   stop(): Promise<Has>;
 }

@@ -1,8 +1,8 @@
-/** What a replica is at the moment: it writes, follows who does, or nobody does and it wants to. */
+/** A replica's roles: a writer writes, a standby follows the writer, a candidate wants to write while nobody does. */
 export const ROLES = ['candidate', 'standby', 'writer'] as const;
 export type Role = (typeof ROLES)[number];
 
-/** What a replica is, and who writes. */
+/** A replica's role, and which replica writes. */
 export interface HaStatus {
   readonly role: Role;
   readonly replica: string;
@@ -12,15 +12,15 @@ export interface HaStatus {
   readonly takeovers: number;
   /** Why nobody writes until an operator has decided how to go on: `resync`, or `promote --accept-loss`. */
   readonly halted?: string;
-  /** While it stands by. */
+  /** Present while the replica stands by. */
   readonly standby?: StandbyStatus;
-  /** Standbys that follow it, while it writes. */
+  /** How many standbys follow this replica; present while it writes. */
   readonly standbys?: number;
 }
 
-/** What a standby shows. */
+/** The status of a standby. */
 export interface StandbyStatus {
-  /** It follows the writer and has its state: a takeover goes on from here. */
+  /** True when the standby follows the writer and has its state: a takeover goes on from here. */
   readonly warm: boolean;
   /** Last entry in its log, durable. */
   readonly durable: number;

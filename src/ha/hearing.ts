@@ -1,8 +1,8 @@
-/** What a writer hears of the source. */
+/** The times by which a writer judges whether it hears the source. */
 export interface Hearing {
-  /** Since it began to lead, or got its seat; below 0 while it waits before it takes one. */
+  /** Milliseconds since the writer began to lead or got its seat; below 0 while it waits before taking one. */
   readonly ledMs: number;
-  /** Since the last message of a member of the source; undefined = none came since it leads. */
+  /** Milliseconds since the last message of a member of the source; undefined = none came since the writer leads. */
   readonly silentMs: number | undefined;
 }
 
@@ -11,13 +11,13 @@ const SILENT_TIMES = 2;
 const LEAST_SILENT_MS = 2_000;
 /** A new seat may take its time, or be refused while a member is down. */
 const UNHEARD_MS = 30_000;
-/** Each change of the writer costs the source a learner: an unsteady network does not have one after the other. */
+/** Least time to lead: each change of writer costs the source a learner, so an unsteady network must not cause many. */
 const LEAST_LED_MS = 10_000;
 
 /**
- * Whether a writer does not hear the source, so that a replica that reaches it had better write.
+ * True when a writer does not hear the source, so that a replica that reaches it had better write.
  *
- * @param heardEachMs how often a source that is well is heard at the least
+ * @param heardEachMs the longest time between two messages of a healthy source
  */
 export function isDeaf({ ledMs, silentMs }: Hearing, heardEachMs: number): boolean {
   if (silentMs === undefined) return ledMs >= UNHEARD_MS;

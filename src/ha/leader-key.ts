@@ -6,9 +6,9 @@ import { SyncerError } from '../ops/errors.ts';
 import { Writer } from '../wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeValueCompare } from '../wire/txn-encode.ts';
 
-/** Who a replica is, as the leader's key says. */
+/** A replica's identity, as stored in the leader's key. */
 export interface ReplicaName {
-  /** ID of its data directory: another one is another replica, whatever its name. */
+  /** ID of the replica's data directory: another directory is another replica, whatever its name. */
   readonly id: string;
   /** For people. */
   readonly name: string;
@@ -16,7 +16,7 @@ export interface ReplicaName {
   readonly url: string;
 }
 
-/** Whether both are one replica. One that was made of a copy of its data directory has its ID, and another URL. */
+/** True when both name one replica. A replica made from a copy of a data directory has the same ID, but another URL. */
 export function isSameReplica(a: ReplicaName, b: ReplicaName): boolean {
   return a.id === b.id && a.url === b.url;
 }
@@ -36,17 +36,17 @@ export interface Mandate {
   readonly grantedAtMs: number;
 }
 
-/** One for each source, beside its checkpoint; keys there are never replicated. */
+/** The leader's key: one for each source, beside its checkpoint, where keys are never replicated. */
 export function leaderKey(checkpointPrefix: ByteString, clusterId: bigint): ByteString {
   return below(checkpointPrefix, clusterId, 'leader');
 }
 
-/** Where the seat is written down that the replicas share. */
+/** The key of the record of the seat that the replicas share. */
 export function seatKey(checkpointPrefix: ByteString, clusterId: bigint): ByteString {
   return below(checkpointPrefix, clusterId, 'seat');
 }
 
-/** Names who led last, without a lease: who comes back sees there that another led meanwhile, also when it has gone. */
+/** The key that names the last leader. It has no lease, so a returning replica sees that another led meanwhile. */
 function lastLeaderKey(leaderKey: ByteString): ByteString {
   return (leaderKey + utf8ToByteString('/last')) as ByteString;
 }
@@ -82,7 +82,7 @@ export async function readLastLeader(
  * Grants a lease and creates the leader's key with it, unless there is one: undefined then, and no lease is
  * left over. Errors: those of the client.
  *
- * @param last leads only when nobody has led since this one; undefined = whoever did
+ * @param last win only if nobody has led since this replica; undefined = no such condition
  */
 export async function campaign(
   client: Pick<EtcdClient, 'txn' | 'leaseGrant' | 'leaseRevoke'>,
@@ -126,7 +126,7 @@ function decodeReplica(bytes: Uint8Array): ReplicaName {
       return { id, name, url };
     }
   } catch {
-    // Told below, with what is wrong with the key and not with JSON.
+    // Thrown below, with a message about the key rather than about JSON.
   }
   throw new SyncerError('DEST_CHECKPOINT_FORMAT', "the leader's key does not name a replica");
 }

@@ -47,7 +47,7 @@ export class Leadership implements WriteGate {
   #successor: ReplicaName | undefined;
   #stream: KeepAliveStream | undefined;
   #endpoint = '';
-  /** When the keepalive was sent that the stream is open for. */
+  /** When the keepalive of the open stream was sent. */
   #sentAtMs = 0;
   #wasHeld = true;
   #isStopped = false;
@@ -62,7 +62,7 @@ export class Leadership implements WriteGate {
     this.#deadlineMs = deadlineOf(mandate);
   }
 
-  /** Keeps it from now on. @param onLost called once, when somebody else leads or did */
+  /** Starts renewing the leadership. @param onLost called once, when another replica leads or has led */
   start(onLost: (successor: ReplicaName) => void): void {
     const beat = async (): Promise<void> => {
       await this.#beat();
@@ -113,7 +113,7 @@ export class Leadership implements WriteGate {
     return this.isHeld;
   }
 
-  /** Gives it up, so that another replica need not wait for the lease to expire. Once: a second call changes nothing. */
+  /** Gives up the leadership, so that another replica need not wait for the lease to expire. A second call does nothing. */
   resign(): Promise<void> {
     this.#resigning ??= this.#resign();
     return this.#resigning;
@@ -143,7 +143,7 @@ export class Leadership implements WriteGate {
     }
     this.#wasHeld = this.isHeld;
     try {
-      // Where answers are lost, keepalives arrive all the same: they must not keep others from leading.
+      // No keepalive once lapsed: if only the answers are lost, our keepalives would keep others from leading.
       if (this.isHeld) await this.#keepAlive();
       const leader = await this.#findLeader();
       if (leader === undefined) await this.#takeAgain();
@@ -163,7 +163,7 @@ export class Leadership implements WriteGate {
     if (leader === undefined || leader.createRevision === this.#mandate.createRevision)
       return leader;
     if (!isSameReplica(leader, replica)) return leader;
-    // We have taken it again, and the answer was lost: nobody keeps that lease.
+    // We had won the key again, but the answer was lost: nobody renews that lease.
     await client.leaseRevoke(toLong(leader.leaseId));
     return undefined;
   }
@@ -196,7 +196,7 @@ export class Leadership implements WriteGate {
   #answered(stream: KeepAliveStream, answer: pb.LeaseKeepAliveResponse): void {
     if (stream !== this.#stream) return;
     this.#closeStream();
-    // One that has expired is met again as a key that is not there.
+    // The lease has expired: the next beat finds the key missing.
     if (toNumber(answer.TTL) <= 0) return;
     this.#deadlineMs = Math.max(this.#deadlineMs, this.#sentAtMs + toNumber(answer.TTL) * 1_000);
     this.#tell();
@@ -215,7 +215,7 @@ export class Leadership implements WriteGate {
     stream?.cancel();
   }
 
-  /** The key has gone with its lease, or somebody deleted it. */
+  /** Campaigns again, after the key has expired with its lease or was deleted. */
   async #takeAgain(): Promise<void> {
     const { client, key, replica, ttlSeconds, logger } = this.#options;
     if (this.#isStopped) return;
@@ -225,7 +225,7 @@ export class Leadership implements WriteGate {
       return;
     }
     const mandate = await campaign(client, key, replica, ttlSeconds, last);
-    // Somebody was faster: the next beat meets them.
+    // Another replica was faster: the next beat finds it.
     if (mandate === undefined) return;
     this.#closeStream();
     this.#mandate = mandate;
@@ -249,7 +249,7 @@ export class Leadership implements WriteGate {
   }
 }
 
-/** What whoever still wants to write is told. */
+/** The error for writes after another replica has taken over. */
 export function fencedBy({ id, name }: ReplicaName): SyncerError {
   return new SyncerError('DEST_FENCED', `replica ${name} has taken over`, { writer: name, id });
 }

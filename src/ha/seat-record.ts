@@ -10,7 +10,7 @@ const FORMAT_VERSION = 1;
 /** Peer URLs that are remembered: more than a group has replicas. */
 const MAX_URLS = 32;
 
-/** What a replica acknowledged last on the seat before it ended in order: whoever holds it may go on there. */
+/** The last entry that a replica acknowledged on the seat before a clean stop: a replica that holds it may go on there. */
 export interface HandOver {
   readonly index: number;
   readonly term: number;
@@ -19,7 +19,7 @@ export interface HandOver {
   readonly vote: bigint;
 }
 
-/** What the replicas know of their seat in the source; kept at the destination. */
+/** The replicas' record of their seat in the source; kept at the destination. */
 export interface SeatRecord {
   /** Cluster ID of the destination. */
   readonly destination: bigint;
@@ -44,8 +44,8 @@ export interface FoundSeatRecord {
 }
 
 /**
- * A destination that was made of a backup of another has the record of that one's replicas: their seat would be taken
- * for ours, and removed. Errors: those of the client, DEST_CHECKPOINT_FORMAT.
+ * Reads the record, ignoring one of another destination. A destination made from another's backup has the record of that
+ * one's replicas, whose seat would be taken for ours and removed. Errors: those of the client, DEST_CHECKPOINT_FORMAT.
  */
 export async function readSeatRecord(
   client: Pick<EtcdClient, 'range'>,
@@ -59,7 +59,7 @@ export async function readSeatRecord(
   return { record: record.destination === destination ? record : undefined, destination };
 }
 
-/** Only a leader writes it. Errors: DEST_FENCED when we are none any more, those of the client. */
+/** Writes the record, as only the leader may. Errors: DEST_FENCED when we no longer lead, those of the client. */
 export async function writeSeatRecord(
   client: Pick<EtcdClient, 'txn'>,
   key: ByteString,
@@ -73,7 +73,7 @@ export async function writeSeatRecord(
   if (!succeeded) throw new SyncerError('DEST_FENCED', 'we do not lead any more');
 }
 
-/** The record with more URLs, as many as are remembered. */
+/** Appends URLs to the list, keeping the newest MAX_URLS. */
 export function withUrls(urls: readonly string[], added: readonly string[]): readonly string[] {
   return [...urls.filter(url => !added.includes(url)), ...added].slice(-MAX_URLS);
 }
@@ -97,14 +97,14 @@ export function encodeSeatRecord(record: SeatRecord): Uint8Array {
   );
 }
 
-/** A record for a destination that goes on as another cluster: without the name of one it counts wherever it is read. */
+/** Strips the destination's ID from a record, so that it stays valid when the destination goes on as another cluster. */
 export function withoutDestination(record: Uint8Array): string {
   const { destination: _, ...kept } = fieldsOf(JSON.parse(Buffer.from(record).toString('utf8')));
   return JSON.stringify(kept);
 }
 
 /**
- * @param destination where it was read, which counts for one that does not tell
+ * @param destination the cluster that it was read from; used when the record names none
  *
  * Errors: DEST_CHECKPOINT_FORMAT.
  */

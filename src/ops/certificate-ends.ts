@@ -3,10 +3,10 @@ import { certificatesOf, loadTlsFiles, readPem, subjectOf, type TlsFiles } from 
 import { serverCertificate } from './tls-probe.ts';
 
 const DAY_MS = 86_400_000;
-/** Time enough for people. Certificates of 90 days are renewed by cert-manager when this much is left. */
+/** Warning time before a certificate expires. cert-manager renews those of 90 days when this much is left. */
 const SOON_MS = 30 * DAY_MS;
 
-/** When a certificate ends that connections depend on. */
+/** The expiry of a certificate that connections depend on. */
 export interface CertificateEnd {
   /** A file of ours, or the URL of a server that shows it. */
   readonly at: string;
@@ -15,7 +15,7 @@ export interface CertificateEnd {
   readonly endMs: number;
 }
 
-/** Those of our files, one a file, whichever sides it serves. Errors: TLS_FILES. */
+/** The expiry of each of our certificate files, once a file even if it serves several sides. Errors: TLS_FILES. */
 export async function endsOfFiles(files: readonly TlsFiles[]): Promise<readonly CertificateEnd[]> {
   const cas = new Set(files.flatMap(({ ca }) => ca ?? []));
   const certs = new Set(files.flatMap(({ cert }) => cert ?? []));
@@ -24,13 +24,13 @@ export async function endsOfFiles(files: readonly TlsFiles[]): Promise<readonly 
       const certificates = byEnd(certificatesOf(await readPem(path), path));
       // A chain holds as long as each of its certificates; old CAs stay in the file beside the new one.
       const counts = certs.has(path) ? certificates[0] : certificates.at(-1);
-      // There is one: certificatesOf refuses a file without.
+      // Never undefined: certificatesOf refuses a file without certificates.
       return endOf(counts as X509Certificate, path, true);
     }),
   );
 }
 
-/** That of a server, by a connection that sends nothing; undefined when it is not reached, or speaks no TLS. */
+/** The expiry of a server's certificate, by a connection that sends nothing; undefined when not reached or without TLS. */
 export async function endOfServer(
   url: string,
   files: TlsFiles,

@@ -27,22 +27,22 @@ export const ERROR_CODES = {
 
 export type ErrorCode = keyof typeof ERROR_CODES;
 
-/** Whether a text from elsewhere, such as an answer of another release, is a code of this one. */
+/** True when a text from elsewhere, such as an answer of another release, is an error code of this release. */
 export function isErrorCode(code: unknown): code is ErrorCode {
   return typeof code === 'string' && Object.hasOwn(ERROR_CODES, code);
 }
 
-/** Whether what failed may succeed later, without anybody's doing here. */
+/** True when an operation that failed with this code may succeed later by itself. */
 export function isRetried(code: ErrorCode): boolean {
   return ERROR_CODES[code].effect === 'retried';
 }
 
-/** Whether our user at the source may not do what was asked, or is not let in at all. */
+/** True when our user at the source lacks a permission, or cannot log in at all. */
 export function isForbiddenAtSource(code: ErrorCode): boolean {
   return code === 'SOURCE_PERMISSION' || code === 'SOURCE_UNAUTHORISED';
 }
 
-/** Whether it is the source that has the trouble, or our seat there. */
+/** True when the error is about the source, or our seat there. */
 export function isOfSource(code: ErrorCode): boolean {
   return ['source', 'seat'].includes(ERROR_CODES[code].about);
 }

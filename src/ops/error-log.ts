@@ -26,7 +26,7 @@ export class ErrorLog {
     return this.#recent;
   }
 
-  /** Keeps an error that somebody else reports; one that repeats takes the place of its last time. */
+  /** Keeps an error without logging it; a repeated error replaces its earlier occurrence. */
   note(error: SyncerError): SyncerError {
     const { code, message } = error;
     this.#metrics.add('etcd_syncer_errors_total', 1, { code });

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { systemCode } from './errors.ts';
 import { formatBytes } from './units.ts';
 
-/** What large files leave free for the log and the state: without room for them the process ends. */
+/** Disk space that large files must leave free for the log and the state: without room for them the process ends. */
 const RESERVE_BYTES = 256 * 1024 ** 2;
 
 /** The text of a file; undefined when there is none. Errors: those of the file system. */
@@ -23,8 +23,8 @@ export async function freeBytes(dir: string): Promise<number> {
 }
 
 /**
- * Why a large file of so many bytes is not to be written in a directory: log and state are on its disk, too. undefined =
- * there is room. Errors: those of the file system.
+ * Says why a file of `bytes` must not be written in a directory, whose disk also holds log and state; undefined = there
+ * is room. Errors: those of the file system.
  */
 export async function lackOfRoom(dir: string, bytes: number): Promise<string | undefined> {
   const free = await freeBytes(dir);
@@ -56,8 +56,8 @@ export async function replaceFile(path: string, text: string): Promise<void> {
 }
 
 /**
- * What root has made in a directory of another user becomes that user's: a service could not read what a command that was
- * run by hand has left there. What can't be given away, as in some containers, stays as it is.
+ * When run as root, gives all files in a directory to its owner: otherwise a service could not read what a command run by
+ * hand has left there. Files that can't be given away, as in some containers, stay as they are.
  */
 export async function giveToOwner(dir: string): Promise<void> {
   if (process.getuid?.() !== 0) return;
@@ -67,6 +67,6 @@ export async function giveToOwner(dir: string): Promise<void> {
     for (const name of await readdir(dir, { recursive: true }))
       await lchown(join(dir, name), uid, gid);
   } catch {
-    // Whoever starts next finds out, and says which file it is.
+    // The next process to start fails on the file, and names it.
   }
 }

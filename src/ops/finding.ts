@@ -1,11 +1,11 @@
 import type { ErrorCode } from './error-codes.ts';
 import { toSyncerError } from './errors.ts';
 
-/** What became of one check. notice: it concerns some users alone; unknown: it could not be made, which is no fault. */
+/** The result of one check. notice: it concerns only some users; unknown: the check could not be made, which is no fault. */
 type FindingState = 'ok' | 'notice' | 'warning' | 'error' | 'unknown';
 
 export interface Finding {
-  /** What was looked at, in a few words. */
+  /** The subject of the check, in a few words. */
   readonly check: string;
   readonly state: FindingState;
   readonly code?: ErrorCode;
@@ -32,7 +32,7 @@ export function unknown(check: string, text: string): Finding {
   return { check, state: 'unknown', text };
 }
 
-/** Makes a check; what it throws is an error found. */
+/** Runs a check; an exception becomes a finding with the state 'error'. */
 export async function look(
   check: string,
   work: () => Promise<Finding | readonly Finding[]>,

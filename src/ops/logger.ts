@@ -69,28 +69,28 @@ function consoleStream(destination: DestinationStream): DestinationStream {
 
 /** Bytes kept for a disk that is full, or a reader that stands still; what comes on top is lost. */
 const MOST_KEPT_BYTES = 1024 * 1024;
-/** Lines that are kept are written when there is room: how often that is tried. */
+/** How often writing the kept lines is tried again. */
 const TRY_AGAIN_MS = 100;
 /** At the end of the process a reader gets so long to take what is kept. */
 const LAST_BYTES_MS = 2_000;
 
 /**
- * Writes the log to standard output. What can't be written now waits, for as long as it takes and without holding up anybody.
+ * Writes the log to standard output. Lines that can't be written now are kept and retried, without blocking the process.
  */
 class LogOutput {
   static #ofProcess: LogOutput | undefined;
   #kept: Buffer[] = [];
   #keptBytes = 0;
-  /** It was a reader that had no room, not a disk. */
+  /** True when the last write failed because of a slow reader, not a full disk. */
   #isReaderSlow = false;
 
   private constructor() {
-    // With a stream for it, Node.js makes standard output a pipe whose writers do not wait for its reader.
+    // Using process.stdout makes Node.js set a pipe to non-blocking, so that writes do not wait for its reader.
     process.stdout.on('error', () => undefined);
     process.once('exit', () => this.flushSync());
   }
 
-  /** A process has one, however many loggers: lines of two would mix when one waits. */
+  /** The one instance for all loggers of a process: the lines of two would mix when one has to wait. */
   static ofProcess(): LogOutput {
     LogOutput.#ofProcess ??= new LogOutput();
     return LogOutput.#ofProcess;

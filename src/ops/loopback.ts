@@ -1,2 +1,2 @@
-/** Hosts, also as they stand in a URL, that no other host reaches. */
+/** Matches loopback hosts, also in the form that they have in a URL. */
 export const LOOPBACK = /^(127\.|\[?::1\]?$|localhost$)/;

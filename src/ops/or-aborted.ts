@@ -1,4 +1,4 @@
-/** Waits for work that knows no signal. Errors: its own, the signal's reason; it may go on then. */
+/** Waits for work that takes no signal. Errors: those of the work, or the signal's reason while the work may go on. */
 export async function orAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   let stop = (): void => undefined;
   const aborted = new Promise<never>((_, reject) => {

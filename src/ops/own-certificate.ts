@@ -8,9 +8,9 @@ const ANY = '2.5.29.37.0';
 const SERVERS = '1.3.6.1.5.5.7.3.1';
 const CLIENTS = '1.3.6.1.5.5.7.3.2';
 
-/** What a certificate may not be shown for, as the end of a sentence; undefined = it is for servers and for clients. */
+/** The limit on a certificate's use, as the end of a sentence; undefined = it is for servers and for clients. */
 export function limitOf(certificate: X509Certificate): string | undefined {
-  // Node.js has none for a certificate without this extension, which may be shown for anything.
+  // keyUsage is undefined for a certificate without this extension, which may be used for anything.
   const uses: readonly string[] | undefined = certificate.keyUsage;
   if (uses === undefined || uses.includes(ANY)) return undefined;
   const [forServers, forClients] = [uses.includes(SERVERS), uses.includes(CLIENTS)];
@@ -36,8 +36,8 @@ export function flawWhenDialed(
 }
 
 /**
- * Whether members take the certificate from a client at this address (etcd client/pkg/transport/listener_tls.go): one that names
- * addresses or hosts has to name that one, or a host that leads there.
+ * True when members accept the certificate from a client at this address (etcd client/pkg/transport/listener_tls.go): a
+ * certificate that names addresses or hosts must name this address, or a host that resolves to it.
  */
 export async function isFrom(certificate: X509Certificate, address: string): Promise<boolean> {
   const { hosts, addresses } = namesOf(certificate.subjectAltName);
@@ -51,7 +51,7 @@ export async function isFrom(certificate: X509Certificate, address: string): Pro
   );
 }
 
-/** An IPv4 address as one, also where a socket for both families has it. */
+/** Strips the ::ffff: prefix that a dual-stack socket puts before an IPv4 address. */
 function bare(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.)/i, '');
 }

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Waits; below 0 not at all. Errors: the signal's reason, where a timer has an error of its own. */
+/** Waits `delayMs`, or not at all if negative. Errors: the signal's reason, in place of the timer's own AbortError. */
 export async function pause(delayMs: number, signal: AbortSignal): Promise<void> {
   await sleep(Math.max(0, delayMs), undefined, { signal }).catch(() => signal.throwIfAborted());
 }
 
-/** Does work again and again, so long after it was done, until the signal is aborted. Errors: those of `work`. */
+/** Repeats `work` with a pause of `delayMs` after each run, until the signal is aborted. Errors: those of `work`. */
 export async function repeat(
   work: () => Promise<unknown>,
   delayMs: number,

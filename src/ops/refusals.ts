@@ -2,12 +2,12 @@
 const KEPT = 1_000;
 const AGAIN_MS = 10 * 60_000;
 
-/** Which refusals are worth a warning: who is refused may come back ten times a second, for weeks. */
+/** Decides which refusals are worth a warning: a refused client may come back ten times a second, for weeks. */
 export class Refusals {
-  /** When each was news, the oldest first. */
+  /** When each refusal was last reported, the oldest first. */
   readonly #toldMs = new Map<string, number>();
 
-  /** Whether it is the first of its kind, or the first for some time. */
+  /** True when this refusal is the first of its kind, or the first for some time. */
   isNews(refusal: string): boolean {
     const nowMs = performance.now();
     if (nowMs - (this.#toldMs.get(refusal) ?? Number.NEGATIVE_INFINITY) < AGAIN_MS) return false;
@@ -18,7 +18,7 @@ export class Refusals {
     return true;
   }
 
-  /** What they were refused for may have changed. */
+  /** Forgets all refusals, for when their cause may have changed. */
   forget(): void {
     this.#toldMs.clear();
   }

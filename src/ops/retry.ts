@@ -12,7 +12,7 @@ const ERROR_DELAY_MS = 5_000;
 export interface RetryOptions {
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** What is being tried, for the log: "reach the destination". */
+  /** The action being tried, for the log: "reach the destination". */
   readonly what: string;
   /** True for errors that a retry cannot fix; by default the catalogue says which those are. */
   readonly isPermanent?: (error: SyncerError) => boolean;
@@ -64,7 +64,7 @@ async function defaultSleep(delayMs: number, signal: AbortSignal): Promise<void>
   try {
     await sleep(delayMs, undefined, { signal });
   } catch (error) {
-    // The timer has an error of its own for this.
+    // On abort, throw the signal's reason in place of the timer's own AbortError.
     signal.throwIfAborted();
     throw error;
   }

@@ -5,7 +5,7 @@ import type { Logger } from './logger.ts';
 /** Requests that are under way side by side each listen to the signal that ends them all: there are up to 64 of a kind. */
 const MOST_LISTENERS = 256;
 
-/** Has the log say what Node.js and gRPC would print on standard error, between its lines and in no form. */
+/** Sends to our log the warnings that Node.js and gRPC would otherwise print unformatted on standard error. */
 export function logStrayWords(logger: Logger): void {
   setMaxListeners(MOST_LISTENERS);
   process.removeAllListeners('warning');

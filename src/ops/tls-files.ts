@@ -19,11 +19,11 @@ export interface TlsMaterial {
   readonly cert?: Buffer;
   readonly key?: Buffer;
   readonly minVersion: 'TLSv1.2';
-  /** Whether a server's certificate is for the host that was dialed. */
+  /** Returns an error unless a server's certificate is for the host that was dialed. */
   readonly checkServerIdentity: (host: string, certificate: PeerCertificate) => Error | undefined;
 }
 
-/** A certificate of one of our files that is outside of its time. */
+/** A certificate in one of our files that has expired or is not valid yet. */
 interface Expired {
   readonly file: string;
   readonly subject: string;
@@ -65,8 +65,8 @@ export async function loadTlsFiles(files: TlsFiles): Promise<TlsMaterial> {
 }
 
 /**
- * A server whose own certificate is among those that we trust is the one that is meant, whatever its names are: those that
- * --peer-auto-tls makes have the address that a member listens on, which may be 0.0.0.0.
+ * Checks a server's name, unless its own certificate is among those that we trust: certificates made by --peer-auto-tls
+ * name the address that a member listens on, which may be 0.0.0.0.
  */
 function unlessTrusted(trusted: readonly X509Certificate[]): TlsMaterial['checkServerIdentity'] {
   const known = new Set(trusted.map(({ fingerprint256 }) => fingerprint256));

@@ -23,8 +23,9 @@ export function namesOf(text: string | undefined): CertificateNames {
 }
 
 /**
- * Whether a certificate is for a host, by the rule of Go (crypto/x509 VerifyHostname), and so of etcd and etcdctl. Node.js has
- * another one: it refuses `*.etcd` for `etcd-0.etcd`, and takes the common name where there is no alternative name.
+ * True when a certificate is for a host by the rule of Go (crypto/x509 VerifyHostname), and so of etcd and etcdctl.
+ * Node.js has another rule: it refuses `*.etcd` for `etcd-0.etcd`, and takes the common name where there is no
+ * alternative name.
  */
 export function isNamedFor(text: string | undefined, host: string): boolean {
   const { hosts, addresses } = namesOf(text);
@@ -48,12 +49,12 @@ export function checkServerIdentity(
   return Object.assign(new Error(text), { code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
 }
 
-/** An address with a zone (fe80::1%eth0) is none to Go. */
+/** True for an IP address; Go does not accept one with a zone (fe80::1%eth0). */
 function isAddress(text: string): boolean {
   return isIP(text) !== 0 && !text.includes('%');
 }
 
-/** However they are written: IPv4 addresses also as IPv6 ones. */
+/** Compares two addresses however they are written, including IPv4 addresses in IPv6 form. */
 function isSameAddress(a: string, b: string): boolean {
   if (!isAddress(a)) return false;
   const list = new BlockList();
@@ -83,7 +84,7 @@ function matches(pattern: string, host: string): boolean {
   );
 }
 
-/** ASCII alone: other letters have lower cases that are other names. */
+/** Lowers ASCII letters only: lowering other letters could turn a name into a different one. */
 function lower(text: string): string {
   return text.replace(/[A-Z]/g, letter => letter.toLowerCase());
 }

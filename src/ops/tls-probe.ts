@@ -16,7 +16,7 @@ const PROBE_MS = 2_000;
 /** From TLS 1.3 on the server judges our certificate after the handshake has ended for us. */
 const REFUSAL_MS = 500;
 
-/** Reasons of OpenSSL (X509_verify_cert_error) for a certificate that no CA of ours has signed. */
+/** OpenSSL's reasons (X509_verify_cert_error) for a certificate that has expired or is not valid yet. */
 const EXPIRED = /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/;
 const NAME = /ALTNAME_INVALID/;
 /** The other side's verdict on what we sent; RFC 8446 section 6. */
@@ -42,7 +42,7 @@ export function targetOf(url: string): ProbeTarget {
   };
 }
 
-/** What a server shows now, whether we trust it or not; undefined when it is not reached. Nothing is sent. */
+/** The certificate that a server shows now, trusted or not; undefined when it is not reached. Nothing is sent. */
 export async function serverCertificate(
   url: string,
   material: TlsMaterial,
@@ -122,7 +122,7 @@ interface Seen {
   /** The server took part in a handshake. */
   isTls: boolean;
   certificate?: X509Certificate | undefined;
-  /** What OpenSSL or the check of the name holds against it. */
+  /** The reason why OpenSSL or the check of the name rejects the server's certificate. */
   verdict?: string | undefined;
   error?: string;
   /** Our address, when the server closed the connection after the handshake without a word. */
@@ -143,7 +143,7 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Seen> {
       // Only looked at: nothing is sent.
       rejectUnauthorized: false,
     });
-    // Gone with the connection.
+    // Our own address, saved because the socket forgets it when it closes.
     let from: string | undefined;
     const done = (): void => {
       clearTimeout(timer);
@@ -179,7 +179,7 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Seen> {
   });
 }
 
-/** Whether plain HTTP is answered there: etcd's ports all know /version. */
+/** True when the target answers plain HTTP; all of etcd's ports know /version. */
 function speaksHttp({ host, port }: ProbeTarget): Promise<boolean> {
   return new Promise(resolve => {
     const sent = request({ host, port, path: '/version', agent: false, timeout: PROBE_MS });
@@ -195,12 +195,12 @@ function speaksHttp({ host, port }: ProbeTarget): Promise<boolean> {
   });
 }
 
-/** Whether the other side has ended a handshake, with its reason: a verdict on what we sent. */
+/** True when the other side has ended a handshake with a TLS alert: its verdict on what we sent. */
 export function isAlert(error: unknown): boolean {
   return ALERT.test(errorText(error));
 }
 
-/** OpenSSL's text without its source lines; that of no alert is 'alert'. */
+/** Extracts the alert from OpenSSL's error text; just 'alert' when the text names none. */
 export function alertOf(text: string): string {
   return /alert [a-z ]+/i.exec(text)?.[0] ?? 'alert';
 }
@@ -215,7 +215,7 @@ function ownCertificate({ cert }: TlsFiles, material: TlsMaterial): X509Certific
   return certificatesOf(material.cert, cert)[0];
 }
 
-/** Which certificate the other side has seen of us, and what it is not for. */
+/** Describes the certificate that we show, and any limit on its use. */
 export function shownCertificate(files: TlsFiles, material: TlsMaterial): string {
   const own = ownCertificate(files, material);
   if (own === undefined) return 'it wants a certificate, and none is given';

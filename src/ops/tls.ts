@@ -8,16 +8,16 @@ import { probeTls, shownCertificate, targetOf } from './tls-probe.ts';
 export type { TlsFiles, TlsMaterial } from './tls-files.ts';
 
 const POLL_MS = 5_000;
-/** Files that are being replaced fit each other after that. */
+/** The time after which files that are being replaced one by one should match each other again. */
 const REPLACED_MS = 1_000;
 /** A server that fails is looked at this often at most. */
 const PROBE_EVERY_MS = 5_000;
 const MAX_PROBED = 64;
-/** Nobody to shake hands with: TLS is not the cause. */
+/** Errors of a server that was not reached at all: TLS is not their cause. */
 const NOT_REACHED =
   /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|EADDRNOTAVAIL/;
 
-/** Told of files that can't be used, at each look until they can, and of certificates of ours out of their time. */
+/** Called for unusable files, at each look until they are mended, and for our certificates outside their validity. */
 export type OnTlsTrouble = (error: SyncerError) => void;
 
 /**
@@ -65,7 +65,7 @@ export class TlsSource {
     return this.#material;
   }
 
-  /** Which certificate of ours the other side of a connection has seen, and what it is not for. */
+  /** Describes the certificate that we show, and any limit on its use. */
   get shown(): string {
     return shownCertificate(this.#files, this.#material);
   }
@@ -89,7 +89,7 @@ export class TlsSource {
       for (const handler of this.#onChange) handler();
     } catch (cause) {
       const error = toSyncerError(cause);
-      // Whoever counts them sees that it lasts.
+      // Reported at each look, so that the error count shows that the trouble lasts.
       this.#onTrouble?.(error);
       if (error.message === this.#reported) return;
       this.#reported = error.message;
@@ -152,12 +152,12 @@ async function stampOf(files: TlsFiles): Promise<string> {
   return stamps.join(' ');
 }
 
-/** Loads files of which somebody may just replace one after the other: a start must not end by that. */
+/** Loads the files, with a second try in case they are just being replaced one by one: that must not end a start. */
 async function loadReplaced(files: TlsFiles): Promise<TlsMaterial> {
   try {
     return await loadTlsFiles(files);
   } catch {
-    // Why they can't be used is told by the second time.
+    // If the files are really unusable, the second try throws the reason.
     await sleep(REPLACED_MS);
     return await loadTlsFiles(files);
   }

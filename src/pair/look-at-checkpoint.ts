@@ -8,12 +8,12 @@ import { utf8ToByteString } from '../model/bytes.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 
-/** Nothing is lost when it takes longer: the checkpoint is judged again before anything is written. */
+/** Missing this deadline does no harm: the checkpoint is judged again before anything is written. */
 const DEADLINE_MS = 2_000;
 
 /**
- * The checkpoint, for a look at it before a seat is taken in vain; undefined = there is none, or the destination does not
- * answer. An empty data directory is of the history that it names from then on.
+ * Reads the checkpoint early, so that no seat is taken in vain; undefined = there is none, or the destination does not
+ * answer. An empty data directory adopts the history that the checkpoint names.
  *
  * Errors: DEST_CHECKPOINT_FORMAT, DEST_CHECKPOINT_FOREIGN, DATA_DIR, CONFIG_FILE, those of TlsSource.
  */

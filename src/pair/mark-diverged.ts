@@ -8,7 +8,7 @@ import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { retry } from '../ops/retry.ts';
 
-/** How long a destination that does not answer, or is being written to, is told. */
+/** How long we keep trying when the destination does not answer, or is being written to. */
 const TELL_MS = 15_000;
 const DEADLINE_MS = 2_000;
 
@@ -30,7 +30,7 @@ export async function markDiverged(
   const mark = async (): Promise<void> => {
     const { checkpoint, version } = await readCheckpoint(client, key);
     if (checkpoint === undefined || checkpoint.promoted !== undefined) return;
-    // Somebody else has noted it, or decided already how to go on.
+    // Throws if another process has already noted the divergence, or an operator has decided how to go on.
     judgeHistory(checkpoint, { history });
     const marked = { ...checkpoint, diverged: reason };
     if (await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])) return;

@@ -17,10 +17,10 @@ import { checkpointsAmong, pairReversed, wayBack } from './upstream.ts';
  * upstream-watch.ts.
  */
 
-/** Each member of either side has that long: a start does not wait for one that is away. */
+/** Deadline for each member of either side: a start does not wait for one that is away. */
 const DEADLINE_MS = 2_000;
 
-/** Who writes to a cluster, by the checkpoints that it holds. */
+/** The checkpoints that a cluster holds, which show who writes to it. */
 export interface Writers {
   /** ID of the cluster that answered. */
   readonly clusterId: bigint;
@@ -43,7 +43,7 @@ export async function readWriters(
   };
 }
 
-/** Whether the destination was cut over to from this source: then the other direction is the way back. Pure. */
+/** True when the destination was promoted from this source: the other direction is then the intended way back. Pure. */
 export function isCutOver(source: Writers, destination: Writers): boolean {
   return destination.checkpoints.some(
     ({ clusterId, promoted }) => clusterId === source.clusterId && promoted !== undefined,
@@ -63,7 +63,7 @@ export async function refuseReversed(
   logger: Logger,
 ): Promise<SyncerError | undefined> {
   const { sourceEndpoints, destEndpoints, checkpointPrefix } = config;
-  // Then there is nobody to ask, or a chain was declared.
+  // Without endpoints there is nobody to ask; --dest-is-clone declares a chain.
   if (sourceEndpoints.length === 0 || config.destIsClone) return undefined;
   const limits = { deadlineMs: DEADLINE_MS };
   using source = await openSourceClient(config, environment, logger, limits);

@@ -19,7 +19,7 @@ export type RevisionState = 'high' | 'overtaken' | 'low';
 
 interface RevisionVerdict {
   readonly state: RevisionState;
-  /** Both revisions, and unless it is `high` what that means for whom. */
+  /** A sentence with both revisions and, unless the state is `high`, what that means for clients. */
   readonly text: string;
 }
 
@@ -44,7 +44,7 @@ export function judgeRevisions(source: number, destination: number): RevisionVer
 
 /** How far both sides have counted their writes. */
 interface Revisions {
-  /** The highest that the source is known to have given out; 0 = nothing tells. */
+  /** The highest revision that the source is known to have given out; 0 = unknown. */
   readonly source: number;
   readonly destination: number;
 }
@@ -77,9 +77,9 @@ export function revisionsOf({ destination, storage }: Parts): RevisionVerdict | 
 }
 
 /**
- * Says it when the destination is low for clients that keep revisions.
+ * Logs DEST_REVISION_LOW when the destination's revision is too low for clients that keep revisions.
  *
- * @param isNew nobody has replicated there before: to set it up anew costs least now
+ * @param isNew nobody has replicated there before: a warning, since setting it up anew costs least now
  */
 export function tellRevisions(parts: Parts, isNew: boolean, logger: Logger): void {
   const found = revisionsOf(parts);
@@ -87,9 +87,9 @@ export function tellRevisions(parts: Parts, isNew: boolean, logger: Logger): voi
   logger[isNew ? 'warn' : 'info']({ code: 'DEST_REVISION_LOW' }, found.text);
 }
 
-/** No etcd gives out so many in its life: 3,000 a second for ten years. */
+/** More revisions than any etcd gives out in its life: 3,000 a second for ten years. */
 const STEP = 1e12;
-/** Who replicates from the standby later keeps revisions in 48 bits (state/record-codec.ts). */
+/** Upper limit: an etcd-syncer that later replicates from the standby keeps revisions in 48 bits (state/record-codec.ts). */
 const HIGHEST = 1e14;
 
 /**

@@ -13,11 +13,11 @@ interface UpstreamWatchOptions {
   readonly checkpointPrefix: string;
   /** Cluster ID of the destination. */
   readonly destinationId: bigint;
-  /** The source's, as far as its log was applied. */
+  /** The source's state, as far as its log was applied. */
   readonly state: Pick<StateReader, 'getKey' | 'scanKeys'>;
-  /** Whether the state is what the source holds now: what its log says of earlier days may be over. */
+  /** True when the state is up to date with the source: a checkpoint in an older state may no longer hold. */
   readonly isCurrent: () => boolean;
-  /** Told which clusters are behind the source, again and again. */
+  /** Called after each look that finds no way back, with the clusters that are replicated into the source. */
   readonly onUpstream: (clusterIds: readonly bigint[]) => void;
 }
 
@@ -27,9 +27,9 @@ interface UpstreamWatchOptions {
  */
 export class UpstreamWatch {
   readonly #options: UpstreamWatchOptions;
-  /** How the key of a checkpoint of the destination ends, whatever its prefix. */
+  /** The suffix of the key of a checkpoint that has our destination as its source, whatever its prefix. */
   readonly #ending: ByteString;
-  /** Keys that end so, under any prefix. */
+  /** Keys at the source that have this suffix, under any prefix. */
   readonly #suspects = new Set<ByteString>();
 
   #isIntruder = false;
@@ -39,12 +39,12 @@ export class UpstreamWatch {
     this.#ending = utf8ToByteString(options.destinationId.toString(16));
   }
 
-  /** We have begun when another etcd-syncer went the other way already. */
+  /** True when another etcd-syncer already went the other way when we began. */
   get isIntruder(): boolean {
     return this.#isIntruder;
   }
 
-  /** Takes note of what an entry put. */
+  /** Notes the keys put by an entry that may be such checkpoints. */
   applied(changes: readonly Change[]): void {
     for (const change of changes) {
       if (change.kind === 'put' && change.key.endsWith(this.#ending))

@@ -19,7 +19,7 @@ export function checkpointsAmong(
     .flatMap(({ value }) => decodeIfKnown(value ?? EMPTY_BYTES) ?? []);
 }
 
-/** Somebody replicates by it: the destination was not cut over to, and follows no other cluster since. */
+/** True while a checkpoint is in use: its destination was not promoted, and has not gone over to another cluster. */
 export function isActive({ promoted, successor }: Checkpoint): boolean {
   return promoted === undefined && successor === undefined;
 }
@@ -45,10 +45,10 @@ export function wayBack(
 }
 
 /**
- * For a destination whose changes come back through the source.
+ * The error for a destination whose changes come back through the source.
  *
  * @param found see wayBack
- * @param prefix what its key at the source begins with
+ * @param prefix the prefix of the checkpoint's key at the source
  */
 export function pairReversed(
   { clusterId }: Checkpoint,

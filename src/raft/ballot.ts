@@ -8,7 +8,7 @@ const NO_NODE = 0n;
 /** raft's campaignTransfer, the context of a vote request that a leader transfer caused (raft.go). */
 const CAMPAIGN_TRANSFER = new TextEncoder().encode('CampaignTransfer');
 
-/** What a vote depends on, beside the log. 0n = none. */
+/** The state that a vote depends on, besides the log. 0n = none. */
 interface Voter {
   readonly vote: bigint;
   readonly leader: bigint;

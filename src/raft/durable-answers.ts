@@ -46,7 +46,7 @@ export class DurableAnswers {
     else this.#acknowledgements.push({ epoch: this.#epoch, index });
   }
 
-  /** A new term began: what was promised to the old leader is nobody's business any more. */
+  /** Called when a new term begins: acknowledgements for the old leader are of no use any more. */
   forgetAcknowledgements(): void {
     this.#acknowledgements = [];
   }
@@ -57,7 +57,7 @@ export class DurableAnswers {
     return token;
   }
 
-  /** Takes what an fsync that started at `token` has made true. */
+  /** Returns the answers that may go out now that the fsync started at `token` has ended. */
   synced(token: number): { messages: Message[]; acknowledged: number | undefined } {
     this.#syncedEpoch = Math.max(this.#syncedEpoch, token);
     const messages = this.#messages.filter(({ epoch }) => epoch <= token).map(m => m.message);

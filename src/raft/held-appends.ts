@@ -28,7 +28,7 @@ export class HeldAppends {
   #deadlineMs = Number.POSITIVE_INFINITY;
   /** The last append that came was the lowest one: the next may close the gap. */
   #isClosing = false;
-  /** How often the lowest one was rejected. */
+  /** How often the lowest held append was rejected. */
   #rejections = 0;
   /** The prev index of the lowest one once it was rejected. */
   #rejectedIndex: number | undefined;
@@ -37,7 +37,7 @@ export class HeldAppends {
     return this.#held.length;
   }
 
-  /** Part of an append has come. The gap's clock waits for it, unless the gap is older than what comes now. */
+  /** Notes that part of an append has come. Extends the deadline, but only if the last append was the lowest one held. */
   arriving(nowMs: number): void {
     if (this.#isClosing && this.size > 0) this.#deadlineMs = nowMs + REST_MS;
   }
@@ -50,7 +50,7 @@ export class HeldAppends {
     const found = this.#held.findIndex(held => held.message.index >= message.index);
     const at = found < 0 ? this.#held.length : found;
     const next = this.#held[at];
-    // A leader that probes sends the same again and again, longer each time: the clock of the gap runs on.
+    // A probing leader repeats the append at one index, longer each time: that must not restart the gap's clock.
     const same = next?.message.index === message.index ? next : undefined;
     this.#isClosing = at === 0 && same === undefined;
     if (same !== undefined && same.message.entries.length >= message.entries.length) return true;

@@ -2,18 +2,18 @@ import { isSameEntry, UNKNOWN_TERM } from '../wire/entry-id.ts';
 import type { Entry, Message } from '../wire/types.ts';
 
 type Verdict =
-  /** What the append has of our log is the same. */
+  /** The entries that the append shares with our log are equal. */
   | { readonly kind: 'same' }
-  /** It goes on behind entries that were not compared: the leader has to begin earlier. */
+  /** The append begins after entries that were not compared: the leader has to begin earlier. */
   | { readonly kind: 'earlier' }
   /** The leader has another entry with the index and the term of one of ours. */
   | { readonly kind: 'other'; readonly index: number };
 
 /**
- * Tells whether the log of a leader is the one that ours is a part of. raft takes entries of the same index and term for
- * equal, which holds within one history of a cluster. A member that was started with `--force-new-cluster`, or restored
- * from a backup, writes others under numbers that were used before. So a leader has to send the end of our log once more,
- * from the last entry on that has an ID of its own: who has that one has all before it.
+ * Checks that our log is a part of a leader's log. raft takes entries of the same index and term for equal, which holds
+ * within one history of a cluster. A member that was started with `--force-new-cluster`, or restored from a backup,
+ * writes other entries under numbers that were used before. So a leader has to send the end of our log once more, from
+ * the last entry that has an ID of its own: a log with that entry also has all before it.
  */
 export class HistoryProof {
   readonly #held: readonly Entry[];
@@ -35,7 +35,7 @@ export class HistoryProof {
     return this.#upTo >= this.#first + this.#held.length - 1;
   }
 
-  /** Compares what an append, whose previous entry is at most our last one, has of our log. */
+  /** Compares an append with our log where they overlap. Its previous entry must be at most our last one. */
   judge({ index: previous, entries }: Pick<Message, 'index' | 'entries'>): Verdict {
     if (previous > this.#upTo) return { kind: 'earlier' };
     const end = this.#first + this.#held.length - 1;

@@ -23,7 +23,7 @@ const NO_INDEX = 0;
 
 interface LearnerOptions {
   readonly id: bigint;
-  /** What the log holds; the learner keeps its own copy of the terms. */
+  /** The terms of the log's entries; the learner keeps its own copy. */
   readonly terms: LogTerms;
   readonly hardState: HardState;
   /**
@@ -57,7 +57,7 @@ export class Learner {
   #leaderHeardMs = Number.NEGATIVE_INFINITY;
   #installing = false;
   #lostLogAt = NO_INDEX;
-  /** What the leader has to show before anything is taken from it; undefined = nothing more. */
+  /** The proof of history that the leader owes before its entries are taken; undefined = none is pending. */
   #proof: HistoryProof | undefined;
 
   readonly #answers = new DurableAnswers();
@@ -202,8 +202,8 @@ export class Learner {
   }
 
   /**
-   * A leader of a term before that of our last committed entry, while no other is heard. It may not know yet that it
-   * was replaced; but one that answers a question has a quorum behind it, so the source has lost that entry.
+   * Handles a leader whose term is before that of our last committed entry, while no other is heard. It may not know yet
+   * that it was replaced; but if it answers a ReadIndex it has a quorum, so the source has lost that entry.
    */
   #outdated({ type, from, term, commit, index, entries }: Message): void {
     if (term >= (this.#terms.termAt(this.#commit) ?? 0)) return;
@@ -211,7 +211,7 @@ export class Learner {
     if (type === MessageType.Heartbeat) {
       this.#events.push({ kind: 'behind', shown: commit, commit: this.#commit, outdated: from });
     } else if (type === MessageType.ReadIndexResp && context !== undefined) {
-      // What it has written in place of that entry does not count.
+      // Entries that this leader has written in place of our last committed one do not count.
       this.#events.push({ kind: 'read-index', context, index: Math.min(index, this.#commit - 1) });
     }
   }
@@ -307,10 +307,10 @@ export class Learner {
     if (hasProgress) this.#held.progressed(nowMs);
   }
 
-  /** Whether an append may be taken, for the leader has shown the end of our log to be in its own. */
+  /** True when the append may be processed: as far as it reaches, it does not contradict or skip the end of our log. */
   #isProven(proof: HistoryProof, received: Message, nowMs: number): boolean {
     const { index: previous } = received;
-    // Where even the terms differ there is nothing to compare: it is not taken.
+    // If even the terms differ there is nothing to compare: the ordinary rules refuse the append.
     if (previous <= this.#terms.lastIndex && !this.#isOurs(previous, received.logTerm)) return true;
     const verdict = proof.judge(received);
     if (verdict.kind === 'earlier') {
@@ -323,7 +323,7 @@ export class Learner {
         this.#diverged(verdict.index);
         return false;
       }
-      // It was never committed, nor applied: the leader's takes its place.
+      // Our entry was never committed or applied: the leader's takes its place.
       this.#terms.truncate(verdict.index - 1);
       this.#answers.forgetAcknowledgements();
     }
@@ -360,7 +360,7 @@ export class Learner {
     this.#commitTo(Math.min(received.commit, last));
     // An append that lies before our commit index is answered with that index, as far as this leader has shown to
     // have it: one that was put back to a backup ends there, and panics when it is told of more.
-    // One that has not proven its history yet is told of no more than it has shown: it could not go back behind that.
+    // A leader that has not proven its history is told of no more than it has shown: it could not go back before that.
     const isProven = this.#proof === undefined;
     const shown = isProven ? Math.max(last, Math.min(received.commit, this.#commit)) : last;
     if (shown < this.#commit) this.#events.push({ kind: 'behind', shown, commit: this.#commit });
@@ -372,8 +372,8 @@ export class Learner {
   }
 
   /**
-   * Whether our log has the entry. Below the base everything is committed, and so equal; the base itself is
-   * committed even where its term is not known (a 3.4 database has none).
+   * True when our log has the entry. Below the base everything is committed, and so equal; the base itself is committed
+   * even where its term is not known (a 3.4 database has none).
    */
   #isOurs(index: number, term: number): boolean {
     const { base } = this.#terms;
@@ -391,7 +391,7 @@ export class Learner {
     // The leader answers by an append.
     this.#heartbeats.underWay(nowMs);
     const highest = Math.min(received.index, this.#proof?.upTo ?? received.index);
-    // What a leader has to show may lie before what our log holds.
+    // The entry that a leader has to show may lie before the base of our log.
     const isHeld = highest >= this.#terms.base.index;
     const hint = isHeld ? this.#terms.lastIndexWithTermAtMost(highest, received.logTerm) : highest;
     this.#sendWhenTermIsDurable(
@@ -416,18 +416,18 @@ export class Learner {
   }
 
   #heartbeat(received: Message, nowMs: number): void {
-    // It counts on what we acknowledged to it before we were started: we had its proof then.
+    // The leader counts on entries that we acknowledged before our restart, so it had proven its history then.
     if (this.#proof !== undefined && received.commit > this.#proof.upTo) {
       this.#proof = undefined;
       this.#appendHeld(false, nowMs);
     }
-    // It names only what we have acknowledged to this leader. When our log has lost the end of that, the rest may be
-    // older than what was acknowledged, and never have been committed.
+    // A heartbeat commits only what we have acknowledged to this leader. If our log has lost the end of that, the
+    // remaining entries may be older than the acknowledged ones, and may never have been committed.
     if (received.commit > this.#terms.lastIndex) this.#lostLog(received.commit);
     else this.#commitTo(received.commit);
     if (this.#answers.isAcknowledging) this.#heartbeats.underWay(nowMs);
     if (!this.#isPromoted && !this.#heartbeats.allow(nowMs, this.#terms.lastIndex)) return;
-    // The answer waits for the disk: others that came to wait with it would each bring a copy of the leader's append.
+    // This answer waits for the disk: more answers queued with it would each bring a copy of the leader's append.
     if (!this.#answers.hardStateIsDurable) this.#heartbeats.underWay(nowMs);
     this.#sendWhenTermIsDurable(
       this.#answer(MessageType.HeartbeatResp, { context: received.context }),
@@ -445,9 +445,9 @@ export class Learner {
       return;
     }
     if (snapshot.index <= this.#commit) {
-      // Not with the commit index: this leader may have no more than that.
+      // Do not acknowledge our commit index: this leader may have no more than the snapshot.
       this.#answers.acknowledge(snapshot.index);
-      // Nor does it still have what it would have to show.
+      // A leader whose snapshot lies past the compared entries no longer has those that it would have to show.
       if (snapshot.index > (this.#proof?.upTo ?? snapshot.index)) this.#proof = undefined;
     } else if (this.#terms.termAt(snapshot.index) === snapshot.term && this.#proof === undefined) {
       this.#commitTo(snapshot.index);
@@ -477,7 +477,7 @@ export class Learner {
     return canVote(voter, candidate) && isUpToDate(this.#terms, candidate);
   }
 
-  /** Nothing changes here. */
+  /** Answers a pre-vote, which changes neither our term nor our vote. */
   #answerPreVote(received: Message, granted: boolean): void {
     this.#sendWhenTermIsDurable(answerToPreVote(this.#id, received, granted, this.#term));
   }

@@ -5,7 +5,7 @@ import { EntryType, MessageType } from '../wire/types.ts';
 
 const NO_NODE = 0n;
 
-/** Messages of our own to the leader; each is undefined while there is none. */
+/** Builds our own messages to the leader; each method returns undefined while there is no leader. */
 export class Proposals {
   readonly #id: bigint;
   readonly #leader: () => bigint;
@@ -49,7 +49,7 @@ export class Proposals {
   }
 }
 
-/** The leader gives it its place. */
+/** An entry without index and term: the leader assigns them. */
 function entry(type: number, data: Uint8Array): Entry {
   return { type, term: 0, index: 0, data };
 }

@@ -2,9 +2,9 @@ import type { HardState } from '../log/records.ts';
 import type { Entry, Message } from '../wire/types.ts';
 
 /**
- * What the shell must do after a step, in this order: append `entries` (the first one's index may be
- * at or below the last: then the log is truncated from there), store `hardState`, send `immediate`;
- * when `needsSync`, fsync both and send what `Learner.synced` returns.
+ * The work that the shell must do after a step, in this order: append `entries` (the first one's index may be at or below
+ * the last: then the log is truncated from there), store `hardState`, send `immediate`; when `needsSync`, fsync both and
+ * send what `Learner.synced` returns.
  */
 export interface Ready {
   readonly hardState: HardState | undefined;
@@ -13,7 +13,7 @@ export interface Ready {
   readonly immediate: readonly Message[];
   /** An answer waits for the disk. */
   readonly needsSync: boolean;
-  /** Known committed and held; what may be applied. */
+  /** The last index that is known to be committed and is in our log: entries up to it may be applied. */
   readonly commit: number;
   /** The MsgSnap to install; the shell answers with `snapshotInstalled` or `snapshotFailed`. */
   readonly install: Message | undefined;

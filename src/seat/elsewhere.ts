@@ -3,27 +3,27 @@ import { SyncerError } from '../ops/errors.ts';
 import { LOOPBACK } from '../ops/loopback.ts';
 import type { ClusterView } from '../transport/discovery.ts';
 
-/** In a URL, with an address in brackets, too. */
+/** Matches the host of a URL, including an IPv6 address in brackets. */
 const HOST = /\/\/(\[[^\]]*\]|[^:/]+)/;
 
 interface Sides {
   /** The source, as its client API lists it. */
   readonly listed: ClusterView;
-  /** The source, as whoever answers at its peer URLs lists it; at least one. */
+  /** The source, as listed by each server that answers at its peer URLs; at least one view. */
   readonly views: readonly ClusterView[];
   /** The client URLs at which that API was asked. */
   readonly endpoints: readonly string[];
-  /** Peer URLs that we were told; none = those that the members name. */
+  /** Peer URLs from --source-peers; empty = the URLs that the members advertise are used. */
   readonly sourcePeers: readonly string[];
 }
 
 /**
- * Whether the peer URLs of the source lead to another server than its client URLs: undefined = nothing tells so.
+ * Returns an error when the source's peer URLs lead to another server than its client URLs; undefined = no sign of it.
  *
  * A member that was started with etcd's defaults names http://localhost:2380, which on the standby's host is the standby.
- * Both clusters then have the same cluster ID and member ID, for these are made of the URL: what tells them apart is what
- * the members say of themselves. Where that is equal, too, an address of loopback beside client URLs that are none is
- * enough, unless it was given to us on purpose, as for a tunnel. Pure.
+ * Both clusters then have the same cluster ID and member ID, since IDs are derived from the URL: only the members' names
+ * and client URLs tell them apart. Where those are equal too, loopback peer URLs beside client URLs that are not loopback
+ * are evidence enough, unless the peer URLs were given to us on purpose, as for a tunnel. Pure.
  */
 export function elsewhere(sides: Sides): SyncerError | undefined {
   const { listed, views, endpoints, sourcePeers } = sides;
@@ -38,19 +38,19 @@ export function elsewhere(sides: Sides): SyncerError | undefined {
   return new SyncerError('PEER_ELSEWHERE', text, { command });
 }
 
-/** The member in whose place another server answers, by all views. */
+/** The member in whose place another server answers; undefined unless every view shows such a member. */
 function impostor(listed: ClusterView, views: readonly ClusterView[]): Member | undefined {
   const found = views.map(view => contradicted(listed, view));
   return found.includes(undefined) ? undefined : found[0];
 }
 
-/** A voter, when all of them name addresses that are another host at each place. */
+/** The first voter, if all voters advertise only loopback addresses, which mean a different host everywhere. */
 function onLoopback({ members }: ClusterView): Member | undefined {
   const voters = members.filter(({ isLearner }) => !isLearner);
   return voters.every(({ peerUrls }) => peerUrls.every(isLoopback)) ? voters[0] : undefined;
 }
 
-/** The member that says other things of itself there. What it has not said yet contradicts nothing. */
+/** The member whose name or client URLs differ in `view`. Attributes that are not published yet do not count. */
 function contradicted(listed: ClusterView, view: ClusterView): Member | undefined {
   return listed.members.find(member => {
     const other = view.members.find(({ id }) => id === member.id);

@@ -6,7 +6,7 @@ import { entryId, entryOfId } from '../wire/entry-id.ts';
 import type { Entry, Message } from '../wire/types.ts';
 
 const READ_BYTES = 1024 * 1024;
-/** Entries without an ID are rare, and never many in a row. */
+/** Entries read at a time when searching backwards for one with an ID. Those without are rare, and never many in a row. */
 const STEP = 16;
 /** A leader sends one append at first, and again with each heartbeat that is answered. */
 const MAX_WAITING = 16;
@@ -17,16 +17,16 @@ const POLL_MS = 50;
 export interface FirstAppendsOptions {
   readonly learner: Learner;
   readonly log: SegmentedLog;
-  /** The destination's; undefined until it is claimed. */
+  /** The destination's checkpoint; undefined until it is claimed. */
   readonly checkpoint: () => Checkpoint | undefined;
-  /** Takes what waited, in its order. */
+  /** Receives the messages that were held back, in their order. */
   readonly deliver: (message: Message) => void;
   readonly onFailed: (error: unknown) => void;
 }
 
 /**
- * Keeps the first appends of each leader back until the end of our log was read, which the leader has to show before
- * anything is taken from it: see HistoryProof.
+ * Holds back the first appends of each leader until the end of our log has been read from disk. The leader must show that
+ * it has those entries before anything is taken from it: see HistoryProof.
  */
 export class FirstAppends {
   readonly #options: FirstAppendsOptions;
@@ -38,7 +38,7 @@ export class FirstAppends {
     this.#options = options;
   }
 
-  /** Whether an append waits, and is delivered later. */
+  /** True when the append is held back for later delivery (or dropped, if too many wait). */
   holds(message: Message): boolean {
     if (!this.#isOfNewLeader(message)) return false;
     if (this.#options.log.lastIndex === 0) {
@@ -50,13 +50,13 @@ export class FirstAppends {
     return true;
   }
 
-  /** The leader has sent all that it had: there is nothing to show. */
+  /** Notes that the leader has sent a snapshot, after which it has no history to prove. */
   tookSnapshot(): void {
     const { leader, term } = this.#options.learner;
     this.#met = { from: leader, term };
   }
 
-  /** Nothing is being read any more. */
+  /** Resolves when the log is no longer being read. */
   async idle(): Promise<void> {
     await this.#reading;
   }
@@ -85,7 +85,7 @@ export class FirstAppends {
     }
   }
 
-  /** From the last committed entry on that has an ID of its own; none where that is not known. */
+  /** Reads our log from the last committed entry that has an ID of its own; `held` is empty if no such entry is known. */
   async #endOfLog(): Promise<{ readonly last: number; readonly held: readonly Entry[] }> {
     const { learner, log } = this.#options;
     const { commit } = learner;
@@ -101,8 +101,8 @@ export class FirstAppends {
   }
 
   /**
-   * The last entry that the destination is known to have, for a log that begins behind a copy of the state. Not for one that
-   * begins behind a snapshot which is still to come there: the leader may have let go of what lies so far back.
+   * The last entry that the destination is known to have, if our log begins after a copy of the state. undefined if the
+   * log begins after a snapshot that the destination still lacks: the leader may have dropped entries that old.
    */
   async #knownThere(): Promise<KnownEntry | undefined> {
     const { checkpoint, log } = this.#options;

@@ -6,24 +6,24 @@ import type { PeerHttp } from '../transport/peer-http.ts';
 import { peerHeaders, peerUrl } from '../transport/peer-http.ts';
 import type { Seat } from './seat.ts';
 
-/** A member that has just joined may not have heard of all that were there before. */
+/** Pause before asking again: a member that has just joined may not have heard of all earlier members yet. */
 const AGAIN_MS = 5_000;
 
 interface FormerSeatOptions {
   readonly http: PeerHttp;
   /** --source-peers */
   readonly sourcePeers: readonly string[];
-  /** The present one. */
+  /** The present seat. */
   readonly seat: Seat;
-  /** One by which the standby came to have what it has. */
+  /** Member ID of the earlier seat through which the standby received its data. */
   readonly former: bigint;
   readonly signal: AbortSignal;
 }
 
 /**
- * Makes sure that the source is the one that we had a seat in before. One that was restored or set up anew has never heard
- * of it, and may have the cluster ID, the terms and the indexes of the former one. It has no entries to compare by where it
- * sends its snapshot. Believes the second answer.
+ * Makes sure that the source is the cluster in which we had a seat before. A cluster that was restored or set up anew has
+ * never heard of that seat, yet may have the same cluster ID, terms and indexes; and if it sends a snapshot, there are no
+ * entries to compare. A "no" is believed only the second time.
  *
  * Errors: SOURCE_HISTORY_DIVERGED; SOURCE_UNREACHABLE when no member answers; the signal's reason.
  */
@@ -36,12 +36,12 @@ export async function expectFormerSeat(options: FormerSeatOptions): Promise<void
   throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }
 
-/** True also when no member says that it is not. */
+/** True when a member knows the former seat, and also when no member denies knowing it. */
 async function isKnown({ http, sourcePeers, seat, former }: FormerSeatOptions): Promise<boolean> {
   const { clusterId, memberId: after } = seat;
   const urls = dialedMembers(seat.others, sourcePeers).flatMap(({ peerUrls }) => peerUrls);
   const asked = urls.map(url => knowsMember(http, url, { clusterId, memberId: former, after }));
-  // One that knows it is enough: others may be down, which takes long to show.
+  // One member that knows the seat is enough: others may be down, which takes long to show.
   const known = asked.map(async answer => {
     if ((await answer) !== true) throw new Error('it does not say so');
   });
@@ -60,20 +60,20 @@ async function isKnown({ http, sourcePeers, seat, former }: FormerSeatOptions): 
   throw new SyncerError('SOURCE_UNREACHABLE', text);
 }
 
-/** Any that members of all releases talk to. */
+/** The version that we claim: any that members of all releases accept will do. */
 const VERSION = '3.4.0';
 
 interface AskedMember {
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** One that was added later: who does not list it yet may not have heard of the other one either. */
+  /** A member that was added later: a server that does not list it yet may not have heard of `memberId` either. */
   readonly after: bigint;
 }
 
 /**
- * Whether the member behind a peer URL has ever had another one in its cluster; undefined = it does not say. etcd remembers
- * the IDs of removed members for good, and one that was added later has the time in it: so who does not know it has another
- * history, whatever its cluster ID. Errors: PEER_UNREACHABLE, TLS_...
+ * True when the server at a peer URL has ever had `memberId` in its cluster; undefined = it does not say. etcd remembers
+ * the IDs of removed members for good, and the ID of an added member is derived from the time: so a server that does not
+ * know the ID has another history, whatever its cluster ID. Errors: PEER_UNREACHABLE, TLS_...
  */
 async function knowsMember(
   http: PeerHttp,
@@ -90,7 +90,7 @@ async function knowsMember(
   return known === false && !members.some(({ id }) => id === after) ? undefined : known;
 }
 
-/** What an answer to the start of a stream tells of its sender (etcd rafthttp/http.go, streamHandler). Pure. */
+/** Tells from the answer to a stream request if the member knows the sender (etcd rafthttp/http.go, streamHandler). Pure. */
 function saysOfSender(status: number, body: string): boolean | undefined {
   if (status === 410 || (status === 412 && body.includes('to field mismatch'))) return true;
   return status === 404 && body.includes('sender not found') ? false : undefined;

@@ -8,7 +8,7 @@ import { removeSeat } from './leave-seat.ts';
 
 const ASK_MS = 5_000;
 const LEAVE_MS = 5_000;
-/** What the source has sent by then is on its way. */
+/** How long to wait for the entries up to the barrier, which are already on their way. */
 const ARRIVE_MS = 2_000;
 const POLL_MS = 20;
 
@@ -19,7 +19,7 @@ interface GiveUpOptions {
   readonly clusterId: bigint;
   /** undefined = there is no seat. */
   readonly memberId: bigint | undefined;
-  /** The source as it is heard on the seat; undefined = not at all. */
+  /** The source as reached through the seat; undefined = it is not heard at all. */
   readonly heard: HeardSource | undefined;
   readonly end: End;
   readonly signal: AbortSignal;
@@ -31,8 +31,8 @@ export interface HeardSource extends Pick<SourceStream, 'received' | 'barrier' |
 }
 
 /**
- * Gives up our seat where the source is there to be told, and says what is left to do
- * where it is not: a promotion must not wait for it.
+ * Gives up our seat if the source can be reached, and otherwise says what is left to do: a promotion must not wait for
+ * the source.
  */
 export async function giveUpSeat(options: GiveUpOptions): Promise<GivenUp> {
   const { config, logger, memberId } = options;
@@ -54,17 +54,17 @@ export async function giveUpSeat(options: GiveUpOptions): Promise<GivenUp> {
   }
 }
 
-/** Returns how many writes the source has taken behind the end; undefined = not known. Errors: those of removeSeat. */
+/** Returns how many writes the source has taken after `end`; undefined = not known. Errors: those of removeSeat. */
 async function removeByClient(
   memberId: bigint,
   { config, environment, logger, clusterId, end }: GiveUpOptions,
 ): Promise<number | undefined> {
   const { revision } = await removeSeat(config, environment, logger, { clusterId, memberId });
-  // One that stands before the end was put back or set up anew: it does not know itself what it had taken.
+  // A source with a revision before `end` was restored or set up anew: it no longer knows which writes it had taken.
   return revision < end.revision ? undefined : revision - end.revision;
 }
 
-/** The source is asked where it stands before: who is no member any more is sent nothing. */
+/** Leaves through raft. Asks for the source's commit index first, since a removed member is sent nothing more. */
 async function proposeLeaving(id: string, { heard, end, signal }: GiveUpOptions): Promise<GivenUp> {
   const barrier = await heard?.barrier(ASK_MS, signal);
   if (heard === undefined || barrier === undefined) return { text: remains(id), missed: undefined };
@@ -76,7 +76,7 @@ async function proposeLeaving(id: string, { heard, end, signal }: GiveUpOptions)
   if (!(await heard.leave(LEAVE_MS, signal))) return { text: remains(id), missed: undefined };
   const text = `${id} is given up`;
   if (heard.received < barrier) return { text, missed: undefined };
-  // Clients wait for us: what cannot be counted is not known.
+  // Clients are waiting for the promotion: if counting fails, the number is reported as unknown.
   return { text, missed: await heard.writesAfter(end.index).catch(() => undefined) };
 }
 

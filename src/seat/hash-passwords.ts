@@ -30,7 +30,7 @@ export async function hashPasswords(
     const hashes = JSON.parse((await running).stdout) as (string | null)[];
     return hashes.map(hash => hash ?? undefined);
   } catch {
-    // Nothing to hash with: their users are held, and said to be, as if no password had come.
+    // Hashing failed: these users are held, and reported as held, as if no password had come.
     return [];
   } finally {
     for (const password of passwords) password.fill(0);

@@ -4,7 +4,7 @@ import { type Entry, EntryType, type Request } from '../wire/types.ts';
 import { isRequestOf } from './request-id.ts';
 
 const READ_BYTES = 256 * 1024;
-/** A transaction that only reads makes no entry. */
+/** The kinds of requests that count as writes. A transaction that only reads makes no entry. */
 const WRITES: ReadonlySet<Request['kind']> = new Set([
   'put',
   'delete-range',

@@ -11,13 +11,13 @@ import { removeMember } from './source-members.ts';
 
 interface LeftSeat {
   readonly memberId: bigint;
-  /** It was a member until now. */
+  /** True when the seat was still a member until this call. */
   readonly wasThere: boolean;
 }
 
 interface RemovedSeat {
   readonly wasThere: boolean;
-  /** The source's, behind the removal. */
+  /** The source's revision after the removal. */
   readonly revision: number;
 }
 
@@ -43,7 +43,7 @@ export async function leaveSeat(
 }
 
 /**
- * Has the source remove a seat, unless an attempt before this came so far.
+ * Has the source remove a seat, unless an earlier attempt has already done so.
  *
  * Errors: SOURCE_CLUSTER_MISMATCH, those of openSourceClient and the client.
  */
@@ -59,7 +59,7 @@ export async function removeSeat(
   const { header } = await askEachEndpoint(endpoints, () => client.status());
   const answered = toId(header?.cluster_id);
   if (answered === clusterId) return { wasThere, revision: toNumber(header?.revision) };
-  // It has no such member either, and the seat is still where it was.
+  // Another cluster also answers "member not found", while the seat still exists in the right one.
   throw new SyncerError(
     'SOURCE_CLUSTER_MISMATCH',
     `the seat is in cluster ${clusterId.toString(16)}, --source-endpoints are those of ${answered.toString(16)}`,

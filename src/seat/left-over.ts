@@ -9,7 +9,7 @@ import { Settler } from './entries/settler.ts';
 import { giveUpSeat } from './give-up-seat.ts';
 import { SourceVersions } from './source-versions.ts';
 
-/** What a learner has left: the entries of its log that were committed, as far as is known here. */
+/** The remains of a learner: the entries of its log that are known here to be committed. */
 export class RaftLeftOver implements LeftOver {
   readonly kept: Storage;
   readonly steps: Steps;
@@ -27,7 +27,7 @@ export class RaftLeftOver implements LeftOver {
       config,
       logger,
       voters: () => Math.max(1, voters.length),
-      // Nobody says since when they run it: any entry here may be from before.
+      // No leader can tell since when the members run their versions: any entry here may be older.
       sourceIndex: async () => undefined,
       onRefused: () => undefined,
     });
@@ -67,8 +67,8 @@ export class RaftLeftOver implements LeftOver {
 
   met(checkpoint: Checkpoint): void {
     const { log } = this.kept;
-    // Our log may end before it, or in entries of a leader that the source has left, which were never committed: those
-    // up to one of the checkpoint's own term are the source's.
+    // Our log may end before the checkpoint, or in entries of a deposed leader that were never committed. Entries up to
+    // one of the checkpoint's own term are certain to be the source's.
     const shared = Math.min(checkpoint.index, log.lastIndex);
     if (log.termAt(shared) === checkpoint.term) {
       this.#committed = Math.max(this.#committed, shared);
@@ -86,7 +86,7 @@ export class RaftLeftOver implements LeftOver {
   }
 }
 
-/** The seat of the data directory. With several replicas it may be another's who has gone: they write it down. */
+/** The seat to give up. With --ha the seat record wins over the data directory: it may name another replica's seat. */
 async function seatLeft({
   config,
   clusterId,
@@ -95,8 +95,8 @@ async function seatLeft({
   const identity = await config.dataDir.identity.read();
   if (!config.ha) return identity?.memberId;
   const key = seatKey(utf8ToByteString(config.checkpointPrefix), clusterId);
-  // A promotion must not wait for it: what cannot be read leaves that of the data directory.
+  // A promotion must not wait for the record: if it cannot be read, the seat of the data directory is used.
   const found = await readSeatRecord(client, key).catch(() => undefined);
-  // 0n while the first one is being added.
+  // The record holds 0n while the first seat is being added.
   return found?.record?.memberId || identity?.memberId;
 }

@@ -3,9 +3,9 @@ import { errorText } from '../ops/errors.ts';
 import { fetchMembers } from '../transport/discovery.ts';
 import { type PeerHttp, peerUrl } from '../transport/peer-http.ts';
 
-/** What a member says of itself and the cluster, asked just now. */
+/** A member's current statement about itself and the cluster. */
 export interface MemberAnswer {
-  /** Its etcdserver version, word for word. */
+  /** The member's etcdserver version, word for word. */
   readonly server: string;
   /** The cluster version as it knows it. */
   readonly cluster: string;
@@ -44,7 +44,7 @@ async function ask(
   url: string,
 ): Promise<MemberAnswer> {
   const view = await fetchMembers(http, url);
-  // /version does not say whose it is: an address may have gone over to another cluster.
+  // /version does not name its cluster, and an address may have gone over to another one.
   if (view.clusterId !== clusterId) throw new Error(`${url} belongs to another cluster`);
   const { server, cluster } = versionsOf(await text(http, peerUrl(url, '/version')));
   const asksDowngrade = !member.isLearner && !server.startsWith('3.4.');

@@ -7,7 +7,7 @@ import { ConfChangeType, decodeConfChange, decodeConfChangeContext } from '../wi
 import type { Entry } from '../wire/types.ts';
 import type { Seat } from './seat.ts';
 
-/** What a committed membership entry means for us. */
+/** The meaning of a committed membership entry for us. */
 type MembershipNews = 'none' | 'peers' | 'removed' | 'promoted';
 
 /**
@@ -18,12 +18,12 @@ export class Membership {
   readonly #self: Member;
   readonly #semantics: (entry: Entry) => Semantics;
   readonly #removedBefore: () => ReadonlySet<bigint>;
-  /** We among them: our URL and our learner's place are taken. */
+  /** Includes our own seat, since it occupies a peer URL and the learner's place. */
   #state: MembershipState = NEW_MEMBERSHIP;
 
   /**
    * @param semantics how the members apply an entry
-   * @param removedBefore who was removed as of the entries applied here: also before we came, or within a snapshot
+   * @param removedBefore IDs removed as of the entries applied here, also before we joined or within a snapshot
    */
   constructor(
     { memberId, peerUrls, isVoter, others }: Omit<Seat, 'clusterId'>,
@@ -51,9 +51,9 @@ export class Membership {
   }
 
   /**
-   * Takes the members as one of them lists them; true when one is new or has moved. Its entry was taken for refused, as
-   * when the source allows more learners than we were told, or can't reach us before we dial where the member is now.
-   * The list may be an old one: what we knew stays beside it, until an entry says which holds.
+   * Takes the members as one of them lists them; true when a member is new or has moved. That happens when we took its
+   * entry for refused (the source allows more learners than we were told), or when the entry can't reach us until we dial
+   * the new URL. The list may be stale, so the URLs that we knew stay until an entry says which ones hold.
    */
   listed(members: readonly Member[]): boolean {
     const { members: known } = this.#state;

@@ -8,7 +8,7 @@ export type HashPasswords = (
 
 /** Entries that wait behind a password at most; the leader sends again what is dropped. */
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
-/** Passwords that are hashed before what is done is delivered: about a second. */
+/** Passwords that are hashed before the finished part of an append is delivered: about a second of work. */
 const PASSWORDS_AT_ONCE = 8;
 /** Hashes that are kept for entries that come again. */
 const MAX_KNOWN = 4_096;
@@ -16,21 +16,21 @@ const MAX_KNOWN = 4_096;
 interface Waiting {
   readonly message: Message;
   readonly bytes: number;
-  /** By the place of their entry in the message. */
+  /** Keyed by the position of the password's entry in the message. */
   readonly passwords: ReadonlyMap<number, Uint8Array>;
 }
 
-/** What an entry's password became; undefined = there can be no hash. */
+/** The hash of an entry's password; undefined = there can be no hash. */
 interface Known {
   readonly term: number;
   readonly hash: string | undefined;
 }
 
 /**
- * What messages pass before anything keeps them: passwords and tokens in their entries are overwritten. In place of a
- * password in clear, which members up to 3.4 log, its hash is kept. That takes a while, in which all appends
- * that come behind wait, so that they stay in their order. One with many passwords is delivered in pieces, and an
- * entry that comes again is not hashed again: a leader repeats what it has no answer to.
+ * Overwrites passwords and tokens in the entries of messages before anything stores them. A password in clear, which
+ * members up to 3.4 log, is replaced by its hash. Hashing takes a while, and all later appends wait meanwhile so that
+ * they stay in order. An append with many passwords is delivered in pieces. An entry that comes again is not hashed
+ * again: a leader repeats appends that it has no answer to.
  */
 export class PasswordSealing {
   readonly #hash: HashPasswords;
@@ -46,7 +46,7 @@ export class PasswordSealing {
     this.#deliver = deliver;
   }
 
-  /** Delivers the message at once, unless it is an append with a password, or such a one is waited for. */
+  /** Delivers the message at once, unless it has a password or is an append behind a message that is being hashed. */
   take(received: Message): void {
     const passwords = new Map<number, Uint8Array>();
     const message = withoutSecrets(received, passwords);
@@ -66,7 +66,7 @@ export class PasswordSealing {
     if (this.#waiting.length === 1) void this.#deliverAll();
   }
 
-  /** What waits is not delivered any more. */
+  /** Stops delivering: messages that still wait are dropped. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -141,7 +141,7 @@ function* partsOf({ message, passwords }: Waiting): Generator<Omit<Waiting, 'byt
 function withoutSecrets(message: Message, passwords: Map<number, Uint8Array>): Message {
   if (message.entries.length === 0) return message;
   const entries = redactEntries(message.entries, (place, password) => {
-    // Of a field that is there twice, the last one counts.
+    // If the field occurs twice, the last one counts.
     passwords.get(place)?.fill(0);
     passwords.set(place, password);
   });

@@ -18,7 +18,7 @@ export function peerCertificateFlaw(config: SeatConfig, tls: TlsSource): SyncerE
   return new SyncerError('TLS_PEER_CERTIFICATE', text, { file });
 }
 
-/** Reports what is wrong with the certificate of the peer port, now and each time its files change. */
+/** Reports any flaw of the peer port's certificate, now and each time its files change. */
 export function watchPeerCertificate(
   config: SeatConfig,
   tls: TlsSource,

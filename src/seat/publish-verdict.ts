@@ -6,7 +6,7 @@ import type { MemberAnswer, NoAnswer } from './member-answers.ts';
 export interface PublishSurvey {
   readonly memberId: bigint;
   readonly name: string;
-  /** As of the entries applied here. */
+  /** The membership as of the entries applied here. */
   readonly membership: MembershipState;
   /** The other members as of the committed entries, which may be ahead of those applied. */
   readonly others: readonly bigint[];
@@ -16,13 +16,12 @@ export interface PublishSurvey {
 type PublishVerdict =
   | { readonly kind: 'published' }
   | { readonly kind: 'refused'; readonly reason: string }
-  /** `facts` is equal for equal surroundings: two looks with a pause between must give the same. */
+  /** `facts` sums up the cluster as it was seen: two looks with a pause between must give the same string. */
   | { readonly kind: 'allowed'; readonly form: PublishForm; readonly facts: string };
 
 /**
- * Whether the name of our seat may be proposed, and how. An attributes entry for a member that is not known,
- * or of a form that one member can't decode, kills that member at every start. So anything that does not fit
- * is a refusal.
+ * Decides whether the name of our seat may be proposed, and in which form. An attributes entry for an unknown member, or
+ * in a form that a member can't decode, kills that member at every start. So any doubt means a refusal.
  */
 export function judgePublish(survey: PublishSurvey): PublishVerdict {
   const { memberId, name, membership, others, answers } = survey;

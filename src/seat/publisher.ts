@@ -9,7 +9,7 @@ import type { MemberAnswer, NoAnswer } from './member-answers.ts';
 import { judgePublish } from './publish-verdict.ts';
 import { requestId } from './request-id.ts';
 
-/** Between two looks at the members, which must be alike. */
+/** Pause between two looks at the members, which must give the same result. */
 const LOOK_MS = 5_000;
 /** A proposal can be lost with its leader; until then it may still come back. */
 const REPEAT_MS = 30_000;
@@ -18,11 +18,11 @@ export interface PublisherOptions {
   readonly memberId: bigint;
   readonly name: string;
   readonly logger: Logger;
-  /** Caught up with the source, with a leader, and neither promoted nor ending. */
+  /** True when we have caught up, know a leader, and are neither promoted nor stopping. */
   readonly isReady: () => boolean;
   readonly commit: () => number;
   readonly resolved: () => number;
-  /** As of the entries resolved. */
+  /** The membership as of the resolved entries. */
   readonly membership: () => MembershipState;
   /** The other members as of the entries committed. */
   readonly others: () => readonly Member[];
@@ -55,7 +55,7 @@ export class Publisher {
     return this.#status;
   }
 
-  /** Looks and proposes until the name is published or the signal is aborted. Never rejects for what it meets. */
+  /** Looks and proposes until the name is published or the signal is aborted. Refusals and silent members do not reject. */
   async run(signal: AbortSignal): Promise<void> {
     const { lookMs = LOOK_MS } = this.#options;
     while (!signal.aborted && !(await this.#look(signal))) {
@@ -76,7 +76,7 @@ export class Publisher {
       await Promise.all(asked.map(async member => answers.set(member.id, await ask(member))));
     }
     if (signal.aborted || !isReady()) return false;
-    // From here to the proposal nothing waits: what is judged is what is.
+    // Nothing is awaited from here to the proposal, so the facts cannot change after they are judged.
     const verdict = judgePublish({ ...this.#facts(), answers });
     if (verdict.kind === 'published') this.#published();
     else if (waitsForEntry) return false;
@@ -98,7 +98,7 @@ export class Publisher {
     this.#status = { state: 'published' };
   }
 
-  /** Said once for each reason. */
+  /** Records a refusal, and reports it when the reason has changed. */
   #refused(reason: string): void {
     if (this.#status.reason !== reason) {
       this.#options.report(new SyncerError('PUBLISH_REFUSED', `not published: ${reason}`));
@@ -115,7 +115,7 @@ export class Publisher {
     const { memberId, name, propose, now, logger } = this.#options;
     const attributes = { requestId: requestId(memberId), memberId, name, clientUrls: [] };
     const data = form === 'v2' ? encodeV2Attributes(attributes) : encodeMemberAttrSet(attributes);
-    // Also when there was no leader to send it to: the next time is no sooner.
+    // Set even when there is no leader to send to: the next attempt comes no sooner for that.
     this.#proposedMs = now();
     if (!propose(data)) return;
     this.#status = { state: 'proposed' };

@@ -9,9 +9,9 @@ import type { ReadIndex } from './read-index.ts';
 
 /** How long a leader may take to come back to where our log ends. */
 const LOST_LOG_MS = 5_000;
-/** How long a leader is asked whether it has what was committed. */
+/** How long to wait for a leader's commit index when checking that it has lost no committed entries. */
 const HISTORY_MS = 10_000;
-/** The wait for a member that may lead no more: time for one question, since a follower hands it on. */
+/** The shorter wait for a leader that may be deposed: time for one question only, since a follower forwards it. */
 const OUTDATED_MS = 1_000;
 
 interface RaftEventsOptions {
@@ -20,7 +20,7 @@ interface RaftEventsOptions {
   readonly metrics: Metrics;
   readonly errors: ErrorLog;
   readonly lastIndex: () => number;
-  /** A member has reached us on this seat. */
+  /** True when a member has reached us on this seat. */
   readonly isDialed: () => boolean;
   readonly onLeader: (leader: bigint) => void;
   readonly readIndex: ReadIndex;
@@ -30,7 +30,7 @@ interface RaftEventsOptions {
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** What becomes of what the learner notices: log lines, metrics, the end of the replication. */
+/** Turns the learner's events into log lines, metrics, or the end of the replication. */
 export class RaftEvents {
   readonly #options: RaftEventsOptions;
   #lostLogTimer: NodeJS.Timeout | undefined;
@@ -85,8 +85,9 @@ export class RaftEvents {
   }
 
   /**
-   * What was ever committed every leader has, but for one that was put back to a backup. Its entries do not give it
-   * away where it is elected in the term of those that it lost, or in an earlier one, so it is asked.
+   * Asks the leader for its commit index, and fails if that is below ours. Every leader has all committed entries, unless
+   * it was restored from a backup; its entries do not reveal that if it was elected in the term of the lost ones or
+   * earlier.
    */
   async #compareHistory(commit: number, outdated: bigint | undefined): Promise<void> {
     if (this.#isComparing) return;
@@ -101,9 +102,9 @@ export class RaftEvents {
   }
 
   /**
-   * Leaders up to 3.5 go back to what we have; later ones never do, but for a snapshot some day. So the seat is
-   * given some time, and then up, if we may take a new one. Not where no member reaches us: none would reach us on a
-   * new one either.
+   * Handles a log that has lost acknowledged entries. Leaders up to 3.5 go back to where our log ends; later ones never
+   * do, except by an eventual snapshot. So the seat gets some time and is then given up, if we may take a new one. It is
+   * kept while no member reaches us: none would reach us on a new seat either.
    */
   #logLost(acknowledged: number, last: number): void {
     const { config, errors } = this.#options;

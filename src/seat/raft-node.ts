@@ -13,19 +13,19 @@ const TICK_MS = 50;
 const SYNC_MS = 10;
 const TAIL_READ_BYTES = 1024 * 1024;
 /**
- * What a healthy disk may be behind in a catch-up. Above it entries are read more slowly, which costs no time: the disk
- * has enough to do. Dropping them here would have the leader send them several times.
+ * Unwritten bytes that a healthy disk may have during a catch-up. Above this, entries are read more slowly, which costs
+ * no time since the disk is busy anyway. Dropping them would make the leader send them several times.
  */
 const BEHIND_BYTES = 64 * 1024 * 1024;
 /** Above it appends are dropped: the disk hangs, and a leader sends 512 MiB before it waits for an answer. */
 const MAX_UNWRITTEN_BYTES = 2 * BEHIND_BYTES;
 /**
- * From one answered heartbeat to the next while appends are dropped: a leader that probes sends the same with each.
- * Less than etcd's election timeout, in which a leader has to hear us if somebody has just promoted us.
+ * Least time between two heartbeat answers while appends are dropped: a probing leader resends its append for each. Less
+ * than etcd's election timeout, in which a leader has to hear us if somebody has just promoted us.
  */
 const FULL_ANSWER_MS = 800;
 
-/** What the raft shell tells its owner. Handlers must not throw. */
+/** Callbacks from the raft shell to its owner. Handlers must not throw. */
 interface RaftNodeEvents {
   /** Entries up to `commit` are committed and held in the log. */
   onCommit(commit: number): void;
@@ -34,7 +34,7 @@ interface RaftNodeEvents {
   onEvent(event: RaftEvent): void;
   /** An append was dropped because the log has reached its size; called for each. */
   onLogFull?(): void;
-  /** The log took no more; nothing was acknowledged that is not durable. */
+  /** Writing the log has failed; nothing was acknowledged that is not durable. */
   onFailed(error: unknown): void;
 }
 
@@ -51,7 +51,7 @@ export interface RaftNodeOptions {
    */
   readonly isVoter: () => boolean;
   readonly now: () => number;
-  /** For passwords that members up to 3.4 log in clear. */
+  /** Hashes the passwords that members up to 3.4 log in clear. */
   readonly hashPasswords: HashPasswords;
   readonly checkpoint: FirstAppendsOptions['checkpoint'];
 }
@@ -73,7 +73,7 @@ export class RaftNode {
   #idle: Promise<void> = Promise.resolve();
   #droppedAppends = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
-  /** Which leader is left without answers, and until when. */
+  /** The term whose leader is left without answers, and until when. */
   #ignored = { term: 0, untilMs: 0 };
   #received: number;
 
@@ -99,7 +99,7 @@ export class RaftNode {
     return this.#received;
   }
 
-  /** More waits to be written than a healthy disk would leave. */
+  /** True when more bytes wait to be written than a healthy disk would leave. */
   get isDiskBehind(): boolean {
     return this.#options.log.unwrittenBytes > BEHIND_BYTES;
   }
@@ -109,7 +109,7 @@ export class RaftNode {
     return this.#droppedAppends;
   }
 
-  /** Looks through what the log already holds beyond the commit index, then lets time run. */
+  /** Collects the conf changes that the log holds beyond the commit index, then starts the ticks. */
   async start(): Promise<void> {
     const { log } = this.#options;
     for (let next = this.#commit + 1; next <= log.lastIndex; ) {
@@ -132,7 +132,7 @@ export class RaftNode {
   #step(message: Message): void {
     if (this.#failed) return;
     if (message.type === MessageType.App && this.#dropsAppends) {
-      // One without entries, too: if it were rejected for what is missing before it, the leader would begin to probe.
+      // Empty appends are dropped too: rejecting one for the gap before it would make the leader begin to probe.
       this.#droppedAppends += 1;
       if (this.#isLogFull) this.#options.events.onLogFull?.();
       return;

@@ -43,9 +43,9 @@ export interface OpenSeat
     | 'onPromoted'
   > {
   readonly environment: NodeJS.ProcessEnv;
-  /** With --ha: whether we count as cut off from the source after this many silent milliseconds. */
+  /** With --ha: true when this many silent milliseconds mean that we are cut off from the source. */
   readonly isDeaf?: (silentMs: number | undefined) => boolean;
-  /** Ensures that the source had this seat of ours, too. Errors: SOURCE_HISTORY_DIVERGED. */
+  /** Ensures that the source also knows this former seat of ours. Errors: SOURCE_HISTORY_DIVERGED. */
   readonly expectSeat: (former: bigint) => Promise<void>;
 }
 
@@ -57,7 +57,7 @@ export class RaftSource implements SourceStream, HeardSource {
   readonly kind = 'raft';
   readonly steps: RaftSteps;
   readonly backlog: Backlog;
-  /** What standbys follow. */
+  /** The feed of the log that standbys follow. */
   readonly feed: LogFeed;
   readonly v2Keys: V2Keys;
   readonly #options: OpenSeat;
@@ -234,7 +234,7 @@ export class RaftSource implements SourceStream, HeardSource {
     return await countWrites(this.#storage.log, index);
   }
 
-  /** Those that were written before our log begins. A source that doesn't tell is known by its log and its snapshots. */
+  /** Asks for v2 keys written before our log begins. If the source doesn't answer, only its log and snapshots reveal any. */
   async #askForV2Keys(): Promise<void> {
     const { config, logger } = this.#options;
     const areThere = await hasV2Keys(config, logger, this.#context.signal).catch(() => undefined);

@@ -13,13 +13,13 @@ export class ReadIndex {
   readonly #learner: Learner;
   readonly #send: (message: Message | undefined) => void;
   readonly #isLeaderHeard: () => boolean;
-  /** Contexts of questions under way, with what was answered. */
+  /** The contexts of pending questions, each with its answer once that has come. */
   readonly #answers = new Map<string, number | undefined>();
 
   /**
-   * @param isLeaderHeard whether the leader was heard lately. A silent one may be a follower by now, which hands the
-   * question on. One of 3.4 takes the answer for its own, and its raft stands still for a second each time
-   * (etcdserver raft.go, readStateC).
+   * @param isLeaderHeard whether the leader was heard lately. A silent one may be a follower by now, which forwards the
+   * question. A 3.4 follower takes the answer for its own, and its raft stalls for a second each time (etcdserver
+   * raft.go, readStateC).
    */
   constructor(
     learner: Learner,
@@ -40,7 +40,7 @@ export class ReadIndex {
   /**
    * An index that was committed when, or after, this was called; undefined when none was told in `timeoutMs`.
    *
-   * @param leader who is asked in place of the leader that we follow
+   * @param leader the member to ask in place of the leader that we follow
    */
   async ask(timeoutMs: number, signal: AbortSignal, leader?: bigint): Promise<number | undefined> {
     const asked: string[] = [];

@@ -6,7 +6,7 @@ export function requestId(memberId: bigint): bigint {
   return (BigInt.asUintN(16, memberId) << 48n) | low;
 }
 
-/** Whether a member may have made this ID. */
+/** True when the member may have made this request ID. */
 export function isRequestOf(id: bigint, memberId: bigint): boolean {
   return BigInt.asUintN(16, id >> 48n) === BigInt.asUintN(16, memberId);
 }

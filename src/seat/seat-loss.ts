@@ -9,7 +9,7 @@ interface SeatLossOptions {
   readonly memberId: bigint;
   /** Errors: those of findSeat. */
   readonly find: () => Promise<Seat>;
-  /** Since anything was heard of the source; undefined = nothing yet. */
+  /** Milliseconds since anything was heard of the source; undefined = nothing yet. */
   readonly silentMs: () => number | undefined;
   readonly signal: AbortSignal;
 }
@@ -25,7 +25,7 @@ export async function seatLost(options: SeatLossOptions): Promise<SyncerError | 
   const { silentMs, signal } = options;
   let before: SyncerError | undefined;
   for (;;) {
-    // It rejects only when it is aborted, which is asked for next.
+    // `sleep` rejects only on abort, which is checked next.
     await sleep(ASK_MS, undefined, { signal }).catch(() => undefined);
     if (signal.aborted) return undefined;
     const isSilent = (silentMs() ?? Number.POSITIVE_INFINITY) > ASK_MS;

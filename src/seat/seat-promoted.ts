@@ -7,14 +7,14 @@ import { fromByteString, prefixEnd, utf8ToByteString } from '../model/bytes.ts';
 import { SyncerError } from '../ops/errors.ts';
 import { addCommand } from './source-members.ts';
 
-/** Who makes voters of all learners of the etcd that it manages, by the prefix of keys that it keeps there. */
+/** Programs that promote every learner of the etcd they manage, each with the prefix of the keys it keeps there. */
 const MANAGERS = [
   ['k3s/', 'k3s, which makes every learner a voter within 15 s'],
   ['rke2/', 'RKE2, which makes every learner a voter within 15 s'],
   ['openshift.io/', 'OpenShift, whose etcd operator makes learners voters'],
 ] as const;
 
-/** Who manages the members of the source, by its keys; undefined = nobody known. Errors: those of the client. */
+/** Names the program that manages the source's members, judging by its keys; undefined = unknown. Errors: the client's. */
 export async function managerOf(client: Pick<EtcdClient, 'range'>): Promise<string | undefined> {
   for (const [prefix, manager] of MANAGERS) {
     const key = utf8ToByteString(prefix);
@@ -26,13 +26,13 @@ export async function managerOf(client: Pick<EtcdClient, 'range'>): Promise<stri
   return undefined;
 }
 
-/** Why no seat is added after one that was promoted, and the way on. */
+/** The error that explains why no seat is added after one was promoted, and how to go on. */
 export async function promotedSeat(
   config: SourceConfig & SeatConfig,
   source: EtcdClient | undefined,
   memberId: bigint,
 ): Promise<SyncerError> {
-  // Our user may not read there: then nobody is named.
+  // Our user may lack the right to read those keys: then no manager is named.
   const manager = source && (await managerOf(source).catch(() => undefined));
   const who =
     manager === undefined

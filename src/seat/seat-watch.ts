@@ -6,7 +6,7 @@ import type { Entry, Message } from '../wire/types.ts';
 import type { Membership } from './membership.ts';
 import { requestId } from './request-id.ts';
 
-/** The proposal may be lost with a leader. */
+/** Interval at which the proposal to leave is repeated, since it may be lost with a leader. */
 const LEAVE_MS = 500;
 const POLL_MS = 20;
 
@@ -22,8 +22,8 @@ interface SeatWatchOptions {
 }
 
 /**
- * What committed membership entries mean for our seat. A seat that somebody promotes counts for the
- * source's quorum, so it removes itself at once (design invariant 7).
+ * Acts on committed membership entries that concern our seat. A seat that somebody promotes counts for the source's
+ * quorum, so it removes itself at once (design invariant 7).
  */
 export class SeatWatch {
   readonly #options: SeatWatchOptions;
@@ -105,7 +105,7 @@ export class SeatWatch {
 
   #leave(): void {
     const { learner, memberId, propose } = this.#options;
-    // A seat that was promoted may be told to leave as well: `stop` knows of one timer.
+    // A promoted seat may be told to leave as well, and `stop` clears only one timer.
     clearTimeout(this.#timer);
     propose(learner.proposals.leave(requestId(memberId)));
     this.#timer = setTimeout(() => this.#leave(), LEAVE_MS);

@@ -23,7 +23,7 @@ export interface Seat {
   readonly peerUrls: readonly string[];
   /** All other members. */
   readonly others: readonly Member[];
-  /** Somebody has promoted it already. */
+  /** True when somebody has already promoted the seat. */
   readonly isVoter: boolean;
 }
 
@@ -37,11 +37,11 @@ export interface SeatOptions {
   readonly advertiseUrls: readonly string[];
   readonly name: string;
   readonly join: boolean;
-  /** Called before a learner is added to the source, of which it is told the cluster ID. Rejects when none is to be. */
+  /** Called with the cluster ID before a learner is added to the source. Rejects to prevent the addition. */
   readonly beforeAdding?: ((clusterId: bigint) => Promise<void>) | undefined;
   /** The source that we followed so far; undefined = none yet. */
   readonly clusterId?: bigint | undefined;
-  /** The one that is ours, where its peer URL may have been another's; undefined = whichever has it. */
+  /** ID of our seat, for when its peer URL may have been another member's; undefined = whichever member has the URL. */
   readonly memberId?: bigint;
   readonly signal: AbortSignal;
   readonly logger: Logger;
@@ -75,9 +75,9 @@ export async function findSeat(options: SeatOptions): Promise<Seat> {
 }
 
 /**
- * Waits until members list those of today: one that has just started lists those of its last snapshot until it has read its
- * log behind that. A linearizable read is answered after that. Without a client, the second answer of a source that had a
- * seat of ours is believed.
+ * Waits until the members' lists are current: a member that has just started lists the members of its last snapshot until
+ * it has replayed its log. A linearizable read is answered only after that. Without a client, and if we had a seat in
+ * this source, only pauses, so that the caller can ask a second time.
  *
  * Errors: SOURCE_UNREACHABLE, as while the source has no leader; the signal's reason.
  */
@@ -93,7 +93,7 @@ export async function untilMembersAreCurrent({
   try {
     await source.range({ key: ANY_KEY });
   } catch (error) {
-    // Whether our user may read is looked at behind the same wait.
+    // A refusal is good enough: etcd checks permissions only after the same wait.
     if (isRetried(toSyncerError(error).code)) throw error;
   }
 }
@@ -111,7 +111,7 @@ export async function refuseElsewhere(
   }: Pick<SeatOptions, 'source' | 'sourcePeers' | 'advertiseUrls'>,
   views: readonly ClusterView[],
 ): Promise<boolean> {
-  // It may have no leader, or want rights that following it does not take: that proves nothing.
+  // The source may have no leader, or demand rights that replication does not need: a failure proves nothing.
   const listed = source && (await listMembers(source).catch(() => undefined));
   if (source === undefined || listed === undefined) return false;
   const other = views.find(({ clusterId }) => clusterId !== listed.clusterId)?.clusterId;
@@ -126,14 +126,14 @@ export async function refuseElsewhere(
 }
 
 /**
- * Makes sure that a member answers where the seat will dial it: not where we were told to ask, but where it says itself.
+ * Makes sure that a member answers where the seat will dial it: at its advertised URLs, not only at --source-peers.
  * Errors: SOURCE_UNREACHABLE.
  */
 async function refuseUnreached(
   { http, sourcePeers }: SeatOptions,
   views: readonly ClusterView[],
 ): Promise<void> {
-  // Without --source-peers the members were found by what they say.
+  // Without --source-peers the members have already answered at their advertised URLs.
   if (sourcePeers.length === 0) return;
   const members = views.flatMap(view => dialedMembers(view.members, sourcePeers));
   const urls = members.flatMap(({ isLearner, peerUrls }) => (isLearner ? [] : peerUrls));
@@ -147,8 +147,8 @@ async function refuseUnreached(
 }
 
 /**
- * What the source says of itself, for who takes no seat. Errors: SOURCE_UNREACHABLE, CONFIG_INVALID, those of the
- * client.
+ * Returns the source's cluster ID and members, for callers that take no seat. Errors: SOURCE_UNREACHABLE, CONFIG_INVALID,
+ * those of the client.
  */
 export async function findCluster(
   options: Pick<SeatOptions, 'http' | 'source' | 'sourcePeers'>,
@@ -184,7 +184,7 @@ function seatIn(options: SeatOptions, views: readonly ClusterView[]): Seat | und
   return undefined;
 }
 
-/** Before anything is changed there. Errors: SOURCE_CLUSTER_MISMATCH. */
+/** Refuses a source other than the known one; call before changing anything there. Errors: SOURCE_CLUSTER_MISMATCH. */
 export function refuseOtherSource(
   { clusterId: known }: Pick<SeatOptions, 'clusterId'>,
   clusterId: bigint,
@@ -220,7 +220,7 @@ export async function peersOf({
       `${source.endpoints.join(', ')} list no peer URLs, as a grpc-proxy does: name those of the members with --source-peers`,
     );
   } catch (error) {
-    // Somebody may have promoted our seat: then the source may have no leader, who has to answer, without our vote.
+    // Somebody may have promoted our seat: without our vote the source may then lack the leader that this call needs.
     if (knownPeers.length > 0 && toSyncerError(error).code === 'SOURCE_UNREACHABLE')
       return knownPeers;
     throw error;

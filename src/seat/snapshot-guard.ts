@@ -11,11 +11,11 @@ import {
 } from '../source/judge-transfer.ts';
 import type { SnapshotTransfer } from '../transport/types.ts';
 
-/** Until the sender's database is looked at. What has come by then has done no harm. */
+/** Delay before the first look at the sender's database. A transfer that ends sooner has done no harm. */
 const FIRST_LOOK_MS = 100;
 const LOOK_MS = 1_000;
 const ASK_MS = 10_000;
-/** Codes of snapshots that we could take, and do not for the source's sake. */
+/** Error codes for snapshots that we could take, but refuse in order to spare the source. */
 const SPARED: ReadonlySet<ErrorCode> = new Set(['SOURCE_SPACE', 'SNAPSHOT_ROUNDS']);
 
 interface SnapshotGuardOptions {
@@ -43,14 +43,14 @@ export class SnapshotGuard {
   /** Snapshots that were taken since we were level with the source. */
   #rounds = 0;
   #takenMs = Number.NEGATIVE_INFINITY;
-  /** What the last one took to come. */
+  /** How long the transfer of the last snapshot took. */
   #tookMs = 0;
 
   constructor(options: SnapshotGuardOptions) {
     this.#options = options;
   }
 
-  /** A member begins to send. Resolves when the transfer has ended. */
+  /** Watches a transfer that a member has just begun. Resolves when it has ended. */
   async watch(transfer: SnapshotTransfer): Promise<void> {
     const startMs = performance.now();
     if (this.#wasLevel(startMs)) this.#rounds = 0;
@@ -110,7 +110,7 @@ export class SnapshotGuard {
   }
 }
 
-/** false when the signal came first. */
+/** Waits `ms` milliseconds; false when the signal came first. */
 function hasPassed(ms: number, signal: AbortSignal): Promise<boolean> {
   if (signal.aborted) return Promise.resolve(false);
   return new Promise(resolve => {
@@ -163,17 +163,17 @@ export function snapshotRefused(cause: unknown, waitMs: number): SyncerError {
 const USUAL_ROUNDS = 2;
 const MAX_REST_MS = 60 * 60_000;
 const POLL_MS = 100;
-/** The leader keeps in memory what it does not trim. */
+/** Longest time that we keep the leader from trimming its log, which it holds in memory. */
 const MAX_HOLD_MS = 20 * 60_000;
 /**
- * When nothing of an append has come for so long, the log does not come. Longer than a broken stream and lost answers take to be
- * noticed and mended; how long an append takes over the link does not count.
+ * The log counts as stalled when no part of an append has come for this long. Longer than it takes to notice and mend a
+ * broken stream or lost answers; the time that an append takes over the link does not count.
  */
 const STALL_MS = 30_000;
 
 /**
- * How long the source has peace from us after a snapshot, when so many in a row did not bring us level with it: as long as the
- * last one took to send, and twice as long each time.
+ * The pause before the next snapshot, after `rounds` in a row did not bring us level with the source: as long as the last
+ * transfer took, and doubled with each further round.
  */
 export function restBefore(rounds: number, tookMs: number): number {
   if (rounds < USUAL_ROUNDS) return 0;
@@ -190,9 +190,9 @@ interface BacklogOptions {
 }
 
 /**
- * Resolves when the entries behind a snapshot are here, or can't be waited for: they stop to come, or the source writes them as fast as
- * they come. The leader trims no log before it has the answer to its request, and 30 s later it does. Over a slow link that was
- * too early, and the next, larger snapshot would follow.
+ * Resolves when the entries after a snapshot are here, or waiting is futile: they have stopped coming, or the source
+ * writes them as fast as they come. The leader trims no log until 30 s after its snapshot request is answered. Over a
+ * slow link an immediate answer would be too early, and the next, larger snapshot would follow.
  */
 export async function backlogReceived(options: BacklogOptions): Promise<void> {
   const { committed, received, signal } = options;
@@ -209,7 +209,7 @@ export async function backlogReceived(options: BacklogOptions): Promise<void> {
     const startMs = performance.now();
     if (!(await hasCome(target, options))) return;
     const tookMs = performance.now() - startMs;
-    // What was written meanwhile takes as long again.
+    // The backlog does not shrink: this round took as long as the one before.
     if (tookMs >= beforeMs) return;
     beforeMs = tookMs;
   }

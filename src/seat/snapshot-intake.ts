@@ -21,20 +21,20 @@ export interface SnapshotIntakeOptions {
   readonly readIndex: ReadIndex;
   readonly signal: AbortSignal;
   readonly logger: Logger;
-  /** A backup file that is made of it; undefined = none. */
+  /** Path of a backup file to make of the snapshot; undefined = none. */
   readonly keepAs: string | undefined;
   /** A snapshot is pending, and the log begins behind it; with the source's members as of then. */
   readonly onPending: (members: readonly Member[]) => void;
-  /** One has keys of the v2 API. */
+  /** Called when a snapshot has keys of the v2 API. */
   readonly onV2Keys: () => void;
   /** The backup cannot be written: however often the leader sends its snapshot, none is taken. */
   readonly onFailed: (error: SyncerError) => void;
 }
 
 /**
- * Takes the leader's snapshots: everything in the file is gone through before raft is told of it, and
- * it is durable here before the leader is. What it does to the state comes later, when the destination
- * can take it; entries behind it are received meanwhile.
+ * Takes the leader's snapshots: the whole file is verified before raft is told of it, and is durable here before the
+ * leader is told. It is loaded into the state later, when the destination can take it; the entries after it are received
+ * meanwhile.
  */
 export class SnapshotIntake {
   readonly #options: SnapshotIntakeOptions;
@@ -58,7 +58,7 @@ export class SnapshotIntake {
       const checked = await check(file, { index, term });
       const membership = decodeV2Members(data);
       await this.#checkCommitted(index);
-      // The first one: another may come when the leader's log runs away again.
+      // Only the first snapshot is kept: another may come when we fall behind the leader's log again.
       if (keepAs !== undefined && !this.#isKept) await this.#keep(file, keepAs);
       await this.#requireRoom(file);
       // Raft may have come past it while the file was checked.
@@ -84,7 +84,7 @@ export class SnapshotIntake {
     }
   }
 
-  /** The state that it becomes grows beside it, and the log before it is gone by then. */
+  /** Requires room for the state that is loaded from the file: it grows beside the file, when the old log is already gone. */
   async #requireRoom(file: string): Promise<void> {
     const { size } = await stat(file);
     const lack = await lackOfRoom(this.#options.pending.dir, size);

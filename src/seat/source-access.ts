@@ -74,9 +74,9 @@ export async function meetSource(
 }
 
 /**
- * Whether a seat would hear the source from here: its peer ports answer, and a member knows a leader. Members answer
- * also when they have lost their quorum, and nobody hears of entries then. Errors: as of meetSource, the client's of the
- * last member, SOURCE_UNREACHABLE when none knows a leader.
+ * Checks that a seat would hear the source from here: its peer ports answer, and a member knows a leader. Members also
+ * answer when they have lost their quorum, but no entries come then. Errors: as of meetSource, the client's for the last
+ * member, SOURCE_UNREACHABLE when none knows a leader.
  */
 export async function meetLeader(
   config: SourceConfig & SeatConfig,

@@ -49,16 +49,16 @@ export interface SourceLinkOptions {
   readonly snapshotOut: string | undefined;
   /** Ends questions to the source. */
   readonly signal: AbortSignal;
-  /** All that was committed before we came is at the destination. */
+  /** True when all that was committed before we started is at the destination. */
   readonly isCaughtUp: () => boolean;
   readonly onCommitted: (commit: number) => void;
   /** The leader has said how far it has committed: see `leaderCommit`. */
   readonly onLeaderCommit: () => void;
-  /** The destination's; undefined until it is claimed. */
+  /** The destination's checkpoint; undefined until it is claimed. */
   readonly checkpoint: () => Checkpoint | undefined;
   /** A snapshot waits to be loaded. */
   readonly onSnapshot: () => void;
-  /** It has keys of the v2 API. */
+  /** A snapshot has keys of the v2 API. */
   readonly onV2Keys: () => void;
   /** An append was dropped, since the log has no room. */
   readonly onLogFull: () => void;
@@ -69,8 +69,8 @@ export interface SourceLinkOptions {
 }
 
 /**
- * Our seat in the source: the learner and its log, the streams of its members, who they are and what they run. What the
- * source has committed is in the log; everything downstream takes it from there.
+ * Our seat in the source: the learner and its log, the streams of the members, who they are and which versions they run.
+ * Committed entries end up in the log, from which everything downstream reads them.
  */
 export class SourceLink {
   readonly learner: Learner;
@@ -88,7 +88,7 @@ export class SourceLink {
   readonly #intake: SnapshotIntake;
   readonly #guard: SnapshotGuard;
   readonly #level: LastHeard;
-  /** The leader lacks a way to send the snapshot that we need. */
+  /** True when the leader has no way to send us the snapshot that we need. */
   #isCutOff = false;
   #keepingPeers: Promise<void> = Promise.resolve();
   readonly #startedMs = performance.now();
@@ -101,7 +101,7 @@ export class SourceLink {
     const { config, logger, errors, seat, storage, signal, onFailed } = options;
     const { log } = storage;
     this.#options = options;
-    // What the destination has confirmed is committed; the log may have been told so and not have written it down.
+    // Entries that the destination has confirmed are committed, even if the log's commit index had not reached the disk.
     const commit = Math.max(log.hardState.commit, storage.state.confirmed.index);
     this.learner = new Learner({
       id: seat.memberId,
@@ -118,7 +118,7 @@ export class SourceLink {
       config,
       logger,
       voters: () => this.voters,
-      // What came until the answer was there may have been applied.
+      // Entries that came before the answer may already have been applied.
       sourceIndex: async () => {
         const index = await this.awaitReadIndex();
         return index === undefined ? undefined : Math.max(index, this.node.commit);
@@ -230,17 +230,17 @@ export class SourceLink {
     return this.#membership.voters;
   }
 
-  /** What the members run; none before the first has answered. */
+  /** The versions that the members run; empty before the first has answered. */
   get versions(): readonly string[] {
     return this.#versions.known;
   }
 
-  /** What they ran before. */
+  /** The versions that the members ran before. */
   get versionEras(): readonly VersionEra[] {
     return this.#versions.eras;
   }
 
-  /** How members have applied an entry. */
+  /** The profile by which the members have applied the entry at `index`. */
   profileAt(index: number): SourceProfile {
     const { clusterVersion } = this.#options.storage.state.membership;
     return this.#versions.profileAt(index, clusterVersion);
@@ -287,16 +287,16 @@ export class SourceLink {
     return await this.#watch.leave(timeoutMs, signal);
   }
 
-  /** After the signal of the options is aborted. */
+  /** Stops everything; call after the signal of the options is aborted. */
   async stop(): Promise<void> {
-    // Whatever has ended us: the source counts on a voter until it is removed.
+    // Whatever made us stop, a promoted seat must leave first: the source counts on a voter until it is removed.
     if (this.#watch.isPromoted) await this.leave(REMOVAL_MS, new AbortController().signal);
     await this.transport.stop();
     await this.#publishing;
     await this.#versions.idle();
     await this.#keepingPeers;
     await this.node.stop();
-    // Not before: up to here raft may still tell them something for which they set a timer.
+    // These two stop last: until here, raft may still send them an event for which they set a timer.
     this.#watch.stop();
     this.#events.stop();
   }
@@ -336,7 +336,7 @@ export class SourceLink {
     return dialedMembers(others, this.#options.config.sourcePeers);
   }
 
-  /** Where the next start finds the members when they have no leader who tells: they may wait for our vote. */
+  /** Stores the members' URLs for the next start, when they may have no leader to list them because they lack our vote. */
   async #keepPeers(others: readonly Member[]): Promise<void> {
     const { config, seat, logger } = this.#options;
     try {

@@ -6,8 +6,8 @@ import { SyncerError } from '../ops/errors.ts';
 import type { ClusterView } from '../transport/discovery.ts';
 
 /**
- * What etcd says of a member that it has. An ID is made of the URLs and the second: the first is told to a quick retry, the
- * last to one behind a removal. The next second makes another ID.
+ * etcd's errors for adding a member that it already has or had. An ID is derived from the URLs and the current second: a
+ * quick retry gets the first error, a retry after a removal the last. The next second gives another ID.
  */
 const REPEATED = ['member ID already exist', 'Peer URLs already exists', 'member not found'];
 
@@ -19,7 +19,7 @@ export function ownMember(
   return members.find(member => member.peerUrls.some(url => hasUrl(peerUrls, url)));
 }
 
-/** Whether a URL is among others, however it is written: case of the host, slash at the end, port of the scheme. */
+/** True when `url` is among `urls`, ignoring the case of the host, a trailing slash and a default port. */
 export function hasUrl(urls: readonly string[], url: string): boolean {
   const wanted = canonical(url);
   return urls.some(one => canonical(one) === wanted);
@@ -29,7 +29,7 @@ function canonical(url: string): string {
   return URL.canParse(url) ? new URL(url).href : url;
 }
 
-/** What adds our seat by hand. The source is named, since a shell beside the standby may have that one for its default. */
+/** The command that adds our seat by hand. It names the source, since a shell here may default to the standby. */
 export function addCommand(
   name: string,
   peerUrls: readonly string[],
@@ -88,13 +88,13 @@ export async function removeMember(source: EtcdClient, id: bigint): Promise<bool
     await source.memberRemove(toLong(id));
     return true;
   } catch (error) {
-    // Also what etcd says of a member that was removed before.
+    // etcd gives this error for a member that was removed before, too.
     if (isEtcdError(error, 'member not found')) return false;
     throw error;
   }
 }
 
-/** The members may not have applied the addition yet. */
+/** The error for a seat that is not listed: the members may not have applied its addition yet. */
 export function notListed(cause?: unknown): SyncerError {
   const text = 'the members do not list our seat yet';
   return new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });

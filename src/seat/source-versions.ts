@@ -18,9 +18,9 @@ interface SourceVersionsOptions {
   readonly voters: () => number;
   /** Where the source stands, as its leader says when it is asked; undefined when we end before. */
   readonly sourceIndex: () => Promise<number | undefined>;
-  /** Told SOURCE_UNSUPPORTED_VERSION. */
+  /** Called with SOURCE_UNSUPPORTED_VERSION. */
   readonly onRefused: (error: SyncerError) => void;
-  /** Told SOURCE_PATCH_FIRST, whenever members have changed their versions and it still holds. */
+  /** Called with SOURCE_PATCH_FIRST, each time the members' versions change and the warning still holds. */
   readonly onDoubt?: (error: SyncerError) => void;
 }
 
@@ -28,7 +28,7 @@ interface SourceVersionsOptions {
 export class SourceVersions {
   readonly #options: SourceVersionsOptions;
   #profile: SourceProfile;
-  /** Made of `#profile` for one cluster version and one era. */
+  /** Cached profile for older entries, derived from `#profile` for one cluster version and one era. */
   #earlier:
     | {
         readonly clusterVersion: string;
@@ -37,9 +37,9 @@ export class SourceVersions {
       }
     | undefined;
   #known: readonly string[] = [];
-  /** What was known before, oldest first. */
+  /** The versions that the members ran before, oldest first. */
   #eras: readonly VersionEra[] = [];
-  /** Entries behind it were made when the members ran what is known. */
+  /** Entries after this index were made while the members ran the `#known` versions. */
   #since = Number.POSITIVE_INFINITY;
   /** Counts the changes of the known versions. */
   #changes = 0;
@@ -50,23 +50,23 @@ export class SourceVersions {
     this.#profile = profileOf(options.config, [], options.voters());
   }
 
-  /** Goes on from what the data directory holds; returns what the members ran last. Before anything is learned. */
+  /** Loads the stored versions, and returns those that the members ran last. Call before `learned`. */
   async recall(): Promise<readonly string[]> {
     const { now, eras } = await this.#recalled();
     this.#eras = now.length === 0 ? eras : withEra(eras, now);
     return now;
   }
 
-  /** What is not ours says as little as nothing. */
+  /** Reads the stored versions; an unreadable file counts as none. */
   async #recalled(): Promise<KnownVersions> {
     const { sourceVersions } = this.#options.config.dataDir;
     return (await sourceVersions.read().catch(() => undefined)) ?? { now: [], eras: [] };
   }
 
   /**
-   * How members have applied an entry. One from before they came to run what is known may have been applied by any
-   * release of their lines, or of the line that the cluster was of then. Taken for it is what they ran then, as far as that is
-   * known: who applies it later must not take it otherwise than who did at that time.
+   * The profile by which the members have applied an entry. An entry older than the known versions may have been applied
+   * by any release of their lines, or of the cluster's line at that time. The versions that the members ran then come
+   * first, as far as they are known: a later replay must read the entry as it was read at the time.
    *
    * @param clusterVersion the source's at that entry, as in 3.5.0; '' when there was none yet
    */
@@ -90,7 +90,7 @@ export class SourceVersions {
     return this.#earlier.profile;
   }
 
-  /** None before the first member has answered. */
+  /** The versions that the members run; empty before the first has answered. */
   get known(): readonly string[] {
     return this.#known;
   }
@@ -100,9 +100,9 @@ export class SourceVersions {
   }
 
   /**
-   * Members have said which version they run; kept in the data directory.
+   * Takes the versions that the members have reported, and stores them in the data directory.
    *
-   * @param eras what they ran before, as a writer tells its standbys: all replicas have to take an entry alike
+   * @param eras the earlier versions, as a writer tells its standbys: all replicas must read an entry alike
    */
   learned(versions: readonly string[], eras?: readonly VersionEra[]): void {
     const { config, voters, onRefused, onDoubt } = this.#options;
@@ -144,7 +144,7 @@ export class SourceVersions {
       });
   }
 
-  /** Finds out from which entry on the members run what they do. */
+  /** Finds the index from which on the members run the known versions. */
   async #findSince(): Promise<void> {
     this.#since = Number.POSITIVE_INFINITY;
     this.#changes += 1;
@@ -156,7 +156,7 @@ export class SourceVersions {
     this.#keep();
   }
 
-  /** Nothing is being written any more. */
+  /** Resolves when the versions file is no longer being written. */
   async idle(): Promise<void> {
     await this.#keeping;
   }
@@ -167,14 +167,14 @@ function orderOf(versions: readonly string[]): string {
   return byWeight(versions).join();
 }
 
-/** Adds one that has just ended. One of the same versions before it, as after a restart, is a part of it. */
+/** Adds an era that has just ended, merged with the last one if that has the same versions, as after a restart. */
 function withEra(eras: readonly VersionEra[], versions: readonly string[]): readonly VersionEra[] {
   const last = eras.at(-1);
   const isSame = last !== undefined && orderOf(last.versions) === orderOf(versions);
   return [...(isSame ? eras.slice(0, -1) : eras), { versions }].slice(-MAX_ERAS);
 }
 
-/** A cluster is of no newer line than any of its members. */
+/** True when the era fits the cluster version: a cluster is of no newer line than any of its members. */
 function canBeOf(clusterVersion: string, { versions }: VersionEra): boolean {
   return (
     clusterVersion === '' ||

@@ -14,7 +14,7 @@ import type { SourceAccess } from './source-access.ts';
 interface TakeSeatOptions {
   readonly signal: AbortSignal;
   readonly onRetry: (error: SyncerError) => void;
-  /** Called before a learner is added to the source, whose cluster ID it is told. Rejects when a seat would be of no use. */
+  /** Called with the cluster ID before a learner is added to the source. Rejects when a seat would be of no use. */
   readonly ready: (clusterId: bigint) => Promise<void>;
 }
 

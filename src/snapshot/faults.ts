@@ -1,6 +1,6 @@
 import { errorText, SyncerError } from '../ops/errors.ts';
 
-/** What is wrong with a file, with the page where it shows (none: the file as a whole). */
+/** The error for a damaged file, with the page where it shows (undefined = the file as a whole). */
 export function damaged(file: string, page: number | undefined, text: string): SyncerError {
   return page === undefined
     ? new SyncerError('SNAPSHOT_DAMAGED', `${file}: ${text}`, { file })

@@ -10,24 +10,24 @@ import type { Store } from '../state/store.ts';
 import type { Picture, SnapshotFile, SnapshotRow } from './snapshot-file.ts';
 
 /**
- * A transaction of the store takes this many rows, or bytes of keys and values, and what it goes beyond them by. Each one reads
- * the pages next to those it adds, and what lmdb reads stays mapped and counts as our memory; each one takes its
- * pages' memory until it is there.
+ * A transaction of the store ends with the batch that reaches this many rows, or bytes of keys and values. Each
+ * transaction reads the pages next to those it adds, and what lmdb reads stays mapped and counts as our memory; each also
+ * holds its new pages in memory until it is committed.
  */
 const STEP_ROWS = 8_000;
 const STEP_BYTES = 3 * 1024 * 1024;
-/** For the records of a transaction, one after the other: the store copies what it is given. */
+/** Size of the one buffer in which all records are encoded in turn: the store copies what it is given. */
 const ROOM_BYTES = 64 * 1024;
 /** Transactions after which the memory that the store's file is mapped into is given back. */
 const STEPS_MAPPED = 16;
-/** Bindings are looked at for so long before the event loop gets a turn. */
+/** How long lease bindings are checked before the event loop gets a turn. */
 const TURN_MS = 10;
 const NO_KEY = '' as ByteString;
 
 interface LoadOptions {
-  /** What the state is to stand at. */
+  /** The position that the loaded state gets. */
   readonly position: Position;
-  /** Instead of the members in the database; undefined = those. */
+  /** Members to use instead of those in the database; undefined = use the database's. */
   readonly membership: MembershipState | undefined;
   /** Rows read so far. */
   readonly onProgress: (rows: number) => void;
@@ -85,7 +85,7 @@ export async function* loadRows(
   const room = Buffer.allocUnsafeSlow(ROOM_BYTES);
   let storing = Promise.resolve();
   const step = async (rows: readonly SnapshotRow[]): Promise<void> => {
-    // Two would share the room, and take memory for both.
+    // Two transactions at once would share `room`, and take twice the memory.
     await storing;
     storing = store.load(() => putRows(store, rows, room));
     // A failure is met by whoever awaits it next; until then it must not count as unhandled.
@@ -99,7 +99,7 @@ export async function* loadRows(
     }
     await storing;
   } finally {
-    // Whoever breaks off closes the store next.
+    // Wait for the last transaction: a caller that breaks off closes the store next.
     await Promise.allSettled([storing]);
   }
 }
@@ -160,8 +160,8 @@ export async function finishLoad(
 }
 
 /**
- * Each row has bound its key to the lease that it names. What stays is what the newest row of the key names, where
- * that lease exists (lessor Attach at restore).
+ * Removes stale lease bindings: each row has bound its key to the lease that it names. Only the binding of a key's newest
+ * row stays, if that lease exists (lessor Attach at restore).
  */
 async function unbindReplaced(store: Store, signal: AbortSignal): Promise<void> {
   const reader = storeReader(store);
@@ -211,7 +211,7 @@ function alarmState({ meta }: Picture): AlarmState {
 
 const PRESENT = Buffer.from(EMPTY_BYTES);
 
-/** Whether a database is the one that a message or an operator says it is. Errors: SNAPSHOT_FOREIGN. */
+/** Checks that a database stands at the position that a message or an operator has named. Errors: SNAPSHOT_FOREIGN. */
 export function checkPosition(snapshot: SnapshotFile, position: Position): void {
   const { index, term } = snapshot.meta;
   // 3.4 stores no term, and its index may lag behind what is in the database (a lease checkpoint's, for one).

@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../ops/errors.ts';
 import { syncDirectory } from '../ops/files.ts';
 
-/** File systems without links say one of these. */
+/** The error codes of file systems that have no hard links. */
 const NO_LINKS: ReadonlySet<string | undefined> = new Set([
   'EPERM',
   'ENOTSUP',
@@ -16,7 +16,7 @@ const NO_LINKS: ReadonlySet<string | undefined> = new Set([
 /** A file that is whole, and has no name of its own yet. */
 interface NewFile<T> {
   readonly written: T;
-  /** Gives it its name. Errors: SNAPSHOT_WRITE when there is one of that name by now. */
+  /** Gives the file its final name. Errors: SNAPSHOT_WRITE when a file of that name exists by now. */
   readonly publish: () => Promise<void>;
 }
 

@@ -6,7 +6,7 @@ import { errorText, SyncerError } from '../ops/errors.ts';
 import { replaceFile, syncDirectory } from '../ops/files.ts';
 import { decodeMembership, encodeMembership } from '../state/meta-codec.ts';
 
-/** How the name begins of a file that is not known to be whole. */
+/** Name prefix of a file that is not yet known to be complete. */
 export const RECEIVING = 'receiving-';
 const RECORD = /^(\d{1,16})-(\d{1,16})\.json$/;
 
@@ -17,7 +17,7 @@ export interface PendingSnapshot {
   readonly file: string;
   /** The source's members at `position`, when the message told them and the database may not (3.4 and 3.5). */
   readonly membership: MembershipState | undefined;
-  /** Rows of the bucket `key`, for telling how far one is; 0 = not known. */
+  /** Rows of the bucket `key`, for showing progress; 0 = not known. */
   readonly rows: number;
 }
 
@@ -55,7 +55,7 @@ export class PendingSnapshots {
     return this.#dir;
   }
 
-  /** The one at `index`, or the newest. */
+  /** The pending snapshot at `index`; without an index, the newest. */
   find(index?: number): PendingSnapshot | undefined {
     if (index !== undefined) return this.#pending.get(index);
     return this.#pending.get(Math.max(...this.#pending.keys()));
@@ -76,7 +76,7 @@ export class PendingSnapshots {
     const members = membership === undefined ? null : encodeMembership(membership);
     await rename(file, pending.file);
     try {
-      // The record must not be there without it after a power cut.
+      // After a power cut the record must not exist without the database.
       await syncDirectory(this.#dir);
       await replaceFile(record, JSON.stringify({ ...position, members, rows }));
     } catch (error) {
@@ -85,8 +85,8 @@ export class PendingSnapshots {
       throw error;
     }
     this.#pending.set(position.index, pending);
-    // The oldest may be on its way to the destination, and behind it the newest counts. While the destination is away one
-    // after the other may come.
+    // Keep the oldest, which may be on its way to the destination, and the newest. While the destination is away, one
+    // snapshot after another may come.
     const [oldest, newest] = [Math.min(...this.#pending.keys()), Math.max(...this.#pending.keys())];
     await this.#remove(index => index > oldest && index < newest);
   }

@@ -252,8 +252,8 @@ async function readAt(
 }
 
 /**
- * Opens what waits to become the state, whatever kind of source it came from. Whoever gave it to us has checked it as a
- * whole. Errors: SNAPSHOT_READ, SNAPSHOT_DAMAGED, SNAPSHOT_FOREIGN.
+ * Opens a pending snapshot, whatever kind of source it came from. The whole file was checked before it became pending.
+ * Errors: SNAPSHOT_READ, SNAPSHOT_DAMAGED, SNAPSHOT_FOREIGN.
  */
 export async function openPicture({ file, position }: PendingSnapshot): Promise<Picture> {
   if (await isPictureFile(file)) return await PictureFile.open(file);

@@ -31,7 +31,7 @@ export function decodeRow(file: string, leaf: Page, index: number): SnapshotRow 
   return { key, revision, record: { createRevision, modRevision, version, lease, value } };
 }
 
-/** What decodeRow does, but for making something of it. Errors: SNAPSHOT_DAMAGED. */
+/** Checks a row as decodeRow does, but returns only its kind. Errors: SNAPSHOT_DAMAGED. */
 export function checkRow(file: string, leaf: Page, index: number): 'put' | 'tombstone' | undefined {
   if (readRow(file, leaf, index) === undefined) return undefined;
   return isTombstone(leaf.keySize(index)) ? 'tombstone' : 'put';
@@ -112,7 +112,7 @@ export function decoded<T>(
   }
 }
 
-/** What is to be thrown for an error of decoding. */
+/** Turns a WireError into SNAPSHOT_DAMAGED; other errors are returned unchanged. */
 function malformed(
   file: string,
   leaf: { readonly id: number },

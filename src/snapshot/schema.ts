@@ -32,7 +32,7 @@ export function mainRevision(bytes: Buffer, start = 0, length = bytes.length): n
   return Number.isSafeInteger(main) ? main : -1;
 }
 
-/** Whether the revision, which it is, of so many bytes is that of a tombstone. */
+/** True when a row's key of this length, known to be a valid revision, marks a tombstone. */
 export function isTombstone(length: number): boolean {
   return length === TOMBSTONE_BYTES;
 }

@@ -9,7 +9,7 @@ import { damaged } from './faults.ts';
 import { decoded } from './rows.ts';
 import { BucketName, decodeUint64, mainRevision } from './schema.ts';
 
-/** What users, roles, members and the like may take in memory together. */
+/** Memory limit for all small buckets together: users, roles, members and the like. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
 /** An element of a small bucket: copied, with the page it stands in. */
@@ -148,7 +148,7 @@ class SmallBucketReader {
     return found;
   }
 
-  /** As stored in the buckets; 3.4 and 3.5 members have it from their old store (membership Recover). */
+  /** The membership in the buckets; 3.4 and 3.5 members take theirs from the v2 store (membership Recover). */
   async membership(): Promise<MembershipState> {
     const members = new Map<bigint, Member>();
     for (const element of await this.elements(BucketName.Members)) {

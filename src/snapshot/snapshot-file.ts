@@ -14,8 +14,8 @@ import { readSmallBuckets, type SmallBuckets } from './small-buckets.ts';
 import { checkTrailer, chunksOf, hasTrailer, TRAILER_BYTES } from './trailer.ts';
 
 /*
- * Room `snapshot`: database files of etcd, read, checked and written. Read this file, then load-state.ts. Whoever sends one is not
- * believed.
+ * Room `snapshot`: database files of etcd, read, checked and written. Read this file, then load-state.ts. No file is
+ * trusted, whoever sent it.
  */
 
 export type { SnapshotRow } from './rows.ts';
@@ -52,12 +52,12 @@ export interface Picture extends AsyncDisposable {
     'bytes' | 'revision' | 'compactRevision' | 'auth' | 'alarms' | 'membership'
   >;
   leases(): AsyncIterable<readonly (readonly [bigint, LeaseRecord])[]>;
-  /** Later ones of a key replace earlier ones. */
+  /** Later rows of a key replace earlier ones. */
   rows(): AsyncIterable<readonly SnapshotRow[]>;
   close(): Promise<void>;
 }
 
-/** What a whole file holds. */
+/** Counts of the elements in a whole file. */
 export interface SnapshotCounts {
   /** Elements of each top-level bucket. */
   readonly buckets: ReadonlyMap<ByteString, number>;
@@ -101,7 +101,7 @@ export class SnapshotFile implements Picture {
   static async open(path: string, hash: 'check' | 'known' = 'check'): Promise<SnapshotFile> {
     let handle: FileHandle;
     try {
-      // Not to wait for the other end of a pipe.
+      // O_NONBLOCK: if the path is a pipe, do not wait for its other end.
       handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
     } catch (error) {
       throw readFailed(path, error);
@@ -207,7 +207,7 @@ export class SnapshotFile implements Picture {
         }
         buckets.set(name, count.leases);
       } else {
-        // The pages of the known ones were met when they were read.
+        // The pages of the small buckets are already in `seen`, from reading them above.
         const pages = SMALL.has(name) ? database.pageSet() : seen;
         buckets.set(name, await database.count(bucket, pages));
       }
@@ -238,8 +238,8 @@ export class SnapshotFile implements Picture {
   }
 
   /**
-   * A member that runs writes over pages of one transaction as soon as the next one is there: what was read until then
-   * fits together.
+   * Fails if the file has a newer transaction by now. A running member overwrites the pages of one transaction as soon as
+   * the next is committed; until then, all that was read is consistent.
    */
   async #checkUnchanged(): Promise<void> {
     const newest = await newestTransaction(this.path, readerOf(this.#handle));

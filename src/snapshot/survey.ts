@@ -14,7 +14,7 @@ interface PrefixCount {
   readonly valueBytes: number;
 }
 
-/** What the live keys and leases of a file are like. */
+/** Statistics of the live keys and the leases of a file. */
 export interface Survey {
   readonly liveKeys: number;
   readonly valueBytes: number;
@@ -31,11 +31,10 @@ export interface Survey {
 }
 
 /**
- * Goes through the rows from the newest to the oldest: the first one met of a key is the one that counts.
- * What was met is kept as hashes, 23 bytes a key and 128 MiB at the most (and half of it again while
- * the table grows); a file with more rows than that takes is gone through several times, each time for
- * a part of the keys. Leases are kept likewise without that bound: they are some tens of bytes in the
- * file as well. Errors: those of SnapshotFile.
+ * Goes through the rows from the newest to the oldest: the first row met of a key is the one that counts. Keys that were
+ * met are kept as hashes, 23 bytes a key and at most 128 MiB (plus half of that while the table grows); a file with more
+ * rows is read several times, each time for a part of the keys. Leases are kept likewise, but without that bound: they
+ * take some tens of bytes in the file as well. Errors: those of SnapshotFile.
  */
 export async function survey(
   file: SnapshotFile,

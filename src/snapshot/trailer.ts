@@ -7,7 +7,7 @@ import { damaged, readFailed } from './faults.ts';
 export const TRAILER_BYTES = 32;
 const CHUNK_BYTES = 1024 * 1024;
 
-/** Whether a file of this size ends in a hash: bbolt files are made of blocks of 512 (snapshot hasChecksum). */
+/** True when a file of this size ends in a hash: bbolt files consist of 512-byte blocks (snapshot hasChecksum). */
 export function hasTrailer(bytes: number): boolean {
   return bytes % 512 === TRAILER_BYTES;
 }

@@ -49,7 +49,7 @@ export function decodeV2Members(data: Uint8Array): MembershipState | undefined {
   };
 }
 
-/** Whether the v2 store, as decodeV2Members takes it, has keys of clients. */
+/** True when the v2 store, in the form that decodeV2Members takes, has keys of clients. */
 export function holdsV2Keys(data: Uint8Array): boolean {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   const start = bytes.indexOf(OLD_KEYS);

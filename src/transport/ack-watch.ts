@@ -1,10 +1,10 @@
 import { type Message, MessageType } from '../wire/types.ts';
 
-/** Longer than any round trip; shorter than what makes an operator look. */
+/** Time after which an answer counts as lost: longer than any round trip, shorter than what makes an operator look. */
 const LOST_AFTER_MS = 3_000;
 /**
- * While entries or a snapshot come without a pause: what answers ours waits behind them. Within it the leader is asked twice how
- * far it has committed, and its answer shows that ours arrive.
+ * The longer limit while entries or a snapshot come without a pause, since the leader's replies queue behind them. In
+ * this time the leader is asked twice for its commit index, and its reply shows that our messages arrive.
  */
 const LOST_AFTER_BUSY_MS = 15_000;
 const PAUSE_MS = 1_000;
@@ -58,8 +58,8 @@ export class AckWatch {
   }
 
   /**
-   * True once, until something is acknowledged: a leader that sends a snapshot meanwhile, or that lost entries are asked of
-   * (from 3.6 on), does not go back either.
+   * Returns true when a rejection seems lost, but only once until something is acknowledged: a leader also does not go
+   * back while it sends a snapshot, or (from 3.6 on) when it is asked for entries that our log has lost.
    */
   #rejection(index: number, nowMs: number): boolean {
     const isTold = this.#rejected?.sinceMs === Number.POSITIVE_INFINITY;
@@ -93,7 +93,7 @@ export class AckWatch {
     return nowMs - sinceMs >= (isBusy ? LOST_AFTER_BUSY_MS : LOST_AFTER_MS);
   }
 
-  /** What else was sent goes the same way. */
+  /** Restarts the clocks: a question of ours has arrived, and our other messages travel the same way. */
   #questionArrived(nowMs: number): void {
     if (this.#behindSinceMs !== undefined) this.#behindSinceMs = nowMs;
     const { sinceMs } = this.#rejected ?? {};

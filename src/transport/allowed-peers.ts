@@ -2,7 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { isNamedFor } from '../ops/tls-names.ts';
 
-/** Names whose certificates count at the peer port, as etcd's options of the same names say; none = all of the peers' CA. */
+/** Certificate names accepted at the peer port, as by etcd's options of the same names; none = all of the peers' CA. */
 export interface AllowedPeers {
   /** --peer-cert-allowed-cn */
   readonly commonNames: readonly string[];
@@ -17,7 +17,7 @@ export function hasPeerCertificate({ socket }: IncomingMessage): boolean {
   return 'authorized' in socket && socket.authorized === true;
 }
 
-/** Whether a member of the source may show this certificate (etcd client/pkg/transport/listener.go, baseConfig). */
+/** True when a member of the source may use this certificate (etcd client/pkg/transport/listener.go, baseConfig). */
 export function isAllowed(
   { commonNames, hostnames }: AllowedPeers,
   certificate: X509Certificate | undefined,

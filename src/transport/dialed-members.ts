@@ -1,8 +1,9 @@
 import type { PeerMember } from './types.ts';
 
 /**
- * The members as we dial them. What a member calls itself may lead there only within its own network, as names of
- * containers do: then the URL that we were told leads there, and is dialed first. Which of several it leads to it does not say. Pure.
+ * Returns the members with the URLs that we dial. A member's advertised URL may work only within its own network, as
+ * names of containers do: so the given URLs are dialed first. That needs a single voter, since a given URL does not say
+ * which of several it leads to. Pure.
  *
  * @param given --source-peers
  */

@@ -4,7 +4,7 @@ import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { PeerHttp } from './peer-http.ts';
 import { formatId, peerUrl, refusalCode } from './peer-http.ts';
 
-/** What one peer says of the cluster. */
+/** One peer's view of the cluster. */
 export interface ClusterView {
   readonly clusterId: bigint;
   readonly members: readonly Member[];
@@ -39,7 +39,7 @@ export async function discover(http: PeerHttp, urls: readonly string[]): Promise
   const errors = results.flatMap(result =>
     result.status === 'rejected' ? [toSyncerError(result.reason)] : [],
   );
-  // One cause that all have in common is said by its own code.
+  // If all peers fail with the same connection error, that error's code is used.
   const codes = new Set(errors.map(({ code }) => code));
   const [common = 'SOURCE_UNREACHABLE'] = codes;
   const isCertificates = codes.size === 1 && ERROR_CODES[common].about === 'connection';

@@ -5,7 +5,7 @@ import { type Message, type MessageHead, MessageType } from '../wire/types.ts';
 import { formatId } from './peer-http.ts';
 import type { TransportEvents } from './types.ts';
 
-/** A member that posts dials, or is dialed, within this time. */
+/** A real member that posts to us shows its term on a stream within this time. */
 const PROOF_MS = 5_000;
 const POLL_MS = 50;
 const REPORT_INTERVAL_MS = 60_000;
@@ -30,8 +30,8 @@ export class HeardTerms {
   }
 
   /**
-   * Whether the source shows this term or a later one within a few seconds: what is posted, such as a snapshot, may
-   * come first.
+   * True when the source shows this term or a later one within a few seconds. Waits, because a posted message, such as a
+   * snapshot, may come first.
    */
   async isShown(term: number): Promise<boolean> {
     for (let waitedMs = 0; waitedMs < PROOF_MS && this.#highest < term; waitedMs += POLL_MS) {
@@ -46,7 +46,7 @@ export class HeardTerms {
     this.#highest = Math.max(this.#highest, term);
   }
 
-  /** A message without proof, which is dropped; when its term stays unheard of, we say so. */
+  /** Notes a message from an unproven sender, which is dropped. Reports it if no member shows its term in time. */
   claimed({ type, term, from }: MessageHead, address: string): void {
     if (type === MessageType.PreVote || term <= Math.max(this.#highest, this.#claim?.term ?? 0)) {
       return;

@@ -9,14 +9,14 @@ const POLL_MS = 4_000;
 interface MembersPollOptions {
   readonly http: PeerHttp;
   readonly clusterId: bigint;
-  /** Who is asked, in this order, until one answers. */
+  /** The members to ask, in this order, until one answers. */
   readonly peers: () => readonly PeerMember[];
-  /** Peer URLs by another way: while we did not hear them, all may have moved or been replaced. */
+  /** Finds peer URLs in another way: all known members may have moved or been replaced while we did not hear them. */
   readonly findPeers: () => Promise<readonly string[]>;
   readonly onMembers: (members: readonly Member[]) => void;
 }
 
-/** Asks the source every few seconds who its members are: what changed while we did not hear it may be told by nobody. */
+/** Asks the source for its members every few seconds: changes made while we did not hear it may never reach us otherwise. */
 export class MembersPoll {
   readonly #options: MembersPollOptions;
   readonly #abort = new AbortController();
@@ -39,7 +39,7 @@ export class MembersPoll {
     const members =
       (await this.#askAt(peers().flatMap(peer => peer.peerUrls))) ??
       (await this.#askAt(await findPeers().catch(() => [])));
-    // The source may have kept us waiting for longer than we run: nobody is there any more to be told.
+    // We may have been stopped while waiting for the answer.
     if (members !== undefined && !this.#abort.signal.aborted) onMembers(members);
   }
 

@@ -31,8 +31,8 @@ export class MessageReceiver {
   }
 
   /**
-   * As `receive`, for a message that is not acted on: all but its beginning is read without being kept. Whole, one of
-   * tiny fields would take seconds to decode.
+   * Like `receive`, for a message that is not acted on: only its beginning is kept, the rest is read and dropped.
+   * Decoding a whole message of tiny fields would take seconds.
    */
   async receiveHead(request: IncomingMessage): Promise<{ message: MessageHead; bytes: number }> {
     const { body, bytes } = await this.#read(request, HEAD_BYTES);
@@ -68,7 +68,7 @@ export class MessageReceiver {
       }
       if (!request.complete) throw new Error('the body was broken off');
       const body = Buffer.concat(chunks);
-      // Whoever looks for passwords in it is given the copy alone.
+      // Wipe the chunks: passwords are later overwritten only in the copy.
       for (const chunk of chunks) chunk.fill(0);
       return { body, bytes };
     } finally {

@@ -16,7 +16,7 @@ const MAX_CONNECTIONS = 64;
 
 interface OwnUrlOptions {
   readonly listenUrls: readonly string[];
-  /** What the members are to dial. */
+  /** The URLs that the members are to dial. */
   readonly advertiseUrls: readonly string[];
   readonly http: PeerHttp;
   readonly tls: TlsSource;
@@ -35,7 +35,7 @@ export async function proveOwnUrls(options: OwnUrlOptions): Promise<void> {
   const { listenUrls, advertiseUrls, tls } = options;
   const asked = new Set<string>();
   const connections = new Connections(MAX_CONNECTIONS, REQUEST_HEAD_MS);
-  // Whom it refuses is of no interest before there is a seat.
+  // Refused connections are of no interest before there is a seat, so nothing is logged.
   const logger = createLogger({ level: 'silent', format: 'json' });
   const onStranger = (): void => undefined;
   await using server = new PeerServer(
@@ -72,7 +72,9 @@ async function prove(
   );
 }
 
-/** Who is no etcd server may be a proxy that lets only some paths through. Errors: CONFIG_INVALID. */
+/**
+ * Fails only if an etcd member answers: another server may be a proxy that passes only some paths. Errors: CONFIG_INVALID.
+ */
 async function refuseMember(http: PeerHttp, url: string): Promise<void> {
   const view = await fetchMembers(http, url).catch(() => undefined);
   if (view === undefined) return;

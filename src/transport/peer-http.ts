@@ -15,7 +15,7 @@ import type { TransportIdentity } from './types.ts';
 const DIAL_TIMEOUT_MS = 5_000;
 /** The peer port drops connections that were idle for 5 s. */
 const IDLE_MS = 3_000;
-/** Members answer an upload when they have gone through it. */
+/** Idle limit of an upload: members answer only when they have processed all of it. */
 const UPLOAD_IDLE_MS = 60_000;
 const MAX_ANSWER_BYTES = 4 * 1024 * 1024;
 
@@ -53,10 +53,10 @@ export class PeerHttp {
   /**
    * GET with the whole answer in memory, at most 4 MiB. Errors: PEER_UNREACHABLE.
    *
-   * @param body etcd takes some questions so
+   * @param body some of etcd's GET requests have one
    */
   get(url: string, headers: Record<string, string> = {}, body?: Uint8Array): Promise<PeerAnswer> {
-    // Node.js says no length of its own with a GET.
+    // Node.js sets no Content-Length by itself for a GET.
     const length = body === undefined ? {} : { 'Content-Length': String(body.length) };
     return this.#whole('GET', url, { ...headers, ...length }, body);
   }

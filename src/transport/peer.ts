@@ -40,7 +40,7 @@ export class Peer {
   }
 
   start(): void {
-    // Both end when stopped; all they meet is handled inside.
+    // Both run until stopped, and handle their errors themselves.
     void this.#readers.msgapp.run();
     void this.#readers.message.run();
   }
@@ -79,7 +79,7 @@ export class Peer {
     if (!this.#posting) void this.#postQueue();
   }
 
-  /** A message that this member sent, any path. */
+  /** Takes a message that this member sent, by stream or POST. */
   receive(message: Message): void {
     if (this.#acks.received(message, performance.now())) this.#answersLost();
     this.#options.onMessage(message);

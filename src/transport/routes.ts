@@ -30,7 +30,7 @@ interface RoutesOptions {
   readonly snapshotDir: string;
   readonly terms: HeardTerms;
   readonly isPeer: (id: bigint) => boolean;
-  /** A member's request begins; the result is called when it is over. */
+  /** Notes that a member's request begins; call the returned function when it is over. */
   readonly serveMember: (socket: Socket) => () => void;
   readonly onStream: (id: bigint, kind: StreamKind, response: ServerResponse) => void;
   readonly onMessage: (message: Message) => void;
@@ -41,8 +41,8 @@ interface RoutesOptions {
 }
 
 /**
- * What we answer on the peer port. Two statuses are never sent, since they shut a member down: 403 to a
- * message and 410 to a stream.
+ * The request handlers of the peer port. Two statuses are never sent, since they shut a member down: 403 to a message and
+ * 410 to a stream.
  */
 export class Routes {
   readonly #options: RoutesOptions;
@@ -91,8 +91,8 @@ export class Routes {
         this.#refuse(response, 503, 'version of the cluster is not known yet');
       else json(response, body);
     } else if (path === '/members' || path === '/downgrade/enabled') {
-      // Who asks goes on to the next member. An answer from memory could be out of date: a member that was added just
-      // now believes the first list that it gets, and ends when it is not on it.
+      // After a 503 the caller asks the next member. An answer from memory could be out of date: a member that was just
+      // added believes the first list that it gets, and exits if it is not on it.
       this.#refuse(response, 503, 'not known here, ask another member');
     } else {
       this.#refuse(response, 404, '404 page not found');
@@ -197,7 +197,7 @@ export class Routes {
     return typeof from === 'string' && ID.test(from) && this.#options.isPeer(BigInt(`0x${from}`));
   }
 
-  /** Until the answer is over this connection does not make room for others. */
+  /** Keeps this connection from being closed to make room for others, until the answer is over. */
   #protect(request: IncomingMessage, response: ServerResponse): void {
     response.once('close', this.#options.serveMember(request.socket));
   }

@@ -6,7 +6,7 @@ import type { StreamKind } from './types.ts';
 
 /** rafthttp ConnReadTimeout / 3. */
 const LINK_HEARTBEAT_MS = 1_667;
-/** A member that takes nothing more is as good as gone. */
+/** Limit of unsent bytes: a member that reads nothing more is as good as gone. */
 const MAX_BUFFERED_BYTES = 8 * 1024 * 1024;
 
 /**
@@ -47,7 +47,7 @@ export class ServedStream {
     return true;
   }
 
-  /** Writes whole frames as they are: appends, for who leads. */
+  /** Writes whole frames as they are; used for appends when we lead. */
   write(frames: Uint8Array): void {
     if (!this.#response.destroyed) this.#response.write(frames);
   }

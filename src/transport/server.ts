@@ -25,7 +25,7 @@ interface PeerServerOptions {
   readonly onStranger: TransportEvents['onStranger'];
 }
 
-/** Listens on the peer URLs: HTTP/1.1, plain or with TLS. What is answered is the handler's. */
+/** Listens on the peer URLs: HTTP/1.1, plain or with TLS. The handler answers the requests. */
 export class PeerServer {
   readonly #servers: Server[] = [];
   readonly #tls: TlsSource;
@@ -88,9 +88,9 @@ export class PeerServer {
     this.#servers.push(server);
   }
 
-  /** Whatever a request does, it ends its own connection at the most. */
+  /** Runs the handler; if it throws, only this request's connection is closed. */
   #handle(request: IncomingMessage, response: ServerResponse): void {
-    // The request of one who was refused may have come with the end of the handshake.
+    // A refused client's request may have come together with the end of its handshake.
     if (request.socket.destroyed) return;
     // From here on the routes bound the time.
     request.socket.setTimeout(0);
@@ -114,7 +114,7 @@ export class PeerServer {
       return;
     }
     this.#logger.warn(facts, text);
-    // Without the address: a scan from many would take the place of all other errors that are kept.
+    // The message omits the address: a scan from many addresses would push out all other errors that are kept.
     this.#onStranger(new SyncerError(code, `${text}: ${reason}`, { address }));
   }
 
@@ -126,7 +126,7 @@ export class PeerServer {
       const text = `whoever dialed the peer port refuses our certificate (${alertOf(errorText(error))})`;
       this.#strange('TLS_REFUSED', text, this.#tls.shown, remoteAddress);
     }
-    // Who only looks whether the port is open, as probes do, hangs up.
+    // A reset is not reported: probes that only check whether the port is open hang up.
     else if (systemCode(error) !== 'ECONNRESET') this.#refused(errorText(error), remoteAddress);
     socket.destroy();
   }

@@ -15,9 +15,9 @@ const IDLE_MS = 30_000;
  * page that is freed there, and its database grows.
  */
 const TAKE_MS = 2 * 60_000;
-/** The time limit for all that is done before the answer: meanwhile the leader trims no log. The whole file is read once more. */
+/** Time limit for the checks before our answer, which read the whole file again. Meanwhile the leader trims no log. */
 const CHECK_MS = 30 * 60_000;
-/** The disk is looked at before each so many bytes: log and state are written to it meanwhile. */
+/** Free disk space is checked again after this many bytes, since log and state grow on the same disk. */
 const STRETCH_BYTES = 64 * 1024 * 1024;
 
 const BBOLT_MAGIC = 0xed0cdaed;
@@ -29,9 +29,9 @@ const MIN_PAGES = 4;
 
 export interface SnapshotReceiverOptions {
   readonly dir: string;
-  /** What is kept of the message in front of the database. */
+  /** How many bytes are kept of the message in front of the database. */
   readonly maxMessageBytes: number;
-  /** Beside the room on the disk, which is looked at as it comes. */
+  /** Size limit of a snapshot, in addition to the free disk space, which is checked during the transfer. */
   readonly maxSnapshotBytes: number;
   readonly isPeer: (id: bigint) => boolean;
 }
@@ -42,7 +42,7 @@ export interface ReceivedSnapshot {
   readonly bytes: number;
 }
 
-/** It is our fault that a snapshot is not taken: the cause is the failure of the disk, or the want of room. */
+/** A snapshot is not taken through our own fault: the disk has failed, or has no room. */
 export class NotTaken extends Error {
   constructor(cause: unknown) {
     super(errorText(cause), { cause });
@@ -95,7 +95,7 @@ class SnapshotBody {
   #message: Message | undefined;
   #file: FileHandle | undefined;
   #bytes = 0;
-  /** There was room for so many. */
+  /** The file size up to which free disk space has been checked. */
   #roomBytes = 0;
 
   constructor(options: SnapshotReceiverOptions) {
@@ -134,7 +134,7 @@ class SnapshotBody {
     await rm(this.#path, { force: true });
   }
 
-  /** Nothing is written for a stranger. */
+  /** Refuses anything but a member's MsgSnap, so that nothing is written for a stranger. */
   #checked(message: Message): Message {
     if (message.type !== MessageType.Snap || message.snapshot === undefined) {
       throw new WireError('not a snapshot message', 0);

@@ -24,12 +24,12 @@ export interface SnapshotRouteOptions {
   readonly terms: HeardTerms;
   readonly stats: TransportStats;
   readonly logger: Logger;
-  /** How long none is taken after the first refusal. */
+  /** How long no snapshot is taken after the first refusal. */
   readonly refusalMs: number;
   readonly onSnapshot: (message: Message, file: string) => Promise<void>;
   readonly onComing?: TransportEvents['onSnapshotComing'];
   readonly onTaken?: TransportEvents['onSnapshotTaken'];
-  /** Called before the sender hears of it. */
+  /** Called before the sender hears of the refusal. */
   readonly onRefused: TransportEvents['onSnapshotRefused'];
   readonly refuse: (response: ServerResponse, status: number, reason: string) => void;
 }
@@ -61,7 +61,7 @@ export class SnapshotRoute {
     // Kept here: `request.socket` may be gone once the request is broken off.
     const { socket } = request;
     const waitMs = this.#refusedUntilMs - performance.now();
-    // We do not answer the leader that was refused, so this is one that took office since: it has to wait as well.
+    // We do not answer the leader that was refused, so this is a new leader: it has to wait as well.
     if (waitMs > 0) this.#options.onRefused(undefined, waitMs);
     // A second sender is most likely a leader that has just lost its office.
     const work =
@@ -111,7 +111,7 @@ export class SnapshotRoute {
     response.writeHead(204).end();
   }
 
-  /** @param leastMs what the transfer has cost the sender, or the peace that it is to have */
+  /** @param leastMs lower bound of the wait: how long the transfer took, or the rest that the sender is to have */
   #refused(error: unknown, leastMs = 0): void {
     const { refusalMs, onRefused } = this.#options;
     const doublings = Math.min(this.#refusals, MAX_REFUSAL_DOUBLINGS);
@@ -121,7 +121,7 @@ export class SnapshotRoute {
     onRefused(error, waitMs);
   }
 
-  /** A snapshot may come before the first heartbeat on a stream that was just dialed. */
+  /** Waits for a member to show the snapshot's term: a snapshot may come before the first heartbeat on a new stream. */
   async #requireShownTerm({ message, file }: ReceivedSnapshot): Promise<void> {
     const term = Math.max(message.term, message.snapshot?.term ?? 0);
     if (await this.#options.terms.isShown(term)) return;
@@ -129,7 +129,7 @@ export class SnapshotRoute {
     throw new WireError(`snapshot of term ${term}, which no member has shown`, 0);
   }
 
-  /** The connection may be gone by then. */
+  /** Answers 503 after BUSY_MS; the connection may be gone by then. */
   async #refuseLater(response: ServerResponse): Promise<void> {
     await new Promise<void>(resolve => {
       const timer = setTimeout(resolve, BUSY_MS);
@@ -146,7 +146,7 @@ export class SnapshotRoute {
   }
 }
 
-/** What our owner sees of a request whose body is on its way. */
+/** Our owner's view of a snapshot request whose body is being received. */
 class Transfer implements SnapshotTransfer {
   readonly from: bigint;
   readonly #socket: Socket;

@@ -30,9 +30,9 @@ export interface StreamReaderOptions {
   readonly version: () => string;
   readonly stats: TransportStats;
   readonly logger: Logger;
-  /** Entries are to come more slowly. */
+  /** True when entries are to be read more slowly. */
   readonly isCongested: () => boolean;
-  /** What the member says that it runs, each time that it is dialed. */
+  /** Called with the version that the member reports, each time a stream to it opens. */
   readonly onVersion: (version: unknown) => void;
   readonly onMessage: (message: Message) => void;
   /** Part of an append has come. */
@@ -109,14 +109,14 @@ export class StreamReader {
     const parser = this.#parser();
     let unpausedBytes = 0;
     response.socket.setKeepAlive(true, READ_TIMEOUT_MS);
-    // Up to 3.4 it may hold a password. What it held is in the body by now, which Node.js copies.
+    // Wipe the socket's chunk: up to 3.4 it may hold a password. Node.js has copied it into the body by now.
     response.socket.on('data', (chunk: Buffer) => chunk.fill(0));
     response.socket.setTimeout(READ_TIMEOUT_MS, () => {
       onTimeout();
       response.destroy(new Error(`silent for ${READ_TIMEOUT_MS} ms`));
     });
     try {
-      // Each chunk as it comes: an iterator joins several, and leaves what it has copied behind.
+      // Take each chunk as it comes: an iterator joins several, and leaves the originals in memory unwiped.
       response.on('data', (chunk: Buffer) => {
         this.#heardMs = performance.now();
         stats.receivedBytes += chunk.length;
@@ -161,7 +161,7 @@ export class StreamReader {
 
   #refused(status: number, body: string): void {
     const code = refusalCode(status, body);
-    // Another of its URLs may lead to it: at this address there may be somebody else.
+    // Try the member's next URL: another server may be at this address.
     this.#urlIndex += 1;
     this.#failed(code, `status ${status}: ${body.trim()}`);
     if (code !== 'PEER_REMOVED') return;
@@ -184,7 +184,7 @@ export class StreamReader {
   }
 }
 
-/** The words of a refusal: its beginning, or what of it came in time. */
+/** Reads the text of a refusal: its beginning, or as much as came in time. */
 async function shortBody(response: IncomingMessage): Promise<string> {
   const timer = setTimeout(
     () => response.destroy(new Error('the refusal does not end')),

@@ -39,13 +39,13 @@ interface TransportOptions {
   readonly tls: TlsSource;
   readonly logger: Logger;
   readonly events: TransportEvents;
-  /** What was received waits for our disk: entries are to come more slowly. */
+  /** True when received entries wait for our disk, so that further ones are to be read more slowly. */
   readonly isCongested?: () => boolean;
-  /** Peer URLs of the source by another way, for when none that we know answers. */
+  /** Finds peer URLs of the source in another way, for when no known URL answers. */
   readonly findPeers?: () => Promise<readonly string[]>;
   /** ALL_PEERS when left out. */
   readonly allowedPeers?: AllowedPeers;
-  /** Told why the start has to be tried again. */
+  /** Called with the reason each time the start has to be tried again. */
   readonly onRetry?: (error: SyncerError) => void;
   /** DEFAULT_LIMITS where left out. */
   readonly limits?: Partial<TransportLimits>;
@@ -118,7 +118,7 @@ export class Transport {
     );
   }
 
-  /** A member has reached us, at any time. */
+  /** True once any member has opened a stream to us. */
   get isDialed(): boolean {
     return this.#isDialed;
   }
@@ -127,7 +127,7 @@ export class Transport {
     return this.#routes.isReceivingSnapshot;
   }
 
-  /** Whether a member has a stream to us: a snapshot comes the same way. */
+  /** True when a member has a stream open to us, which shows that a snapshot can reach us too. */
   get isServing(): boolean {
     return this.peers().some(peer => peer.servedMessageStream);
   }
@@ -139,7 +139,7 @@ export class Transport {
     await retry(
       async () => {
         if (await this.#versions.poll()) return;
-        // All may have moved since they were looked up.
+        // All members may have moved since they were looked up.
         await this.#members.poll();
         const text = `no member of the source tells its version: ${this.#versions.failure}`;
         throw new SyncerError('SOURCE_UNREACHABLE', text);
@@ -157,7 +157,7 @@ export class Transport {
     this.#dialTimer = setTimeout(() => {
       if (!this.#isDialed) this.#options.events.onNotDialed();
     }, DIALED_MS);
-    // They end when stopped, and handle all that can happen.
+    // Both run until stopped, and handle their errors themselves.
     void this.#versions.run();
     void this.#members.run();
     for (const peer of this.#peers.values()) peer.start();
@@ -174,7 +174,7 @@ export class Transport {
     for (const member of members) if (!this.#peers.has(member.id)) this.#add(member);
   }
 
-  /** Tells whose /version answer is ours. */
+  /** Sets the leader, whose /version answer we give as our own. */
   setLeader(id: bigint): void {
     this.#versions.leader = id;
   }

@@ -18,20 +18,20 @@ export interface SnapshotTransfer {
   /** Aborted when all of it has come, or the connection has ended. */
   readonly ended: AbortSignal;
   /**
-   * Ends the connection, and with it what the transfer costs the member. It counts as refused.
+   * Ends the connection, so that the transfer costs the member nothing more. The snapshot counts as refused.
    *
-   * @param restMs for how long no other is taken at least
+   * @param restMs the least time for which no other snapshot is taken
    */
   breakOff(reason: Error, restMs?: number): void;
 }
 
-/** What the transport tells its owner. Handlers must not throw and must not block. */
+/** Callbacks from the transport to its owner. Handlers must not throw and must not block. */
 export interface TransportEvents {
   /** A raft message from a member of the source, any path (stream or POST). */
   onMessage(message: Message): void;
-  /** Part of an append has come, after each piece of it but the last. */
+  /** Part of an append has come: called after each piece but the last. */
   onArriving(): void;
-  /** The stream of a member's appends broke: what was on its way there is lost. */
+  /** The stream of a member's appends broke: appends in flight on it are lost. */
   onAppendsLost(from: bigint): void;
   /**
    * A snapshot received whole on disk and checked. Resolve = 204, reject = 500. The handler owns the file.
@@ -48,7 +48,7 @@ export interface TransportEvents {
    * A member's snapshot could not be taken, and none will be for so many milliseconds. It sends the whole database again
    * with the next heartbeat that is answered.
    *
-   * @param error undefined for one that came within these milliseconds
+   * @param error undefined for a snapshot that came during the wait of an earlier refusal
    */
   onSnapshotRefused(error: unknown, waitMs: number): void;
   /** A member said that our ID is removed (410 on a stream dial). */
@@ -56,36 +56,36 @@ export interface TransportEvents {
   /** Another process seems to run with our ID: the streams are replaced again and again. */
   onStolen(): void;
   /**
-   * Somebody at the peer port was refused, or not believed: no member, or one that can't prove it. It is logged, and the
-   * same one is told again only after a while.
+   * A caller at the peer port was refused or not believed: it is no member, or can't prove to be one. This is already
+   * logged, and the same case is reported again only after a while.
    */
   onStranger(error: SyncerError): void;
   /** No member has opened a stream to us, though they try ten times a second: our peer URL does not lead here. */
   onNotDialed(): void;
-  /** What each member runs, by its own word. */
+  /** The version that each member says it runs. */
   onVersions(versions: ReadonlyMap<bigint, string>): void;
   /** The members of the source, we among them, as one of them lists them. */
   onMembers(members: readonly Member[]): void;
 }
 
-/** Who we are at the peer port. */
+/** Our identity at the peer port. */
 export interface TransportIdentity {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly peerUrls: readonly string[];
 }
 
-/** What the network may make us hold. */
+/** Limits on the memory, disk space and connections that the network may make us use. */
 export interface TransportLimits {
-  /** One message by POST: anybody may send one. Those of the streams that we dial have etcd's own bound. */
+  /** Size limit of a message by POST, which anybody may send. Messages on streams that we dial have etcd's own limit. */
   readonly maxMessageBytes: number;
   /** All messages being received by POST together. */
   readonly maxInFlightBytes: number;
-  /** What a file may have at most, whatever room there is on the disk. */
+  /** Size limit of a snapshot file, however much room the disk has. */
   readonly maxSnapshotBytes: number;
   /** Connections to the peer port at once; a source has a handful of members with about eight each. */
   readonly maxConnections: number;
-  /** How long no other snapshot is taken when one could not be, at first; it doubles. */
+  /** How long no snapshot is taken after one was refused; doubles with each refusal in a row, up to three times. */
   readonly snapshotRefusalMs: number;
 }
 
@@ -116,7 +116,7 @@ export interface PeerStatus {
   readonly msgappStream: boolean;
   readonly messageStream: boolean;
   readonly servedMessageStream: boolean;
-  /** Since anything came on a stream we dialed, heartbeats of the link included; undefined = never. */
+  /** Seconds since anything came on a stream we dialed, link heartbeats included; undefined = never. */
   readonly secondsSinceHeard: number | undefined;
   readonly lastError: string | undefined;
 }

@@ -7,8 +7,8 @@ const POLL_MS = 4_000;
 const SERVER_VERSION = /^\d{1,5}\.\d{1,5}\.\d{1,5}$/;
 
 /**
- * Knows what the members run. We answer /version with the leader's own answer, word for word, from
- * memory: so we hold back no upgrade and no downgrade, and never keep a leader waiting that asks us.
+ * Caches the versions that the members run. We answer /version with the leader's own answer, word for word, from memory:
+ * so we hold back no upgrade and no downgrade, and never keep a leader waiting that asks us.
  */
 export class VersionCache {
   readonly #http: PeerHttp;
@@ -16,7 +16,7 @@ export class VersionCache {
   readonly #events: Pick<TransportEvents, 'onVersions'>;
   /** Answers to /version. */
   readonly #bodies = new Map<bigint, string>();
-  /** What the members run, as N.N.N. */
+  /** The version of each member, as N.N.N. */
   readonly #servers = new Map<bigint, string>();
   #leader = 0n;
   #failure = 'there is none';
@@ -40,7 +40,7 @@ export class VersionCache {
     this.#leader = id;
   }
 
-  /** Why the last one that gave no version did not. */
+  /** The reason why the last failed request for a version failed. */
   get failure(): string {
     return this.#failure;
   }
@@ -60,8 +60,8 @@ export class VersionCache {
   }
 
   /**
-   * A member has said in a header which version it runs. One that comes back as another release does so before its
-   * first entry; the next poll may be seconds away.
+   * Takes the version that a member has named in a header. A member that comes back as another release names it before
+   * its first entry; the next poll may be seconds away.
    */
   learnVersion(id: bigint, version: unknown): void {
     const server = plainVersion(version);
@@ -73,14 +73,14 @@ export class VersionCache {
   /** Asks all members once; true when any has answered. */
   async poll(): Promise<boolean> {
     await Promise.all(this.#peers().map(peer => this.#ask(peer)));
-    // One that has joined meanwhile may have said already what it runs.
+    // Read the peers again: a member that has joined meanwhile may already have reported its version.
     const peers = this.#peers();
     for (const id of this.#servers.keys()) {
       if (peers.some(peer => peer.id === id)) continue;
       this.#bodies.delete(id);
       this.#servers.delete(id);
     }
-    // The source may have kept us waiting for longer than we run: nobody is there any more to be told.
+    // We may have been stopped while waiting for the answers.
     if (!this.#abort.signal.aborted) this.#events.onVersions(new Map(this.#servers));
     return this.#servers.size > 0;
   }
@@ -105,7 +105,7 @@ export class VersionCache {
     }
   }
 
-  /** Empty when there is none. */
+  /** The body of the answer; empty when the request fails. */
   async #bodyOf(url: string): Promise<string> {
     try {
       const { status, body } = await this.#http.get(url);
@@ -127,7 +127,7 @@ function serverVersion(body: string): string | undefined {
   }
 }
 
-/** N.N.N without what a release candidate has behind it; undefined for anything else. */
+/** N.N.N without a suffix such as -rc.1; undefined for anything that is no version. */
 function plainVersion(version: unknown): string | undefined {
   if (typeof version !== 'string') return undefined;
   const plain = version.split(/[-+]/, 1)[0] ?? '';

@@ -76,7 +76,7 @@ export function innerLength(bytes: Uint8Array): number | undefined {
   }
 }
 
-/** What a record says. */
+/** The decoded content of a record. */
 export type WalRecord =
   | { readonly kind: 'metadata'; readonly memberId: bigint; readonly clusterId: bigint }
   | { readonly kind: 'entry'; readonly entry: Entry }

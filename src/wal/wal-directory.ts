@@ -10,7 +10,7 @@ import { damaged, readWalFile, reread } from './wal-file.ts';
 
 interface WalFile {
   readonly path: string;
-  /** Its place in the row of files. */
+  /** The file's sequence number, from its name. */
   readonly sequence: bigint;
 }
 
@@ -90,7 +90,7 @@ export class WalDirectory {
   }
 }
 
-/** What is learnt from the records of all files. */
+/** Collects IDs, commit index and the places of entries from the records of all files. */
 class Survey {
   memberId = 0n;
   clusterId = 0n;

@@ -20,7 +20,7 @@ interface WalFileOptions {
   readonly bytes: Buffer;
   /** A torn end is no damage in the last file: the member was still writing. */
   readonly isLast: boolean;
-  /** Checksum to go on from: that behind the file before, 0 for the first. */
+  /** The checksum to continue from: the one at the end of the previous file, 0 for the first. */
   readonly crc: number;
 }
 
@@ -64,7 +64,7 @@ export function* readWalFile(options: WalFileOptions): Generator<Located> {
   }
 }
 
-/** The record of a file again that was read before: without its checksum. Errors: WAL_DAMAGED. */
+/** Reads a record again that was read before, without checking its checksum. Errors: WAL_DAMAGED. */
 export function reread(path: string, bytes: Buffer, at: number): WalRecord {
   const frame = at + FRAME_HEADER_BYTES <= bytes.length ? readFrame(bytes, at) : undefined;
   const end = at + FRAME_HEADER_BYTES + (frame?.recordBytes ?? 0);
@@ -97,8 +97,8 @@ function recordAt(
 }
 
 /**
- * undefined = it does not fit. A record of type crc sets the checksum, and must repeat the one so far if there is
- * one (0 = none).
+ * The running checksum after a record; undefined = the record fails it. A record of type crc sets the checksum, and must
+ * repeat the one so far if there is one (0 = none).
  */
 function checksumBehind(raw: RawRecord, before: number): number | undefined {
   if (raw.type === RecordType.Crc) {
@@ -110,8 +110,8 @@ function checksumBehind(raw: RawRecord, before: number): number | undefined {
 }
 
 /**
- * Whether the record is all there by its own inner length, so that it is the frame's length that is wrong:
- * damage, and not a write that was never finished.
+ * True when the record is complete by its own inner length, so that the frame's length must be wrong: that is damage, not
+ * an unfinished write.
  */
 function isWhole(bytes: Buffer, at: number, framed: number, crc: number): boolean {
   const recordBytes = innerLength(bytes.subarray(at + FRAME_HEADER_BYTES));
@@ -119,7 +119,7 @@ function isWhole(bytes: Buffer, at: number, framed: number, crc: number): boolea
   return typeof recordAt(bytes, at, { recordBytes, paddingBytes: 0 }, crc) !== 'string';
 }
 
-/** Whether a sector that the frame lies in is all zeros within it (decoder.isTornEntry). */
+/** True when the frame's part of some sector is all zeros (decoder.isTornEntry). */
 function isTorn(bytes: Buffer, at: number, end: number): boolean {
   for (let from = at + FRAME_HEADER_BYTES; from < end; ) {
     const to = Math.min(from - (from % SECTOR_BYTES) + SECTOR_BYTES, end);

@@ -4,13 +4,14 @@ import { EntryType, type Message, MessageType } from './types.ts';
 /** Type of a frame that is a whole message: see msgapp-stream.ts. */
 const WHOLE = 2;
 const FRAME_HEAD_BYTES = 9;
-/** More than the fields of a message take, and those of an entry but its data. */
+/** Upper bounds for the fields of a message, and for the fields of an entry without its data. */
 const MESSAGE_BYTES = 80;
 const ENTRY_BYTES = 32;
 
 /**
- * A MsgApp as a frame of the msgapp stream, with entries of one term and type that follow on `head.index`. Members of each line read it. It
- * is the hot path of who leads: there is no object for an entry, and no number is made a bigint.
+ * Encodes a MsgApp as a frame of the msgapp stream, with entries of one term and type that follow `head.index`. Members
+ * of every line can read it. This is the hot path when we lead: it makes no object for an entry, and no bigint of a
+ * number.
  */
 export function encodeAppendFrame(
   head: Message,
@@ -28,7 +29,7 @@ export function encodeAppendFrame(
   at = putField(frame, at, 0x20, head.term);
   at = putField(frame, at, 0x28, head.logTerm);
   at = putField(frame, at, 0x30, head.index);
-  // Type, term, index, and the tag of the data.
+  // Bytes that are equal for all entries: the type and term fields, and the tag of the index.
   const fixed = 2 + 1 + varintSize(entryTerm) + 1;
   let index = head.index;
   for (const data of entries) {

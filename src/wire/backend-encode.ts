@@ -31,7 +31,7 @@ export function encodeKeyValue(row: KeyValue): Uint8Array {
   return writer.take();
 }
 
-/** A KeyValue with its key alone: that it was deleted. */
+/** A KeyValue with only its key, which marks the key as deleted. */
 export function encodeTombstone(key: ByteString): Uint8Array {
   return new Writer(key.length + FIELDS_BYTES).byteStringField(1, key).take();
 }
@@ -49,7 +49,7 @@ export function encodeUser(user: {
   readonly noPassword: boolean | undefined;
 }): Uint8Array {
   const writer = new Writer().byteStringField(1, user.name);
-  // Without one nobody can log in.
+  // Without a password nobody can log in as this user.
   if (user.password !== 'unknown') writer.bytesField(2, user.password);
   for (const role of user.roles) writer.byteStringField(3, role);
   if (user.noPassword !== undefined) {

@@ -4,7 +4,7 @@ import { type Reader, WireError } from './cursor.ts';
 import { decodePermission, decodeUserOptions } from './requests/auth.ts';
 
 /*
- * What etcd keeps in its backend (the same in 3.4 to 3.7)
+ * The records in etcd's backend (the same in 3.4 to 3.7)
  *
  *   mvccpb.KeyValue   1 key, 2 create_revision, 3 mod_revision, 4 version, 5 value, 6 lease
  *   leasepb.Lease     1 ID, 2 TTL, 3 RemainingTTL
@@ -16,8 +16,8 @@ import { decodePermission, decodeUserOptions } from './requests/auth.ts';
 const NONE = '' as ByteString;
 
 /**
- * The fields of a KeyValue, with key and value as places in the bytes read: read anew for each of many, it
- * takes no memory. Errors, as of all here: WireError.
+ * The fields of a KeyValue, with key and value as offsets into the bytes read. One instance is reused for many rows, so
+ * reading allocates nothing. Errors, as of all decoders in this file: WireError.
  */
 export class KeyValueFields {
   keyStart = 0;
@@ -67,7 +67,7 @@ export class KeyValueFields {
 
 interface StoredLease {
   readonly id: bigint;
-  /** Seconds, as `remainingTtl` is. */
+  /** In seconds, like `remainingTtl`. */
   readonly ttl: number;
   readonly remainingTtl: number;
 }

@@ -81,8 +81,8 @@ export class Reader {
     const { bytes, end } = this;
     const start = this.pos;
     let value = 0;
-    // Up to 28 bits by integer arithmetic alone. A product that V8 keeps as a double would be one in every object
-    // that it is put into, too, boxed, and with the maps of those objects given up.
+    // Up to 28 bits by integer arithmetic alone. V8 may keep a product as a double, which would then be boxed in every
+    // object that stores it, and would invalidate the maps of those objects.
     for (let i = 0; i < 4; i += 1) {
       const pos = start + i;
       if (pos >= end) throw new WireError('varint is cut off', pos);
@@ -198,9 +198,8 @@ export class Reader {
   }
 
   /**
-   * Skips the value of an unknown field. As members do (gogo-protobuf's skip functions), groups are only counted: from
-   * 3.5 on members write a client's unknown fields to the log as they came, and whatever they let through has to be
-   * let through here.
+   * Skips the value of an unknown field. Groups are only counted, as members do (gogo-protobuf's skip functions): from
+   * 3.5 on members write a client's unknown fields to the log as they came, so we must accept whatever they accept.
    */
   skip(tag: number): void {
     let depth = 0;
@@ -233,7 +232,7 @@ export class Reader {
     }
   }
 
-  /** Where the length-delimited field ends that begins behind its length, to which the cursor moves. */
+  /** Reads the length of a length-delimited field, and returns where its value ends. The cursor is then at the value. */
   lengthEnd(): number {
     const length = this.uint();
     const end = this.pos + length;
@@ -266,12 +265,12 @@ export class Writer {
     this.#pos = 0;
   }
 
-  /** What was written, copied. */
+  /** Returns a copy of the bytes written. */
   finish(): Uint8Array {
     return this.#bytes.slice(0, this.#pos);
   }
 
-  /** What was written, not copied: the writer must not be used any more. */
+  /** Returns the bytes written without copying: the writer must not be used any more. */
   take(): Uint8Array {
     return this.#bytes.subarray(0, this.#pos);
   }

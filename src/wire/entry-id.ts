@@ -3,8 +3,8 @@ import { Reader, WireError, Writer } from './cursor.ts';
 import { type Entry, EntryType } from './types.ts';
 
 /**
- * The number that the member who proposed an entry gave to it: no other entry of any cluster has it (etcd idutil). 0n for
- * an entry without one: what a leader begins its term with, and what `--force-new-cluster` writes.
+ * The ID that the proposing member gave to an entry: no other entry of any cluster has it (etcd idutil). 0n for entries
+ * without one: the first entry of a leader's term, and those that `--force-new-cluster` writes.
  *
  * Read from the first levels alone, since all requests have it at the same place: InternalRaftRequest and the v2 Request in
  * field 1, or in field 1 of the header (field 100). Bytes that are no request have none.
@@ -42,17 +42,17 @@ function idOfHeader(reader: Reader): bigint {
   return 0n;
 }
 
-/** Whether two entries of one index and one term are the same one. Passwords in them may have been overwritten. */
+/** True when two entries of one index and term are the same entry. Passwords in them may have been overwritten. */
 export function isSameEntry(ours: Entry, theirs: Entry): boolean {
   const id = entryId(ours);
   if (id !== 0n) return id === entryId(theirs);
   return ours.type === theirs.type && Buffer.compare(ours.data, theirs.data) === 0;
 }
 
-/** No entry has it. */
+/** A term that no real entry has. */
 export const UNKNOWN_TERM = 0;
 
-/** Stands for an entry of which no more than this is known, to be compared with others. */
+/** A stand-in for an entry of which only index and ID are known, to be compared with others. */
 export function entryOfId(index: number, id: bigint): Entry {
   const data = new Writer(16).int64Field(1, id).finish();
   return { type: EntryType.Normal, term: UNKNOWN_TERM, index, data };

@@ -2,10 +2,10 @@ import { bytesOutsideOfHeap, uint64At } from '../model/bytes.ts';
 import { WireError } from './cursor.ts';
 
 /**
- * Collects the chunks of a stream and hands out runs of bytes by length, copying each byte at most
- * once: a run inside one chunk is a slice of it, a run over several chunks is copied together when
- * its last byte is there. Nothing is scanned twice. Of what is copied nothing stays in the chunks: it may hold a
- * password, and only the copy is given to those who look for one.
+ * Collects the chunks of a stream and hands out runs of bytes by length, copying each byte at most once: a run inside one
+ * chunk is a slice of it, a run over several chunks is copied together when its last byte is there. Nothing is scanned
+ * twice. Copied bytes are wiped in the chunks: they may hold a password, and passwords are later overwritten only in the
+ * copy.
  *
  * The chunks must not be changed or read by the caller afterwards (Node's sockets hand out a fresh buffer
  * for each read).

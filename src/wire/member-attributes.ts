@@ -4,7 +4,7 @@ import { Writer } from './cursor.ts';
  * How members publish their name and client URLs (EtcdServer.publish, publishV3)
  *
  *   3.4, 3.5  a bare v2 Request: 1 ID, 2 "PUT", 3 "/0/members/<hex>/attributes", 4 JSON of membership.Attributes;
- *             all other fields but 8 and 17 as zero or empty (v2-request.ts)
+ *             all other fields but 8 and 17 as zero or empty (see internal-raft-request.ts)
  *   3.6, 3.7  InternalRaftRequest: 100 header { 1 ID }, 1301 { 1 member_ID, 2 { 1 name, 2 client_urls* } }
  *
  * A wrong one kills members for ever, so these write nothing else, and the tests compare them with what

@@ -99,7 +99,9 @@ export function decodeMessage(reader: Reader): Message {
   return snapshot === undefined ? message : { ...message, snapshot };
 }
 
-/** What a message begins with: members write its fields in order. The bytes may end anywhere behind. Errors: WireError. */
+/**
+ * Decodes the first fields of a message; members write them in order. The bytes may end anywhere after. Errors: WireError.
+ */
 export function decodeMessageHead(reader: Reader): MessageHead {
   let type = 0;
   let from = 0n;

@@ -21,12 +21,12 @@ const HASHES: ReadonlyMap<number, number> = new Map([
   [1103, 3],
 ]);
 
-/** What bcrypt takes of a password. */
+/** The most bytes of a password that bcrypt uses. */
 export const MAX_PASSWORD_BYTES = 72;
 /** Secrets become asterisks: 1 for up to 72 bytes, 73 for more; one more means that the hash beside it is ours. */
 const ASTERISK = 0x2a;
 
-/** Told of a password, in bytes of its own, and at which place in the list its entry is. */
+/** Called with a copy of a password, and the position of its entry in the list. */
 type OnPassword = (place: number, password: Uint8Array) => void;
 
 /**
@@ -49,7 +49,7 @@ export function redactEntries(
   });
 }
 
-/** Whether the hash beside this password, in an entry of our log, is ours. A member's own would be ignored by 3.4. */
+/** True when this password, in an entry of our log, marks the hash beside it as ours. 3.4 would ignore a member's own. */
 export function isSealed(password: Uint8Array): boolean {
   const isMarker = password.length === 2 || password.length === MAX_PASSWORD_BYTES + 2;
   return isMarker && password.every(byte => byte === ASTERISK);

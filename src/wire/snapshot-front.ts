@@ -3,7 +3,7 @@ import { FrameBuffer } from './frame-buffer.ts';
 import { decodeMessage } from './raft-message.ts';
 import type { Message } from './types.ts';
 
-/** What lies behind the data of a snapshot in its message: index, term and the IDs of all members. */
+/** Room for the end of a message after its snapshot's data: index, term and the IDs of all members. */
 const TAIL_BYTES = 64 * 1024;
 const SNAPSHOT = 0x4a;
 const DATA = 0x0a;
@@ -15,22 +15,22 @@ interface SnapshotFrontLimits {
 }
 
 /**
- * The message in front of a database: u64 length, MsgSnap. Members of 3.4 and 3.5 put their whole v2 store into it, of
- * any size. We want what it begins with, the members: of a longer message than is kept the data is cut short.
+ * Parses the message in front of a database: u64 length, MsgSnap. Members of 3.4 and 3.5 put their whole v2 store into
+ * it, of any size. We need only the members at its beginning, so the data of a message above `maxKeptBytes` is cut short.
  */
 export class SnapshotFront {
   readonly #limits: SnapshotFrontLimits;
   readonly #buffer = new FrameBuffer();
   #length: number | undefined;
   #head: Uint8Array | undefined;
-  /** Bytes between what is kept of the message, which are still to come. */
+  /** Bytes still to be skipped between the kept head and tail of the message. */
   #unwanted = 0;
 
   constructor(limits: SnapshotFrontLimits) {
     this.#limits = limits;
   }
 
-  /** The message, when these are its last bytes. Errors: WireError. */
+  /** Takes a chunk, and returns the message once it is complete. Errors: WireError. */
   take(chunk: Uint8Array): Message | undefined {
     this.#buffer.push(chunk);
     this.#length ??= this.#buffer.takeLength(this.#limits.maxBytes, 'snapshot message length');
@@ -42,7 +42,7 @@ export class SnapshotFront {
     return decodeMessage(new Reader(frame));
   }
 
-  /** What came behind the message. */
+  /** Returns the bytes that came after the message. */
   rest(): Uint8Array | undefined {
     return this.#buffer.take(this.#buffer.length);
   }
@@ -77,8 +77,8 @@ function decodeEnds(head: Uint8Array, tail: Uint8Array, length: number): Message
 }
 
 /**
- * Where in a long message its snapshot is, and the data in that. What is not data must be short: tiny fields by the
- * million, which anybody can send, would take seconds to decode. Errors: WireError.
+ * Locates the snapshot in a long message, and the data in the snapshot. Everything but the data must be short: millions
+ * of tiny fields, which anybody can send, would take seconds to decode. Errors: WireError.
  */
 function findData(head: Uint8Array, length: number) {
   const reader = new Reader(head, 0, Math.min(head.length, TAIL_BYTES));

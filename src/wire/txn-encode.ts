@@ -144,9 +144,9 @@ export function guardedOpBytes(
 }
 
 /**
- * The beginning of an element of the success list that does an operation only where the key is bound to one of some leases;
- * 0n = to none, or is not there. That operation is to follow, as an element of FAILURE with `opBytes`: the compares ask whether
- * the key is bound to another one.
+ * Writes the head of a success-list element that runs an operation only if the key is bound to one of `leases`; 0n =
+ * bound to none, or absent. The operation must follow as a FAILURE element of `opBytes`, since the compares ask whether
+ * the key is bound to another lease.
  */
 export function writeGuardHead(
   writer: Writer,

@@ -71,7 +71,7 @@ export interface Message {
   readonly context: Uint8Array;
 }
 
-/** What tells who speaks in a message, and when. */
+/** The first fields of a message: its type, its sender and its term. */
 export type MessageHead = Pick<Message, 'type' | 'from' | 'term'>;
 
 export interface ConfChange {
@@ -216,8 +216,8 @@ export type Request =
   | { readonly kind: 'downgrade-version-test' };
 
 /**
- * What the data of a normal entry says. `empty` is a no-op, `v2` a request of the old store
- * (member attributes and cluster version in 3.4 and 3.5, or leftovers).
+ * The decoded data of a normal entry. `empty` is a no-op, `v2` a request of the old store (member attributes and cluster
+ * version in 3.4 and 3.5, or leftovers).
  */
 export type Payload =
   | { readonly kind: 'empty' }

@@ -85,7 +85,7 @@ export class IntervalTree {
     return at !== undefined;
   }
 
-  /** Whether the intervals that overlap the one given cover it without a gap (adt Contains). */
+  /** True when the intervals that overlap `wanted` cover it without a gap (adt Contains). */
   contains(wanted: Interval): boolean {
     const overlapping: Interval[] = [];
     collect(this.#root, wanted, overlapping);

@@ -6,7 +6,7 @@ import { Refusal } from '../refusal.ts';
 import type { Semantics } from '../types.ts';
 import { type Interval, IntervalTree } from './interval-tree.ts';
 
-/** Who sent a request, as the serving member wrote it into the header. */
+/** The sender of a request, as the serving member wrote it into the header. */
 export interface Caller {
   readonly username: ByteString;
   readonly authRevision: number;

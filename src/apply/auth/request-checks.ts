@@ -27,7 +27,7 @@ export function needsAdmin(request: Request, semantics: Semantics): boolean {
   return ADMIN_REQUESTS.has(request.kind);
 }
 
-/** What the auth applier checks before a request reaches the store (authApplierV3, apply_auth.go). Throws Refusal. */
+/** Makes the checks of the auth applier before a request reaches the store (authApplierV3, apply_auth.go). Throws Refusal. */
 export function checkRequest(
   request: Request,
   caller: Caller,

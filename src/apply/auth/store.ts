@@ -82,9 +82,9 @@ function userAdd(
 }
 
 /**
- * The bcrypt string that members store (selectPassword). A 3.4 entry holds the plaintext, which each
- * member salts for itself, and so did we before the entry was kept (seat/password-sealing.ts); where that
- * failed, it is unknown. Throws Refusal.
+ * The bcrypt string that members store (selectPassword). A 3.4 entry holds the plaintext, which each member hashes with
+ * its own salt. So did we before the entry was stored (seat/password-sealing.ts); where that failed, the result is
+ * 'unknown'. Throws Refusal.
  */
 function storedPassword(
   {

@@ -1,6 +1,6 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** Certificates and handshakes with a server, which may be of the source, the destination or a replica. */
+/** Errors of certificates and handshakes with a server, which may be of the source, the destination or a replica. */
 export const CONNECTION_ERRORS = {
   TLS_UNTRUSTED: {
     what: 'A server shows a certificate that our CA file does not vouch for.',

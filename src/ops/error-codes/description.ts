@@ -18,7 +18,7 @@ export interface ErrorDescription {
    * reported: it goes on, and says so.
    */
   readonly effect: 'retried' | 'stops' | 'reported';
-  /** The command line or its file is wrong: the exit code is another one. */
+  /** True when the command line or the configuration file is wrong, which has an exit code of its own. */
   readonly isUsage?: boolean;
 }
 

@@ -1,6 +1,6 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** The destination, and what is done there. */
+/** Errors of the destination, and of our work there. */
 export const DESTINATION_ERRORS = {
   CHECK_DIFFERENT: {
     what: 'The destination is not as the source.',

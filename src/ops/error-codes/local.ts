@@ -1,6 +1,6 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** This process, its host, its data directory and its ports, and the replicas beside it. */
+/** Errors of this process, its host, its data directory and its ports, and of the replicas beside it. */
 export const LOCAL_ERRORS = {
   DATA_DIR: {
     what: 'The data directory cannot be used.',

@@ -1,6 +1,6 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** Why `promote` did nothing. */
+/** Errors that say why `promote` did nothing. */
 export const PROMOTION_ERRORS = {
   PROMOTE_SOURCE_SILENT: {
     what: 'The destination is not promoted, for the source does not say where it stands.',

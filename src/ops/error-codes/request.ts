@@ -1,6 +1,6 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** What a command was asked to do, with its options and the files that it was given. */
+/** Errors in a command's request: its options and the files that it was given. */
 export const REQUEST_ERRORS = {
   CONFIG_INVALID: {
     what: 'An option has a value that cannot be used.',

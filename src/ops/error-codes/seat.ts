@@ -1,6 +1,6 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** Our seat at the source: the learner that its members take us for. */
+/** Errors of our seat at the source: the learner that its members take us for. */
 export const SEAT_ERRORS = {
   SEAT_MISSING: {
     what: 'The source has no learner with our peer URL.',

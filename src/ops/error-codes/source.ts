@@ -1,6 +1,6 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** The source, its members, and what they send. */
+/** Errors of the source, its members, and the data that they send. */
 export const SOURCE_ERRORS = {
   SOURCE_UNREACHABLE: {
     what: 'No member of the source answers.',

@@ -1,6 +1,6 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** A standby whose raft we lead, with --mode=replica. */
+/** Errors of a standby whose raft we lead, with --mode=replica. */
 export const STANDBY_ERRORS = {
   STANDBY_UNREACHABLE: {
     what: 'No member of the standby answers at its peer port.',

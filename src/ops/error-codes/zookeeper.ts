@@ -1,6 +1,6 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** A ZooKeeper ensemble as the source. */
+/** Errors of a ZooKeeper ensemble as the source. */
 export const ZOOKEEPER_ERRORS = {
   ZOOKEEPER_PORT: {
     what: 'What listens at an address of --source-endpoints does not answer as a ZooKeeper leader.',

@@ -14,9 +14,9 @@ export interface Call {
   readonly body?: unknown;
   /** An operator's token. */
   readonly token?: string | undefined;
-  /** The CA that is believed, and our certificate as an operator; undefined = those of the system, none. */
+  /** The CA that we trust, and our certificate as an operator; undefined = the system's CAs, and no certificate. */
   readonly tls?: TlsSource | undefined;
-  /** Until the head of the answer, and between two parts of it; default 5 s. */
+  /** Time limit until the head of the answer, and between two parts of it; default 5 s. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }
@@ -80,7 +80,7 @@ async function errorOf(url: string, path: string, response: IncomingMessage): Pr
     const { code, message } = JSON.parse(await textOf(response)) as Record<string, unknown>;
     if (isErrorCode(code)) return new SyncerError(code, `${url}${path}: ${String(message)}`);
   } catch {
-    // Somebody else answers there: its status says enough.
+    // The server is no etcd-syncer: its status says enough.
   }
   return new SyncerError('HTTP_REQUEST', `${url}${path}: ${status}`);
 }

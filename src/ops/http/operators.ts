@@ -7,7 +7,7 @@ import { errorText, SyncerError } from '../errors.ts';
 const MIN_TOKEN_BYTES = 16;
 const MAX_TOKEN_BYTES = 4_096;
 
-/** How operators show who they are; neither = nobody is one. */
+/** The ways in which operators authenticate; with neither, nobody is an operator. */
 interface OperatorAccess {
   readonly tokenFile: string | undefined;
   /** The port asks for certificates of a CA for clients. */
@@ -74,7 +74,7 @@ function hasTrustedCertificate({ socket }: IncomingMessage): boolean {
   );
 }
 
-/** Takes the same time wherever they differ, and whatever their lengths are. */
+/** Compares in constant time, wherever the texts differ and whatever their lengths are. */
 function isSame(given: string, wanted: string): boolean {
   return timingSafeEqual(digest(given), digest(wanted));
 }

@@ -61,7 +61,7 @@ function send(
   else response.writeHead(200, { ...headers, 'Content-Type': type }).end(contents);
 }
 
-/** A file that could not be read is tried again. */
+/** Caches the result of `read`; a read that has failed is tried again. */
 function once(read: () => Promise<Buffer>): () => Promise<Buffer> {
   let contents: Promise<Buffer> | undefined;
   return () => {

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ErrorCode } from '../error-codes.ts';
 import { SyncerError, toSyncerError } from '../errors.ts';
 
-/** What a body of a request may have at most, unless the route says otherwise. */
+/** Size limit of a request's body, unless the route sets another. */
 const MAX_BODY_BYTES = 64 * 1024;
 
 /** A request that can't be answered, with the status that says so. */
@@ -15,7 +15,7 @@ export class RequestError extends SyncerError {
   }
 }
 
-/** What a code of the catalogue is as a status; all others are 409: not in the state that things are in. */
+/** The HTTP status for an error code; all other codes get 409: not possible in the current state. */
 const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   HTTP_UNAUTHORISED: 401,
   HTTP_FORBIDDEN: 403,

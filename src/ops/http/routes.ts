@@ -1,20 +1,19 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 
 /**
- * Who may ask: open = whoever reaches the port; operator = holders of the token or of a client certificate.
- * Whatever changes state, or streams the log, is for operators.
+ * Access level of a route: open = anybody who reaches the port; operator = holders of the token or of a client
+ * certificate. Routes that change state, or stream the log, are for operators.
  */
 type Access = 'open' | 'operator';
 
-/** What the HTTP port answers. HEAD is answered as GET, without the body. */
+/** One method and path that the HTTP port answers. HEAD is answered as GET, without the body. */
 export interface Route {
   readonly method: 'GET' | 'POST';
   /** The whole path, without query. */
   readonly path: string;
   readonly access: Access;
   /**
-   * May answer whenever it likes, or stream. What it throws is answered as JSON `{code, message}`, while nothing
-   * was sent yet.
+   * May answer at any time, or stream. An exception is answered as JSON `{code, message}` if nothing was sent yet.
    */
   handle(request: IncomingMessage, response: ServerResponse): void | Promise<void>;
 }

@@ -19,7 +19,7 @@ export interface HttpOptions {
   readonly tokenFile: string | undefined;
 }
 
-/** The port for people, probes and scrapers. What it answers is in its routes, which parts add. */
+/** The HTTP port for people, probes and scrapers. Other parts of the program add its routes. */
 export class HttpServer {
   readonly #options: HttpOptions;
   readonly #logger: Logger;
@@ -35,12 +35,12 @@ export class HttpServer {
     this.#onTlsTrouble = onTlsTrouble;
   }
 
-  /** Also while it listens. */
+  /** Adds routes; also works while the server listens. */
   add(...routes: readonly Route[]): void {
     for (const route of routes) this.#routes.add(route);
   }
 
-  /** Where it listens: with port 0, the one that it was given. */
+  /** The port that it listens on: with port 0, the one that the system has assigned. */
   get port(): number {
     return (this.#server?.address() as AddressInfo | null | undefined)?.port ?? 0;
   }
@@ -97,7 +97,7 @@ export class HttpServer {
       ...tls.material,
       handshakeTimeout: SERVER_OPTIONS.headersTimeout,
       requestCert: this.#options.tls.ca !== undefined,
-      // Probes and scrapers have none: who needs one is looked at by route.
+      // Probes and scrapers have no certificate: each route decides whether one is needed.
       rejectUnauthorized: false,
     });
     server.on('tlsClientError', (error, socket) => {

@@ -14,9 +14,9 @@ const READ_BYTES = 256 * 1024;
 
 export interface RaftStepsOptions {
   readonly log: SegmentedLog;
-  /** As of the entry before the one that is decided. */
+  /** The state after the entry before the one that is being decided. */
   readonly state: State;
-  /** How members have applied the next entry. */
+  /** Returns the profile by which the members have applied the next entry. */
   readonly profile: () => SourceProfile;
   readonly settler: Settler;
 }
@@ -38,7 +38,7 @@ export class RaftSteps implements Steps<Entry> {
     throw new SyncerError('STATE_BEHIND_CHECKPOINT', text);
   }
 
-  /** A promise where very many keys are read for the entry, and where it is ambiguous and the reference member is asked. */
+  /** Returns a promise when the entry needs very many keys read, or is ambiguous and goes to the settler. */
   decide(entry: Entry): Applied | Promise<Applied> {
     const { state, profile, settler } = this.#options;
     const applying = applyInTurns(entry, state, settler.profileOf(entry, profile()));
@@ -55,9 +55,9 @@ export class RaftSteps implements Steps<Entry> {
 }
 
 /**
- * Decides what an entry did (`applyEntry`), at once for nearly every one. Where it deletes so many keys that to read
- * them would hold up the event loop, a promise: they are read in turns, and then it is decided. The state must
- * not be moved on before.
+ * Decides what an entry did (`applyEntry`), synchronously for nearly every entry. Returns a promise when the entry
+ * deletes so many keys that reading them would hold up the event loop: they are then read over several turns first. The
+ * state must not advance until the promise has settled.
  */
 export function applyInTurns(
   entry: Entry,

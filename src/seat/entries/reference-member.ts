@@ -8,7 +8,7 @@ import type { KeyRecord } from '../../model/changes.ts';
 import { SyncerError } from '../../ops/errors.ts';
 
 const POLL_MS = 20;
-/** A member that is so far behind is asked no longer. */
+/** How long to wait for a member that has not applied the entry yet. */
 const BEHIND_MS = 5_000;
 
 /** The member of the source whose word counts for ambiguous entries, asked through its client URL. */
@@ -19,7 +19,7 @@ export class ReferenceMember {
     this.#client = client;
   }
 
-  /** Waits until it has applied the entry. Errors: those of the client, SOURCE_REFUSED when it takes too long. */
+  /** Waits until the member has applied the entry. Errors: those of the client, SOURCE_REFUSED on timeout. */
   async hasApplied(index: number): Promise<void> {
     const deadline = performance.now() + BEHIND_MS;
     for (;;) {
@@ -32,7 +32,7 @@ export class ReferenceMember {
     }
   }
 
-  /** What it holds of the keys at a revision, itself: not the quorum. Errors: those of the client. */
+  /** Reads the keys at a revision from this member alone, without the quorum. Errors: those of the client. */
   async at(revision: number, keys: readonly ByteString[]): Promise<Observed> {
     try {
       const records = await Promise.all(keys.map(key => this.#record(key, revision)));

@@ -10,9 +10,9 @@ import { describeEntry } from '../../wire/describe.ts';
 import type { Entry } from '../../wire/types.ts';
 import type { ReferenceMember } from './reference-member.ts';
 
-/** A member that could not be asked is left alone for so long: the entries behind it wait for nothing. */
+/** How long a member that could not be asked is left alone, so that later entries do not wait for it in vain. */
 const PAUSE_MS = 30_000;
-/** Characters kept of a description, which may be that of thousands of operations. */
+/** Length limit of an entry's description, which may list thousands of operations. */
 const MAX_TEXT = 2_000;
 
 interface SettlerOptions {
@@ -23,7 +23,7 @@ interface SettlerOptions {
 }
 
 /**
- * Decides ambiguous entries as the reference member has; what it can't decide is reported, and stays as it was taken.
+ * Decides ambiguous entries as the reference member did; an undecided one is reported and keeps its default reading.
  */
 export class Settler {
   readonly #options: SettlerOptions;
@@ -34,8 +34,8 @@ export class Settler {
   }
 
   /**
-   * How to apply an entry: by the one reading that was settled before a restart, or by the replica that writes,
-   * whatever the members run by now; else as it is given.
+   * Returns the profile to apply an entry with. If a reading was settled for it, before a restart or by the replica that
+   * writes, only that reading counts, whatever the members run by now; otherwise `profile` is returned.
    */
   profileOf({ index, term }: Entry, profile: SourceProfile): SourceProfile {
     const reading = this.#options.settled.of(index, term);
@@ -43,8 +43,8 @@ export class Settler {
   }
 
   /**
-   * The entry as the reference member has applied it; or as it is, which is reported. Where there is one to be asked,
-   * either is noted durably: whoever applies the entry again does not ask anew, and gets the same.
+   * Returns the entry as the reference member has applied it; failing that, reports it and returns `applied`. If there is
+   * a reference member, the reading is stored durably in both cases, so a replay gets it without asking again.
    *
    * @param durable entries up to it are never applied again. Errors: DATA_DIR.
    */
@@ -82,7 +82,7 @@ export class Settler {
     );
   }
 
-  /** Its reading, or why there is none: '' when nobody is there to be asked. */
+  /** Returns the reference member's reading, or the reason why there is none: '' when no such member is configured. */
   async #ask(entry: Entry, applied: Applied, before: StateReader): Promise<Alternative | string> {
     const { reference } = this.#options;
     if (reference === undefined) return '';
@@ -98,7 +98,7 @@ export class Settler {
       const found = readingOf(applied, await reference.at(revision + 1, keys), before);
       return found ?? 'what it holds does not tell';
     } catch (error) {
-      // That is an answer: of the next entry it may still know.
+      // "Compacted" is an answer, so no pause: the member may still have the revisions of the next entry.
       const isCompacted = isEtcdError(error, 'required revision has been compacted');
       if (!isCompacted) this.#pausedUntilMs = performance.now() + PAUSE_MS;
       return `${toSyncerError(error).code}: ${errorText(error)}`;

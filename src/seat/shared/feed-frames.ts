@@ -7,7 +7,7 @@ import { SyncerError } from '../../ops/errors.ts';
 import type { Entry } from '../../wire/types.ts';
 
 /*
- * What a writer sends its standbys, integers big-endian:
+ * The frames that a writer sends to its standbys, integers big-endian:
  *
  *   frame   u32 payload length, u32 CRC-32 of all that follows in the frame, u8 type, payload
  *
@@ -19,7 +19,7 @@ import type { Entry } from '../../wire/types.ts';
 
 const HEADER_BYTES = 9;
 const ENTRY_HEADER_BYTES = 17;
-/** As a record of the log. */
+/** Size limit of a payload, equal to that of a record of the log. */
 const MAX_PAYLOAD_BYTES = 512 * 1024 * 1024;
 const FrameType = { Entries: 1, Positions: 2, Part: 3, End: 4 } as const;
 
@@ -31,18 +31,18 @@ export interface FeedPositions {
   readonly checkpoint: number;
   /** raft's term. */
   readonly term: number;
-  /** What the members of the source run, and how many vote: how entries are applied depends on it. */
+  /** The versions that the source's members run, and how many vote: how entries are applied depends on both. */
   readonly versions: readonly string[];
   readonly voters: number;
-  /** What they ran before, oldest first; writers of an earlier etcd-syncer do not say. */
+  /** The versions that they ran before, oldest first; writers of an earlier etcd-syncer leave it out. */
   readonly eras?: readonly VersionEra[];
   /** The writer does not hear the source. */
   readonly isDeaf?: boolean;
   /** AskedStand.levelSeconds of the writer. */
   readonly levelSeconds?: number | undefined;
-  /** Changes of users and roles that are held; left out when they are as they were. */
+  /** Changes of users and roles that are held; left out when unchanged. */
   readonly held?: readonly HeldItem[];
-  /** What was settled of ambiguous entries, those up to `confirmed` at least; left out when it is as it was. */
+  /** The settled readings of ambiguous entries, at least up to `confirmed`; left out when unchanged. */
   readonly settled?: SettledEntries;
 }
 
@@ -181,7 +181,7 @@ function decodePositions(payload: Buffer): FeedPositions {
   return fields;
 }
 
-/** What came can't be what the writer sent. */
+/** The error for a stream whose bytes can't be what the writer sent. */
 export function broken(what: string): SyncerError {
   return new SyncerError('STANDBY_STREAM', `the stream of the writer holds ${what}`);
 }

@@ -29,10 +29,10 @@ const POSITIONS_MS = 50;
 const BEAT_MS = 500;
 /** A standby that takes nothing for so long is given up. */
 const STUCK_MS = 10_000;
-/** What a standby is still given when we end. */
+/** How long standbys get to receive the rest of the log when we stop. */
 const FINISH_MS = 2_000;
 const MAX_STANDBYS = 16;
-/** How long after a copy of the state its standby may ask for the log behind it: until then it brings it to disk. */
+/** How long the log after a copy of the state is kept, while the standby writes the copy to its disk. */
 const INSTALL_MS = 60_000;
 
 interface LogFeedOptions {
@@ -57,7 +57,7 @@ interface Follower {
 export class LogFeed {
   readonly #options: LogFeedOptions;
   readonly #followers = new Set<Follower>();
-  /** Where the copies of the state stand that are being sent, or installed. */
+  /** The indexes of the copies of the state that are being sent or installed. */
   readonly #copies = new Set<{ readonly index: number }>();
   #isCopying = false;
   #isEnding = false;
@@ -172,7 +172,7 @@ export class LogFeed {
     throw new SyncerError('STANDBY_EARLY', `the writer has no room to copy its state: ${lack}`);
   }
 
-  /** A large one takes minutes: empty parts tell the standby that it comes. */
+  /** Copies the state to `dir`. A large one takes minutes, so empty parts tell the standby that it is still coming. */
   async #copyState(dir: string, response: ServerResponse): Promise<string> {
     begin(response);
     const beat = setInterval(() => response.write(partFrame(Buffer.alloc(0))), BEAT_MS);
@@ -240,7 +240,7 @@ export class LogFeed {
   }
 }
 
-/** The streams' bodies are frames of ours. */
+/** Sends the headers of a response whose body consists of feed frames. */
 function begin(response: ServerResponse): void {
   response.writeHead(200, {
     'Content-Type': 'application/octet-stream',
@@ -265,7 +265,7 @@ function natural(text: string | null): number {
   throw new SyncerError('HTTP_REQUEST', 'from and term must be numbers');
 }
 
-/** The routes of the feed of the writer; undefined = we do not write. */
+/** The routes of the writer's feed; `feed` returns undefined while we do not write. */
 export function feedRoutes(feed: () => LogFeed | undefined): readonly Route[] {
   const present = (): LogFeed => {
     const found = feed();

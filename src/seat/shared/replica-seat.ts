@@ -26,7 +26,7 @@ import { planSeat, type SeatFacts } from './seat-plan.ts';
 export interface ReplicaSeatOptions extends Omit<SeatOptions, 'join' | 'source'> {
   readonly source: EtcdClient;
   readonly clusterId: bigint;
-  /** Why no seat is added after one that somebody has made a voter. */
+  /** Builds the error that explains why no seat is added after one was promoted. */
   readonly explainPromoted: (memberId: bigint) => Promise<SyncerError>;
   /** Client of the destination, where the seat is written down. */
   readonly client: EtcdClient;
@@ -35,7 +35,7 @@ export interface ReplicaSeatOptions extends Omit<SeatOptions, 'join' | 'source'>
   readonly replicaId: string;
   readonly holds: SeatFacts['holds'];
   readonly lostSeat: bigint | undefined;
-  /** A new seat does not wait, whatever those before have brought. */
+  /** True when a new seat is added without delay, even if the previous ones were fruitless. */
   readonly isHurried: boolean;
   /** Told in how many milliseconds a new seat is taken, when that has to wait. */
   readonly onWait: (delayMs: number) => void;
@@ -44,9 +44,9 @@ export interface ReplicaSeatOptions extends Omit<SeatOptions, 'join' | 'source'>
 
 type RecordOptions = Pick<ReplicaSeatOptions, 'client' | 'recordKey' | 'leadership' | 'replicaId'>;
 
-/** The seat of a leader. */
+/** The seat of the replica that leads. */
 interface ReplicaSeat extends Seat {
-  /** What another replica left on it in order, for us to go on from; undefined = nothing to take over. */
+  /** The position at which another replica handed the seat over, for us to go on from; undefined = no hand-over. */
   readonly handOver: HandOver | undefined;
 }
 
@@ -80,7 +80,7 @@ export async function takeReplicaSeat(options: ReplicaSeatOptions): Promise<Repl
       throw await options.explainPromoted(plan.promoted);
     }
     if (plan.delayMs > 0 && !options.isHurried) await pause(options, plan.delayMs);
-    // The first one only: a takeover must not wait for members that are away.
+    // Checked for the first seat only: a takeover must not wait for members that are away.
     if (record === undefined)
       await refuseElsewhere(options, await discover(options.http, await peersOf(options)));
     await options.beforeAdding?.(options.clusterId);
@@ -99,14 +99,14 @@ export async function takeReplicaSeat(options: ReplicaSeatOptions): Promise<Repl
   return { ...seat, handOver: isTakenOver ? record.handOver : undefined };
 }
 
-/** Somebody has promoted the seat, which removes itself: no replica takes another. Errors: as of takeReplicaSeat. */
+/** Records that the seat was promoted and removes itself, so no replica takes another. Errors: as of takeReplicaSeat. */
 export async function noteSeatPromoted(options: RecordOptions, memberId: bigint): Promise<void> {
   const { record } = await readSeatRecord(options.client, options.recordKey);
   if (record?.memberId !== memberId) return;
   await note(options, { ...record, promoted: memberId });
 }
 
-/** A replica has caught up on the seat: whoever needs another one need not wait. Errors: as of takeReplicaSeat. */
+/** Records that a replica has caught up on the seat, so the next seat is not delayed. Errors: as of takeReplicaSeat. */
 export async function noteCaughtUp(options: RecordOptions): Promise<void> {
   const { record } = await readSeatRecord(options.client, options.recordKey);
   if (record === undefined || record.fruitless === 0) return;
@@ -135,8 +135,8 @@ async function pause(options: ReplicaSeatOptions, delayMs: number): Promise<void
 }
 
 /**
- * By the client API, or by the peer ports when that has no answer: somebody may have promoted our seat, and the source has
- * no leader without it.
+ * Lists the members by the client API, or by the peer ports when that does not answer: somebody may have promoted our
+ * seat, and the source may have no leader without its vote.
  */
 async function membersOf(
   options: ReplicaSeatOptions,

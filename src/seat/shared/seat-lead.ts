@@ -29,9 +29,9 @@ interface SeatLeadOptions extends Lead<Storage> {
 interface SharedSeatOptions {
   readonly source: SourceAccess;
   readonly storage: Storage;
-  /** The one of which the leader counts on what our log lacks. */
+  /** The seat on which the source's leader counts on entries that our log lacks. */
   readonly lostSeat: bigint | undefined;
-  /** A promotion waits for the seat, and takes the source for dead without one. */
+  /** True when a promotion waits for the seat: without one it takes the source for dead. */
   readonly isHurried: boolean;
   readonly signal: AbortSignal;
   readonly onRetry: (error: SyncerError) => void;
@@ -39,7 +39,7 @@ interface SharedSeatOptions {
   readonly ready: (clusterId: bigint) => Promise<void>;
 }
 
-/** What a term of leadership means for the seat in the source that all replicas share. */
+/** Manages the seat that all replicas share in the source, during one term of leadership. */
 export class SeatLead {
   readonly leadership: Leadership;
   readonly signal: AbortSignal;
@@ -55,19 +55,19 @@ export class SeatLead {
     this.clusterId = options.clusterId;
   }
 
-  /** What the standby had, for the first seat of the term: whoever gets it closes it. */
+  /** Hands out the standby's storage once, for the first seat of the term. The caller must close it. */
   takeStorage(): Storage | undefined {
     const storage = this.#storage;
     this.#storage = undefined;
     return storage;
   }
 
-  /** Nothing is written any more, and the seat is handed over. */
+  /** Resigns from leadership; call when nothing is written any more and the seat is handed over. */
   async resign(): Promise<void> {
     await this.#options.resign();
   }
 
-  /** The term is over. */
+  /** Ends the term: closes the storage if nobody has taken it. */
   async close(): Promise<void> {
     const storage = this.takeStorage();
     if (storage !== undefined) await closeStorage(storage);
@@ -82,7 +82,8 @@ export class SeatLead {
     }
     const { log, state } = storage;
     const knownPeers = [...state.membership.members.values()].flatMap(member => member.peerUrls);
-    // Once: who fails behind the wait has to stand back some time, for another replica may reach the source better.
+    // Wait only once: if an attempt fails after the wait, we must stand back, as another replica may reach the source
+    // better.
     let hasWaited = false;
     const onWait = (delayMs: number): void => {
       hasWaited = true;
@@ -125,14 +126,14 @@ export class SeatLead {
     await noteSeatPromoted(this.#record, memberId);
   }
 
-  /** Whoever needs another seat after this need not wait. */
+  /** Records that we have caught up, so that the next seat is not delayed. */
   caughtUp(): void {
     noteCaughtUp(this.#record).catch((error: unknown) => {
       this.#options.logger.info({ reason: errorText(error) }, 'could not note that we caught up');
     });
   }
 
-  /** We acknowledge nothing any more, and everything that we did is durable. A failure costs a new seat, no more. */
+  /** Hands the seat over; call when we acknowledge no more and all is durable. A failure only costs a new seat. */
   async handOver(seat: Seat, { log }: Storage): Promise<void> {
     const { logger } = this.#options;
     const { term, vote } = log.hardState;

@@ -3,17 +3,17 @@ import type { Member } from '../../model/changes.ts';
 import { SyncerError } from '../../ops/errors.ts';
 import { hasUrl } from '../source-members.ts';
 
-/** What a replica that begins to lead knows. */
+/** The facts from which a replica that begins to lead chooses its seat. */
 export interface SeatFacts {
   readonly record: SeatRecord | undefined;
   /** All members of the source. */
   readonly members: readonly Member[];
   readonly replicaId: string;
-  /** Ours. */
+  /** Our own peer URLs. */
   readonly peerUrls: readonly string[];
-  /** Whether our log holds an entry. */
+  /** True when our log holds this entry. */
   readonly holds: (index: number, term: number) => boolean;
-  /** The seat of which the leader counts on entries that our log lacks. */
+  /** The seat on which the source's leader counts on entries that our log lacks. */
   readonly lostSeat: bigint | undefined;
 }
 
@@ -22,9 +22,9 @@ interface SeatPlan {
   readonly keep: bigint | undefined;
   /** Learners that were seats of our replicas. */
   readonly remove: readonly bigint[];
-  /** A seat that somebody has promoted, which has removed itself: then none is added but by people. */
+  /** A seat that was promoted and has removed itself: after that only an operator may add another. */
   readonly promoted: bigint | undefined;
-  /** How long a new one has to wait, in milliseconds: seats that bring nothing must not come and go all the time. */
+  /** Delay before a new seat is added, in milliseconds: fruitless seats must not come and go all the time. */
   readonly delayMs: number;
 }
 
@@ -61,24 +61,24 @@ export function planSeat(facts: SeatFacts): SeatPlan {
   const fruitless = keep === undefined ? (record?.fruitless ?? 0) : 0;
   const delayMs =
     fruitless === 0 ? 0 : Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** (fruitless - 1));
-  // A learner of ours that is there was added after it, by somebody who knows.
+  // If a learner of ours exists, an operator has added it on purpose after the promoted one.
   const promoted = ours.length === 0 ? record?.promoted : undefined;
   return { keep: keep?.id, remove: others.map(({ id }) => id), promoted, delayMs };
 }
 
-/** Whether our log holds all that was ever acknowledged on a seat. */
+/** True when our log holds all that was ever acknowledged on the seat. */
 function mayGoOn(memberId: bigint, facts: SeatFacts): boolean {
   const { record, replicaId, holds, lostSeat } = facts;
   if (memberId === lostSeat) return false;
-  // Nobody has written down that it used it: it was added by hand for us, or is from the time of one replica.
+  // No replica has recorded using this seat: it was added by hand for us, or dates from running a single replica.
   if (record === undefined || record.memberId !== memberId) return true;
   if (record.replicaId === replicaId) return true;
   return record.handOver !== undefined && holds(record.handOver.index, record.handOver.term);
 }
 
 /**
- * A member with client URLs is an etcd server, and a seat of ours never has any: whoever took it for one would speak in
- * its name, and have it removed as a seat that somebody has promoted. Errors: CONFIG_INVALID.
+ * Refuses a member with client URLs: it is an etcd server, since our seats never have any. Taking it for a seat would
+ * mean speaking in its name, and having it removed as a promoted seat. Errors: CONFIG_INVALID.
  */
 export function refuseServer({ id, peerUrls, clientUrls }: Member): void {
   if (clientUrls.length === 0) return;

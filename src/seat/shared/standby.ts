@@ -27,7 +27,7 @@ const RETRY_MS = 250;
 const MAX_RETRY_MS = 5_000;
 /** A copy of the state costs the writer: the next attempt waits longer. */
 const COPY_RETRY_MS = 5_000;
-/** The pause before another attempt where somebody has to make room first, or to mend the writer. */
+/** The pause before another attempt when somebody first has to free disk space or repair the writer. */
 const MENDED_MS = 60_000;
 
 interface StandbyOptions {
@@ -56,13 +56,13 @@ export class Standby implements Follower<Storage> {
   readonly #versions: SourceVersions;
   #lastVersions = '';
   #next = 0;
-  /** Last entry of our log that is known to be the writer's, too: what lies behind it may never have been committed. */
+  /** Last entry of our log that the writer is known to have too: later ones may never have been committed. */
   #shared = 0;
   #isFull = false;
   #positions: FeedPositions | undefined;
   #doubtsWriter = false;
   #heardMs = Number.NEGATIVE_INFINITY;
-  /** How long this writer is left alone, since a copy of its state came to nothing. */
+  /** How long this writer is left alone, because a copy of its state has failed. */
   #restMs = 0;
 
   constructor(options: StandbyOptions) {
@@ -85,7 +85,7 @@ export class Standby implements Follower<Storage> {
     this.#running = this.#run();
   }
 
-  /** Whom to follow from now on. While nobody leads that stays as it is: who led may have more to say. */
+  /** Sets the writer to follow. While nobody leads, the last one is kept: it may have more to send. */
   follow(url: string): void {
     if (url === this.#url) return;
     this.#url = url;
@@ -93,22 +93,22 @@ export class Standby implements Follower<Storage> {
     this.#wake();
   }
 
-  /** Why it can't go on; undefined = it does. */
+  /** The error that has stopped this standby; undefined = it is running. */
   get failure(): SyncerError | undefined {
     return this.#failure;
   }
 
-  /** Which history of the source the log and the state are of. */
+  /** The number of the source's history that the log and the state belong to. */
   get history(): number {
     return this.#options.storage.history;
   }
 
-  /** The destination holds one history whole: nothing of a former one is needed any more. */
+  /** Drops what was kept of a former history, now that the destination holds one history completely. */
   async compared(): Promise<void> {
     await this.#options.storage.former.drop();
   }
 
-  /** The writer says that it does not hear the source, or has nothing to follow: it may lack a seat. */
+  /** True when the writer says that it does not hear the source, or has no log to offer: it may lack a seat. */
   get doubtsWriter(): boolean {
     return this.#doubtsWriter && !this.#abort.signal.aborted;
   }
@@ -117,7 +117,7 @@ export class Standby implements Follower<Storage> {
     return this.wasWarm(0);
   }
 
-  /** Whether it was so many milliseconds ago, or is since. */
+  /** True when the standby was warm `agoMs` milliseconds ago or at any time since. */
   wasWarm(agoMs: number): boolean {
     return this.#lag !== undefined && performance.now() - this.#heardMs < agoMs + SILENT_MS;
   }
@@ -136,7 +136,7 @@ export class Standby implements Follower<Storage> {
     await this.stop();
   }
 
-  /** Ends it; what it has is durable then. */
+  /** Stops following, and returns the storage with everything durable. */
   async stop(): Promise<Storage> {
     this.#abort.abort();
     this.#stream.abort();
@@ -176,7 +176,7 @@ export class Standby implements Follower<Storage> {
     }
   }
 
-  /** Ends early when there is somebody else to follow, or we end. */
+  /** Sleeps, but ends early when there is another writer to follow or we stop. */
   async #pause(delayMs: number): Promise<void> {
     const { signal } = this.#stream;
     await sleep(delayMs, undefined, { signal }).catch(() => undefined);
@@ -206,7 +206,7 @@ export class Standby implements Follower<Storage> {
 
   async #followLog(writer: RunningSyncer, signal: AbortSignal): Promise<void> {
     const { log, state } = this.#options.storage;
-    // What is behind it was never known to be committed: it is sent again.
+    // Entries after the commit index were never known to be committed: the writer sends them again.
     const commit = Math.min(log.hardState.commit, log.lastIndex);
     const from = Math.max(commit, state.confirmed.index, log.base.index);
     const position = { index: from, term: log.termAt(from) ?? 0 };
@@ -223,14 +223,14 @@ export class Standby implements Follower<Storage> {
     }
   }
 
-  /** The stream is read on when all of it is durable: what we can't keep up with waits at the writer. */
+  /** Returns only when the frames are durable, so entries that we can't keep up with wait at the writer. */
   async #takeFrames(frames: readonly FeedFrame[]): Promise<void> {
     const { log } = this.#options.storage;
     let positions: FeedPositions | undefined;
     let hasEntries = false;
     for (const frame of frames) {
       if (frame.kind === 'entries') hasEntries = this.#append(frame.entries) || hasEntries;
-      // What is as it was is left out of the later ones.
+      // Later frames leave out the fields that have not changed.
       else if (frame.kind === 'positions') positions = { ...positions, ...frame.positions };
       else if (frame.kind === 'part') throw broken('a part of a file among entries');
     }
@@ -244,10 +244,10 @@ export class Standby implements Follower<Storage> {
       if (index !== this.#next) throw broken(`entry ${index} in place of ${this.#next}`);
       this.#next += 1;
     }
-    // What is not the writer's is replaced also in a full log: nothing else would ever free its room.
+    // A tail that is not the writer's is replaced even in a full log: nothing else would ever free its room.
     const hasOwnTail = log.lastIndex > this.#shared;
     if (log.sizeBytes >= this.#options.config.logMaxSize && !hasOwnTail) this.#isFull = true;
-    // Positions still count: with them the log becomes shorter.
+    // Entries are dropped, but positions are still followed: they let the log be trimmed.
     if (this.#isFull) return false;
     log.append(entries);
     this.#shared = log.lastIndex;
@@ -260,7 +260,7 @@ export class Standby implements Follower<Storage> {
     this.#positions = positions;
     this.#doubtsWriter = positions.isDeaf === true;
     if (!this.#doubtsWriter) this.#heard.note();
-    // The writer had everything; we only have it, too, when nothing of its log is on the way or did not fit into ours.
+    // The writer was level with the source; we are too only if our log has all that the writer has committed.
     if (positions.levelSeconds !== undefined && positions.commit <= this.#shared) {
       this.#level.note(positions.levelSeconds * 1_000);
     }
@@ -283,7 +283,7 @@ export class Standby implements Follower<Storage> {
     }
   }
 
-  /** Durable before the entries are applied: we may have to apply them again. */
+  /** Stores the writer's settled readings durably before their entries are applied: we may have to apply them again. */
   async #learnSettled(entries: SettledEntries): Promise<void> {
     const { state, settled } = this.#options.storage;
     if (state.confirmed.index < entries.forgotten) {
@@ -307,7 +307,7 @@ export class Standby implements Follower<Storage> {
     }
   }
 
-  /** When the source is dead there is nobody else to tell what its entries did: they are kept. */
+  /** Stores the members' versions: once the source is dead, nobody else can tell how its entries were applied. */
   async #learnVersions({ versions, voters, eras }: FeedPositions): Promise<void> {
     const learned = JSON.stringify([versions, voters, eras]);
     if (learned === this.#lastVersions) return;

@@ -9,8 +9,8 @@ import { LOG_PATH, STATE_PATH } from './log-feed.ts';
 /** The writer copies its state to its own disk first, and sends empty parts meanwhile. */
 const COPY_TIMEOUT_MS = 120_000;
 /**
- * What of a copy is brought to disk at a time. With all of it left to the end, the writer would have given up the log
- * behind the copy by then (`INSTALL_MS`); with much at a time, it would take us for stuck (`STUCK_MS`).
+ * Bytes of a copy that are flushed to disk at a time. With one flush at the end, the writer would have dropped the log
+ * after the copy by then (`INSTALL_MS`); with large flushes, it would take us for stuck (`STUCK_MS`).
  */
 const FLUSH_BYTES = 16 * 1024 ** 2;
 
@@ -66,7 +66,7 @@ export async function withoutFatalErrors<T>(what: string, take: () => Promise<T>
   }
 }
 
-/** Whether a standby can't go on after it: its own log or state is at fault, or what the source has committed. */
+/** True when a standby can't go on after this error: its own log or state is at fault, or the source's entries are. */
 export function isFatal(code: ErrorCode): boolean {
   const { about, effect } = ERROR_CODES[code];
   return effect === 'stops' && (about === 'local' || isOfSource(code));

@@ -13,7 +13,7 @@ const READ_AHEAD = 16;
  */
 export class BlockFile {
   readonly path: string;
-  /** Bytes that may be read; what the file holds behind them is not looked at. */
+  /** Bytes that may be read; the rest of the file is ignored. */
   readonly bytes: number;
   readonly #handle: FileHandle;
   readonly #blocks = new Map<number, Buffer>();
@@ -27,7 +27,7 @@ export class BlockFile {
     this.#handle = handle;
   }
 
-  /** The bytes when they lie in one cached block; a view. It does not keep the block longer. */
+  /** A view of the bytes if they lie in one cached block. Does not count as a use of that block. */
   cached(start: number, length: number): Buffer | undefined {
     const number = Math.floor(start / BLOCK_BYTES);
     const at = start - number * BLOCK_BYTES;
@@ -74,7 +74,7 @@ export class BlockFile {
     return read[number - first] as Buffer;
   }
 
-  /** What to read to get at a block: more than it when the file is read in order, either way. */
+  /** The range of blocks to read for this one: several when the file is being read in order, in either direction. */
   #around(number: number): readonly [first: number, end: number] {
     const blocks = Math.ceil(this.bytes / BLOCK_BYTES);
     if (number === this.#behind) return [number, Math.min(number + READ_AHEAD, blocks)];
@@ -109,7 +109,7 @@ export class BlockFile {
   }
 }
 
-/** What of the buffers is left to fill. */
+/** The parts of the buffers that are still unfilled after `bytes` were read. */
 function behind(buffers: readonly Buffer[], bytes: number): Buffer[] {
   let filled = bytes;
   const left: Buffer[] = [];

@@ -41,14 +41,14 @@ export class DatabaseWriter {
     this.#roots.set(name, tree.end());
   }
 
-  /** Writes what leads to the buckets; returns the bytes of the database. */
+  /** Writes the root bucket, the freelist and the meta pages; returns the size of the database in bytes. */
   async end(): Promise<number> {
     const all = new TreeWriter(this.#file, BUCKET_FLAG);
     for (const name of [...this.#roots.keys()].sort()) {
       all.add(elementOf(fromByteString(name), bucketValue(this.#roots.get(name))));
     }
     const root = all.end() ?? this.#file.page(PageFlag.Leaf, 0, PAGE_HEADER_BYTES).id;
-    // An empty one spares the first start a look at every page for those that are free.
+    // An empty freelist spares the first start a scan of all pages for free ones.
     const freelist = this.#file.page(PageFlag.Freelist, 0, PAGE_HEADER_BYTES).id;
     const highWater = this.#file.pages;
     const metas = Buffer.alloc(2 * PAGE_BYTES);

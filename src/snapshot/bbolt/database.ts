@@ -19,7 +19,7 @@ const MAX_LEAF_BYTES = 2 * MAX_FRAME_BYTES;
 const MAX_BRANCH_BYTES = 4 * 1024 * 1024;
 /** A tree of this depth would hold more pages than any file. */
 const MAX_DEPTH = 32;
-/** etcd has ten. */
+/** Limit on top-level buckets; etcd has ten. */
 const MAX_BUCKETS = 1_000;
 const BUCKET_HEADER_BYTES = 16;
 /** Buckets in buckets; etcd has none in its own. */
@@ -37,7 +37,7 @@ export type Direction = 'ascending' | 'descending';
 interface Frame {
   readonly page: Page;
   readonly bounds: KeyBounds;
-  /** Elements gone through. */
+  /** How many of the branch's elements have been visited. */
   done: number;
 }
 

@@ -108,7 +108,7 @@ function parseMeta(page: Buffer): RawMeta | undefined {
   };
 }
 
-/** The page numbers against the size of the file: a right checksum does not make them right for it. */
+/** Checks the page numbers against the size of the file: a valid checksum does not prove that they fit. */
 function checkMeta(file: string, meta: RawMeta, bytes: number): Meta {
   const { pageSize, root, freelist, highWater, transaction } = meta;
   if (!PAGE_SIZES.includes(pageSize)) throw damaged(file, 0, `pages of ${pageSize} bytes`);

@@ -1,7 +1,7 @@
 import type { FileHandle } from 'node:fs/promises';
 import { PAGE_HEADER_BYTES } from './page.ts';
 
-/** What bbolt gives a new file on nearly every machine; it reads files of any page size. */
+/** bbolt's page size for a new file on nearly every machine; it reads files of any page size. */
 export const PAGE_BYTES = 4096;
 /** Pages of meta, which are written last. */
 const META_PAGES = 2;
@@ -32,7 +32,7 @@ export class PageFile {
   }
 
   /**
-   * The next page, with room for so many bytes, its header included: what is beyond one page goes on in those behind it.
+   * Allocates the next page with room for `bytes`, header included; more than one page's worth takes overflow pages.
    */
   page(flags: number, count: number, bytes: number): NewPage {
     const pages = Math.ceil(bytes / PAGE_BYTES);
@@ -43,7 +43,7 @@ export class PageFile {
     return { id, bytes: room };
   }
 
-  /** Writes what waits. Errors: those of the file system. */
+  /** Writes the filled chunks to the file. Errors: those of the file system. */
   async flush(): Promise<void> {
     const full = this.#full;
     this.#full = [];
@@ -68,7 +68,7 @@ export class PageFile {
   }
 }
 
-/** @param overflow further pages that it goes on in */
+/** @param overflow how many further pages the page extends over */
 export function writeHeader(
   page: Buffer,
   id: number,

@@ -78,12 +78,12 @@ export class Page {
     return page;
   }
 
-  /** What the places of keys and values are counted in. */
+  /** The page's bytes, to which the offsets of keys and values refer. */
   get bytes(): Buffer {
     return this.#bytes;
   }
 
-  /** A view, as `value` is. */
+  /** Returns a view, not a copy; so does `value`. */
   key(index: number): Buffer {
     const start = this.keyStart(index);
     return this.#bytes.subarray(start, start + this.keySize(index));
@@ -138,7 +138,7 @@ export class Page {
     return undefined;
   }
 
-  /** As `bbolt check` demands it (tx_check.go verifyKeyOrder). */
+  /** Checks the order of the keys as `bbolt check` does (tx_check.go verifyKeyOrder). */
   #faultOfOrder({ min, max }: KeyBounds): string | undefined {
     const { count } = this;
     if (count === 0) return undefined;

@@ -4,7 +4,7 @@ import { PAGE_BYTES, type PageFile } from './page-file.ts';
 /** A branch has two children or more, however long their keys are. */
 const LEAST_CHILDREN = 2;
 
-/** An element of a leaf: its key, with the value right behind it, in somebody's bytes. */
+/** An element of a leaf: its key, directly followed by its value, within a buffer that it does not own. */
 export interface Element {
   readonly bytes: Uint8Array;
   readonly start: number;
@@ -52,7 +52,7 @@ export class TreeWriter {
     if (this.#elements.length > 0) this.#writeLeaf();
     for (const [level, branch] of this.#branches.entries()) {
       if (!branch.hasPages && branch.children.length === 1) return branch.children[0];
-      // It adds a level above when there is none.
+      // This adds a level above if there is none.
       this.#writeBranch(level, branch.children.length);
     }
     return undefined;
@@ -91,7 +91,7 @@ export class TreeWriter {
     if (branch.bytes + bytes > PAGE_BYTES && branch.children.length > LEAST_CHILDREN) {
       this.#writeBranch(level, branch.children.length - 1);
     }
-    // What the key is a view of would be kept for as long.
+    // Copy the key: a view would keep its whole buffer in memory.
     branch.keys.push(Uint8Array.from(firstKey));
     branch.children.push(id);
     branch.bytes += bytes;
