@@ -15,7 +15,7 @@ export function sideLogger(config: Pick<ProgramConfig, 'logLevel' | 'logFormat'>
   });
 }
 
-/** Prints what came of a command: an object with --json, else the text for people. */
+/** Prints the result of a command: an object with --json, else the text for people. */
 export function answer(
   { json }: { readonly json?: boolean },
   object: unknown,
@@ -29,7 +29,7 @@ export function stopOnSignal(stop: () => void): void {
   for (const signal of STOPPING) process.once(signal, stop);
 }
 
-/** Aborted with INTERRUPTED and `text` by the first signal to end. */
+/** Returns a signal that the first SIGTERM or SIGINT aborts, with INTERRUPTED and `text`. */
 export function untilInterrupted(text: string): AbortSignal {
   const stopped = new AbortController();
   stopOnSignal(() => stopped.abort(new SyncerError('INTERRUPTED', text)));

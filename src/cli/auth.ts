@@ -10,8 +10,8 @@ Examples:
   etcd-syncer auth settle alice --data-dir=/var/lib/etcd-syncer`;
 
 /**
- * What is held of users, roles and auth: listed, and struck off once it is done by hand. Works beside a running
- * replicator.
+ * Adds `auth`, which lists held changes of users, roles and auth, and strikes off those that were done by hand. Works
+ * beside a running replicator.
  */
 export function authCommand(parent: Command): void {
   const auth = parent

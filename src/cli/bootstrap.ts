@@ -132,11 +132,11 @@ async function fromFile(
 }
 
 /**
- * The seat is taken and replicated until the destination has caught up; what came, snapshot or log, is all the same.
+ * Takes the seat and replicates until the destination has caught up, whether the leader sends a snapshot or its log.
  */
 async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger): Promise<void> {
   await requireRunnable(config, process.env);
-  // Found out later it would keep the leader sending its snapshot again and again.
+  // Refuse an existing file now: failing later would make the leader send its snapshot again and again.
   if (flags.snapshotOut !== undefined) await refuseExisting(flags.snapshotOut);
   const replicator = new MirrorMode(config, process.env, logger, flags.snapshotOut);
   const ended = new AbortController();

@@ -7,7 +7,7 @@ import { utf8ToByteString } from '../model/bytes.ts';
 import { SyncerError } from '../ops/errors.ts';
 import { checkOptionsOf } from '../verify/check.ts';
 
-/** What `check` takes beside the options of the table. */
+/** The flags of `check`, beside the options of the shared table. */
 export interface CheckFlags {
   readonly onlyPrefix: string;
   readonly keysOnly?: boolean;
@@ -60,7 +60,7 @@ function noEtcd({ snapshot, logins, resume }: CheckFlags): string | undefined {
   return '--snapshot, --logins and --resume need an etcd as the source, and --source=zookeeper names none';
 }
 
-/** What the flags have otherwise than `run`. Errors: CONFIG_INVALID. */
+/** Returns the check's options: the defaults from `run`'s configuration, overridden by the flags. Errors: CONFIG_INVALID. */
 export function optionsOf(
   config: FilterConfig & DestinationConfig,
   flags: CheckFlags,

@@ -30,7 +30,7 @@ export async function readLogins(path: string): Promise<readonly Login[]> {
   return logins;
 }
 
-/** Logs in with a client of its own for each user: the one that reads stays who it is. */
+/** Logs in with a separate client for each user, so that the client that reads keeps its identity. */
 export function authenticateAt(client: EtcdClient): Authenticate {
   return async ({ user, password }) => {
     using own = client.as(user, password);
@@ -39,7 +39,7 @@ export function authenticateAt(client: EtcdClient): Authenticate {
       return (await own.authIsOn()) ? 'logs in' : 'off';
     } catch (error) {
       if (error instanceof SyncerError && REFUSALS.has(error.code)) return 'refused';
-      // The next attempt has a client of its own, which is to begin with another one.
+      // The next attempt gets a new client, which should begin with another endpoint.
       if (own.endpoint !== endpoint) client.failOver(endpoint);
       throw error;
     }

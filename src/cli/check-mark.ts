@@ -16,7 +16,7 @@ export class MarkFile {
   readonly #path: string;
   readonly #options: string;
 
-  /** The file belongs to a check with these options: of another it would tell nothing. */
+  /** The file is tied to these options: its mark would mean nothing to a check with others. */
   constructor(
     path: string,
     config: SourceConfig & DestinationConfig & ReplicationConfig,
@@ -32,7 +32,7 @@ export class MarkFile {
     this.#options = createHash('sha256').update(JSON.stringify(facts)).digest('hex');
   }
 
-  /** undefined when there is none. Errors: CONFIG_FILE for one of other options, or that can't be read. */
+  /** Reads the mark; undefined when there is no file. Errors: CONFIG_FILE when it is unreadable or of other options. */
   async read(): Promise<CheckMark | undefined> {
     let text: string | undefined;
     try {
@@ -50,7 +50,7 @@ export class MarkFile {
     return mark as CheckMark;
   }
 
-  /** Saves every now and then until disposed. Errors go to `onFailed`: a check that can't be resumed is a check. */
+  /** Saves the mark periodically until disposed. Errors go to `onFailed`: a check is useful even if it can't be resumed. */
   keep(mark: () => CheckMark | undefined, onFailed: (error: SyncerError) => void): AsyncDisposable {
     let saving: Promise<void> = Promise.resolve();
     const save = (): void => {
@@ -71,7 +71,7 @@ export class MarkFile {
     };
   }
 
-  /** The check has come to its end. */
+  /** Removes the file once the check is complete. */
   async remove(): Promise<void> {
     await rm(this.#path, { force: true });
   }

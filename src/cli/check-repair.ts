@@ -12,11 +12,11 @@ import { chunksOf, type RepairStep } from '../verify/repair-plan.ts';
 import { fetchStatus } from './status.ts';
 
 /**
- * Of one request, for which replication waits. To make a lease anew takes about eight requests to the destination, one
- * after another, a user or a role about four: over a long way 200 of them would take longer than TIMEOUT_MS.
+ * Limits of one repair request, during which replication waits. Making a lease anew takes about eight sequential requests
+ * to the destination, a user or a role about four: over a slow link 200 of them would exceed TIMEOUT_MS.
  */
 const LIMITS = { steps: MAX_REPAIRS, slow: 10, bytes: 1024 * 1024 } as const;
-/** A destination that is away is waited for there. */
+/** The timeout of a repair request; long, since the replicator waits for an unreachable destination. */
 const TIMEOUT_MS = 60_000;
 
 /**

@@ -7,7 +7,7 @@ import { escaped } from './snapshot-report.ts';
 
 const EXIT_CODES = { equal: 0, different: 1, unknown: 3 };
 
-/** What --repair would do, or did. */
+/** The plan of --repair, and its result if it was carried out. */
 export interface RepairOutcome {
   readonly found: CheckReport;
   readonly plan: readonly RepairStep[];

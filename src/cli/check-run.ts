@@ -17,16 +17,16 @@ import { checkWithEnsemble } from './zookeeper/check-ensemble.ts';
 const LOG_EVERY_MS = 10_000;
 const LAG_MS = 1_000;
 
-/** What is known before the source and the running replicator are looked for. */
+/** The check options that are known before the source and the running replicator are looked for. */
 export type Common = Omit<CheckOptions, 'source' | 'confirmedIndex' | 'logins' | 'from'>;
 
-/** What one comparison with the source is about. */
+/** The inputs of one comparison with the source. */
 interface SourceCheck {
   readonly config: Config;
   readonly flags: CheckFlags;
   readonly running: RunningSyncer;
   readonly logins: readonly Login[];
-  /** Where it is kept how far it has come. */
+  /** The file that records the check's progress, for --resume. */
   readonly marks: MarkFile | undefined;
 }
 
@@ -78,7 +78,7 @@ async function withProgress<T>(run: Check, logger: Logger, work: () => Promise<T
   }
 }
 
-/** Whether the running replicator lags more than that; asked once a second. With none running nothing lags. */
+/** Returns a test for a running replicator that lags more than `maxSeconds`. It asks once a second; false when none runs. */
 function lagWatch(running: RunningSyncer, maxSeconds: number): () => Promise<boolean> {
   let askedMs = Number.NEGATIVE_INFINITY;
   let isBehind = Promise.resolve(false);
@@ -102,8 +102,8 @@ async function lagOf(running: RunningSyncer): Promise<number> {
 }
 
 /**
- * What a replicator has confirmed, if it brings this source to this destination. Whatever keeps it from telling must
- * not cost what was found so far: it is said once, and nothing is known.
+ * Returns a function that asks the replicator for its confirmed index, if it replicates this source to this destination.
+ * A failure must not cost the findings so far: it is logged once, and the answer is undefined.
  */
 export function confirmedBy(
   running: Pick<RunningSyncer, 'call'>,

@@ -39,7 +39,7 @@ export async function withSnapshot<T>(
   }
 }
 
-/** When each key was deleted whose newest row is a tombstone of after a revision. */
+/** Maps each key whose newest row is a tombstone later than `after` to the revision of that deletion. */
 async function deletions(
   file: SnapshotFile,
   after: number,

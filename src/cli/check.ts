@@ -18,7 +18,7 @@ import { withSnapshot } from './check-snapshot.ts';
 import { addOptions, parseClusterId, parseCount } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
 
-/** What --repair repairs at once; more than that is for a bootstrap. */
+/** The most differences that --repair mends in one run; more call for a bootstrap. */
 const MAX_REPAIRED = 100_000;
 
 const EXAMPLES = `
@@ -106,16 +106,16 @@ async function check(config: Config, flags: CheckFlags): Promise<Checked> {
       report: await checkSnapshot({ ...common, clusterId, contents }),
     }));
   } catch (error) {
-    // A timer that is ended has an error of its own.
+    // An aborted timer throws its own error; report the signal's reason instead.
     signal.throwIfAborted();
     throw error;
   }
 }
 
-/** Compares, repairs if asked to, and then compares once more: what is left is what counts. */
+/** Compares, repairs if asked to, and then compares again; the last comparison is the result. */
 async function withSource(config: Config, flags: CheckFlags, common: Common): Promise<Checked> {
   using running = await openRunning(config, common.logger);
-  // Before all is read for nothing.
+  // Fail early, before everything is read in vain.
   if (flags.yes === true) await requireWriter(running);
   const logins = flags.logins === undefined ? [] : await readLogins(flags.logins);
   const marks = flags.resume === undefined ? undefined : new MarkFile(flags.resume, config, flags);

@@ -57,7 +57,7 @@ function describe({ help, default: initial }: Option): string {
   return `${help}${byDefault}`;
 }
 
-/** The configuration of a command, of which commander says what the command line gave. Errors: those of loadConfig. */
+/** Loads a command's configuration from the flags that commander has parsed. Errors: those of loadConfig. */
 export function configOf(options: Record<string, unknown>): Config {
   return loadConfig(options as GivenFlags, process.env);
 }

@@ -3,7 +3,7 @@ import { parseBoolean } from '../config/values.ts';
 import { SyncerError } from '../ops/errors.ts';
 
 const CLUSTERS = 'there are two clusters here';
-/** Flags of etcdctl, which who types them knows by heart, and what stands for them. */
+/** Flags of etcdctl that users type from habit, each with a hint on what to use here. */
 const OF_ETCDCTL: ReadonlyMap<string, string> = new Map(
   Object.entries({
     '--endpoints': `${CLUSTERS}: --source-endpoints and --dest-endpoints`,
@@ -25,8 +25,8 @@ const OF_ETCDCTL: ReadonlyMap<string, string> = new Map(
  * one form alone. The last word on a flag that is on or off counts, and `--join=false` goes before a variable that says otherwise.
  *
  * @param words of the command line, without the program
- * @returns what is left for commander, which refuses a value that is neither true nor false, and names flags that look
- *   like an unknown one
+ * @returns the words for commander, which refuses a value that is neither true nor false, and suggests flags that look
+ * like an unknown one
  * Errors: CONFIG_INVALID for a flag of etcdctl that has another name here.
  */
 export function takeWords(program: Command, words: readonly string[]): string[] {
@@ -75,14 +75,14 @@ function optionOf({ options }: Command, flag: string): Command['options'][number
   return options.find(({ long }) => long === flag);
 }
 
-/** A flag as it is called here, when it was meant; else as it was given. */
+/** Returns our spelling of a flag, if the command has that flag; otherwise the flag as given. */
 function knownFlag(command: Command, given: string): string {
   if (!/^--?\w{2}/.test(given)) return given;
   const meant = `--${given.replace(/^--?/, '').replaceAll('_', '-')}`;
   return optionOf(command, meant) === undefined ? given : meant;
 }
 
-/** The command that the words name, which may be one of another, as in `snapshot inspect`. */
+/** Finds the command that the words name, which may be a sub-command, as in `snapshot inspect`. */
 function commandOf(program: Command, words: readonly string[]): Command {
   const [name] = words;
   const next = program.commands.find(command => command.name() === name);

@@ -19,7 +19,7 @@ export function completionCommand(parent: Command): void {
     });
 }
 
-/** The words that may follow those of a command, which are its names from the first on. */
+/** Lists, for a command and each sub-command, its path of names and the words that may follow. */
 function nextWords(command: Command, names = ''): [string, string][] {
   const { commands, options } = command;
   const next = [...commands.map(child => child.name()), ...options.map(({ long }) => long)];

@@ -25,9 +25,9 @@ const FILE = 'standby.db';
 
 /** The commands, in their order. */
 interface Lift {
-  /** While the members run. */
+  /** Commands to run while the members are running. */
   readonly save: readonly string[];
-  /** One for each member, when all have been stopped. */
+  /** One command for each member, to run when all have been stopped. */
   readonly restore: readonly string[];
 }
 
@@ -98,7 +98,7 @@ async function seatRecords(
     ]);
 }
 
-/** Those that have a vote and were started once. Errors: CONFIG_INVALID, those of the client. */
+/** Returns the voting members that have been started at least once. Errors: CONFIG_INVALID, those of the client. */
 async function membersOf(client: EtcdClient): Promise<readonly StandbyMember[]> {
   const { members } = await client.memberList();
   const found = (members ?? []).flatMap(({ name, peerURLs, isLearner }) =>

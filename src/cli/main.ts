@@ -7,16 +7,16 @@ import { takeWords } from './command-words.ts';
 import { COMMANDS } from './commands.ts';
 
 /*
- * Room `cli`: commands. Each reads its options, calls a room below, and prints what came of it.
+ * Room `cli`: commands. Each reads its options, calls a room below, and prints the result.
  */
 
-/** Forms that programs have for this; those that are no command load all commands otherwise. */
+/** Flags that ask for the version. They are handled early: a first word that is no command would load all commands. */
 const VERSION_WORDS: readonly string[] = ['-v', '-V', '--version'];
 
 const EXIT_USAGE = 2;
 const EXIT_FAILED = 3;
 
-/** What package.json asks for, where only npm looks: an older Node.js fails at the first import of a command. */
+/** The version that package.json requires, which only npm checks. An older Node.js fails at the first import of a command. */
 const OLDEST_NODE = { major: 20, minor: 19 } as const;
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
@@ -28,7 +28,7 @@ if (major < OLDEST_NODE.major || (major === OLDEST_NODE.major && minor < OLDEST_
   process.exit(EXIT_USAGE);
 }
 
-// Deprecations concern who builds this, not who runs it: gRPC causes one for an https URL with an IP address.
+// Deprecations concern developers, not users: gRPC causes one for an https URL with an IP address.
 process.noDeprecation = true;
 
 const program = new Command('etcd-syncer')
@@ -45,7 +45,7 @@ if (VERSION_WORDS.includes(first)) {
 }
 const isAlone = first !== 'completion' && Object.hasOwn(COMMANDS, first);
 const asked = isAlone ? COMMANDS[first] : undefined;
-// A sub-command takes over how its parent ends, so this comes after that is said.
+// A sub-command inherits exitOverride() when it is added, so commands are loaded after that call.
 for (const load of asked === undefined ? Object.values(COMMANDS) : [asked]) (await load())(program);
 
 // A reader that has seen enough (`| head`) is no error, and changes nothing about the exit code.

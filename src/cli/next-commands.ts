@@ -2,19 +2,19 @@ import { InvalidArgumentError } from 'commander';
 import type { Option } from '../config/option.ts';
 import { OPTIONS, type OptionName } from '../config/options.ts';
 
-/** A member of the standby that is to be. */
+/** A member of the future standby. */
 export interface StandbyMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
 
-/** Stands where an operator has given no members. */
+/** The placeholder for when the operator has given no members. */
 const UNNAMED: readonly StandbyMember[] = [{ name: 'NAME', peerUrls: ['PEER-URL'] }];
 /** The token tells clusters apart that have the same names and URLs, as a standby and one that was made before it. */
 const TOKEN = 'etcd-standby';
 
 /**
- * What `--initial-cluster` of etcd takes: name=URL, with commas between them; a member may be there with several URLs.
+ * Parses the syntax of etcd's `--initial-cluster`: name=URL, separated by commas; a name may appear with several URLs.
  * Errors: commander's InvalidArgumentError.
  */
 export function parseMembers(text: string): readonly StandbyMember[] {
@@ -32,7 +32,7 @@ export function parseMembers(text: string): readonly StandbyMember[] {
 }
 
 interface RestoreOptions {
-  /** Names the new cluster: members of one with another don't join it. */
+  /** The token of the new cluster: members with another token can't join it. */
   readonly token?: string;
   /** More flags of `etcdutl snapshot restore`. */
   readonly flags?: readonly string[];
@@ -78,7 +78,7 @@ function commandOf(command: string, args: readonly string[]): string {
   return [command, ...args].join(' \\\n    ');
 }
 
-/** As a shell takes it for one word. */
+/** Quotes text so that a shell reads it as one word. */
 export function quoted(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -4,8 +4,8 @@ const ENDED =
   'replication into the destination has ended; "The way back" in docs/cut-over.md says how it begins again';
 
 /**
- * What the command tells of a promotion, which stood as `asked` when it was asked for. A command that is repeated after
- * its own success has succeeded, but a dry run has found nothing that could be cut over to.
+ * Returns the status that the command reports; `asked` is the status at the time of the request. A command repeated after
+ * its own success succeeds again, but a dry run reports that nothing is left to cut over to.
  */
 export function answerOf(
   status: PromotionStatus,
@@ -21,7 +21,7 @@ export function answerOf(
 /**
  * A promotion, or the verdict of a dry run, for people.
  *
- * @param url of the etcd-syncer that was asked; undefined = this process did it, since none replicates
+ * @param url the etcd-syncer that was asked; undefined = this process promoted, since none replicates
  */
 export function promotionText(status: PromotionStatus, url?: string): string {
   const { hindrances, warnings, error } = status;
@@ -50,7 +50,7 @@ export function promotionText(status: PromotionStatus, url?: string): string {
     ...rows.map(({ name, value }) => `  ${name.padEnd(width)}  ${value}`),
     ...hindrances.map(remark => `  because: ${remarkText(remark)}`),
     ...warnings.map(remark => `  note: ${remarkText(remark)}`),
-    // One that was refused has told why.
+    // A refusal is already explained by its hindrance.
     ...(error === undefined || hindrances.some(({ code }) => code === error.code)
       ? []
       : [`  ${error.code}: ${error.message}`]),
@@ -58,7 +58,7 @@ export function promotionText(status: PromotionStatus, url?: string): string {
   ].join('\n');
 }
 
-/** What matters at once of a promotion whose leases are still being settled. */
+/** The headline and warnings of a promotion whose leases are still being settled. */
 export function interimText(status: PromotionStatus): string {
   const notes = status.warnings.map(remark => `  note: ${remarkText(remark)}`);
   return [headline(status, false), ...notes].join('\n');

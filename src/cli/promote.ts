@@ -30,7 +30,7 @@ import { PromotionSteps } from './promotion-steps.ts';
 import { fetchStatus } from './status.ts';
 
 const POLL_MS = 200;
-/** How long the one that promotes may be silent: it goes on, and may be behind the point of no return. */
+/** How long the promoting etcd-syncer may be silent: it carries on, and may be past the point of no return. */
 const PATIENCE_MS = 30_000;
 /** How long each endpoint of the destination has to say which cluster it is. */
 const IDENTIFY_MS = 2_000;
@@ -106,7 +106,7 @@ export function promoteCommand(parent: Command): void {
     });
 }
 
-/** The running replicator does it; when there is none, this process, alone. */
+/** Has the running replicator promote; when there is none, this process does it alone. */
 async function promote(
   config: Config,
   flags: PromoteFlags,
@@ -126,8 +126,8 @@ async function promote(
 }
 
 /**
- * Another etcd-syncer may answer there than the one that is meant, and a promotion can't be taken back. Clusters are
- * compared and not addresses, which may differ for the same one. Errors: CONFIG_INVALID.
+ * Refuses an etcd-syncer that writes to another destination than the one meant: a promotion can't be taken back. Cluster
+ * IDs are compared, since one cluster may have several addresses. Errors: CONFIG_INVALID.
  */
 async function refuseOtherPair(
   config: DestinationConfig,
@@ -145,7 +145,7 @@ async function refuseOtherPair(
   throw new SyncerError('CONFIG_INVALID', `${text}: ${action}`);
 }
 
-/** Cluster ID of --dest-endpoints in hex. Whatever keeps it from being known must not keep anybody from a cut-over. */
+/** Returns the cluster ID of --dest-endpoints in hex; undefined on any failure, which must not block a cut-over. */
 async function destinationId(
   config: DestinationConfig,
   logger: Logger,
@@ -166,7 +166,7 @@ async function destinationId(
   }
 }
 
-/** Whoever stops the command calls the promotion off: it would go on without anybody who knows of it. */
+/** Asks the running etcd-syncer to promote. Stopping the command calls the promotion off, lest it go on unnoticed. */
 async function askRunning(
   running: RunningSyncer,
   request: PromotionRequest,
@@ -185,7 +185,7 @@ async function askRunning(
   }
 }
 
-/** Returns how it has ended. Errors: INTERRUPTED when it goes on, or may do so. */
+/** Calls the promotion off and returns its final status. Errors: INTERRUPTED when it goes on, or may do so. */
 async function callOff(running: RunningSyncer, body: unknown): Promise<PromotionStatus> {
   const path = CALL_OFF_PATH;
   let promotion: Partial<PromotionStatus>;
@@ -204,7 +204,7 @@ async function callOff(running: RunningSyncer, body: unknown): Promise<Promotion
   throw new SyncerError('INTERRUPTED', text);
 }
 
-/** Until the promotion has ended. Errors: as of patientStatus; INTERRUPTED. */
+/** Shows the promotion's steps until it has ended. Errors: those of patientStatus; INTERRUPTED. */
 async function follow(
   running: RunningSyncer,
   flags: PromoteFlags,
@@ -229,7 +229,7 @@ async function follow(
   }
 }
 
-/** Errors: as of fetchStatus, after PATIENCE_MS without an answer; the signal's reason. */
+/** Errors: those of fetchStatus, after PATIENCE_MS without an answer; the signal's reason. */
 async function patientStatus(running: RunningSyncer, signal: AbortSignal): Promise<Status> {
   const startedMs = performance.now();
   for (;;) {
@@ -249,7 +249,7 @@ async function byOurselves(
   request: PromotionRequest,
   logger: Logger,
 ): Promise<PromotionStatus> {
-  // Nothing is checked every so often here: what that needs must not stand in the way.
+  // No scheduled checks run here, so their requirements must not block the promotion.
   const config = { ...given, checkInterval: 0 };
   if (config.mode === 'replica') {
     const text =
@@ -257,7 +257,7 @@ async function byOurselves(
     throw new SyncerError('CONFIG_INVALID', text);
   }
   await requireRunnable(config, process.env);
-  // The steps are drawn on a terminal: what replication logs by the way would go between them.
+  // The steps are drawn on a terminal, and log lines of the replication would get between them.
   if (process.stderr.isTTY === true && config.logLevel === 'info') logger.level = 'error';
   const replicator = new MirrorMode(config, process.env, logger);
   replicator.promoteAtStart(request);
@@ -274,7 +274,7 @@ async function byOurselves(
   try {
     await replicator.run();
   } catch (error) {
-    // One that was refused is told as that of a running replicator is.
+    // A refused promotion is reported by its status, as with a running replicator.
     if (replicator.status().promotion?.error === undefined) throw error;
   } finally {
     clearInterval(timer);
@@ -301,7 +301,7 @@ function requestOf(flags: PromoteFlags): PromotionRequest {
   };
 }
 
-/** Whether an answer holds a status: it is empty when there is nothing to tell. */
+/** Returns true when an answer holds a status: it is empty when there is nothing to tell. */
 function isStatus(answer: Partial<PromotionStatus>): answer is PromotionStatus {
   return answer.step !== undefined;
 }
@@ -315,7 +315,7 @@ function describeWriter({ writer }: NonNullable<Status['ha']>): string {
   return `${who} writes: ask that one with --http-url`;
 }
 
-/** Nobody listens there; a process that is hung or far away is something else. */
+/** Returns true when the connection was refused, so nobody listens. A hung or unreachable process does not count. */
 function isRefused(error: unknown): boolean {
   const code: ErrorCode = 'STATUS_UNREACHABLE';
   if (!(error instanceof SyncerError) || error.code !== code) return false;

@@ -7,12 +7,12 @@ import { drawLine, type Screen } from './screen.ts';
 
 /** How often a log tells how far a step is. */
 const PROGRESS_MS = 2_000;
-/** Whoever waits longer for leases to be settled is shown what was lost before the report is final. */
+/** When settling leases takes longer than this, an interim report shows what was lost. */
 const SETTLING_MS = 2_000;
 
 /**
  * Tells each step of a promotion, how far it is, and when clients may come: as a list that is ticked off on a terminal, as
- * log lines elsewhere. To be told how it stands several times a second.
+ * log lines elsewhere. Call `show` several times a second.
  */
 export class PromotionSteps implements Disposable {
   readonly #screen: Screen;
@@ -38,7 +38,7 @@ export class PromotionSteps implements Disposable {
       this.#sinceMs = nowMs;
     }
     const isOpen = complete !== undefined;
-    // Not of those who were let in before this was asked for.
+    // Say nothing if clients had been let in before this command was given.
     if (isOpen && this.#isOpen === false) this.#say('Clients may come now.');
     this.#isOpen = isOpen;
     if (this.#screen.isTTY === true) this.#draw(promotion);
@@ -54,12 +54,12 @@ export class PromotionSteps implements Disposable {
     }
   }
 
-  /** What is printed next begins on a free line. */
+  /** Clears the line, so that the next output begins on an empty one. */
   [Symbol.dispose](): void {
     if (this.#screen.isTTY === true) drawLine(this.#screen, '');
   }
 
-  /** The step before is over. */
+  /** Ticks off the step that has just ended. */
   #tick(nowMs: number, mark: string): void {
     if (this.#screen.isTTY !== true || this.#step === undefined) return;
     const took = formatSeconds((nowMs - this.#sinceMs) / 1_000);
@@ -73,7 +73,7 @@ export class PromotionSteps implements Disposable {
     drawLine(this.#screen, `  ${step}${far === undefined ? '' : `: ${describeStep(far)}`}`);
   }
 
-  /** On lines of its own: a step may be drawn where the cursor is. */
+  /** Prints text on lines of its own, first clearing a step that may be drawn at the cursor. */
   #say(text: string): void {
     if (this.#screen.isTTY === true) drawLine(this.#screen, '');
     this.#screen.write(`${text}\n`);

@@ -60,7 +60,7 @@ function jsonOf(
   };
 }
 
-/** What an operator reads. */
+/** The report for people. */
 function resyncText(report: ResyncReport, dryRun: boolean): string {
   const { clusterId, sourceRevision, reason, before, next } = report;
   const at = sourceRevision === undefined ? '' : `, at revision ${sourceRevision}`;

@@ -19,8 +19,8 @@ Examples:
   ETCD_SYNCER_DEST_PASSWORD=... etcd-syncer run --config=/etc/etcd-syncer/config.yaml --dest-user=root`;
 
 /**
- * What Node.js and gRPC keep of a call outlives young collections, so old space fills with garbage: V8 would let it
- * grow to four times what lives there. Three times takes no more CPU that could be measured, twice takes a tenth.
+ * Objects that Node.js and gRPC keep per call survive young collections, so old space fills with garbage: V8 would let it
+ * grow to four times the live data. Three times costs no measurable CPU; twice costs a tenth more.
  */
 const HEAP_GROWTH = '--heap-growing-percent=200';
 

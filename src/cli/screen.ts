@@ -1,23 +1,23 @@
 import { stripVTControlCharacters } from 'node:util';
 
-/** Where something is drawn again and again. */
+/** An output, usually a terminal, on which text is redrawn. */
 export interface Screen {
   readonly isTTY?: boolean;
-  /** undefined, and 0 on some, = it does not tell. */
+  /** The terminal's width; undefined, or 0 on some terminals, = unknown. */
   readonly columns?: number;
   readonly rows?: number;
   write(text: string): unknown;
 }
 
-/** To the upper left corner; the rest of a line; the rest of the screen. */
+/** Escape codes: move to the upper left corner; clear the rest of the line; clear the rest of the screen. */
 const [HOME, CLEAR_LINE, CLEAR_BELOW] = ['\u001b[H', '\u001b[K', '\u001b[J'];
 
-/** Over the line that was drawn before. A longer one than the terminal has would leave its beginning there each time. */
+/** Redraws the current line. It is cut to the terminal's width, since a wrapped line would leave its beginning behind. */
 export function drawLine(screen: Screen, line: string): void {
   screen.write(`\r${cut(line, screen)}${CLEAR_LINE}`);
 }
 
-/** Over what is there, without a flicker. More lines than there are would move the first ones out of sight. */
+/** Redraws the screen without flicker. Lines beyond its height are dropped, or the first ones would scroll away. */
 export function drawPage(screen: Screen, text: string): void {
   const { rows = 0 } = screen;
   const lines = text.split('\n').map(line => `${cut(line, screen)}${CLEAR_LINE}\n`);
@@ -25,7 +25,7 @@ export function drawPage(screen: Screen, text: string): void {
   screen.write(`${HOME}${shown.join('')}${CLEAR_BELOW}`);
 }
 
-/** The last column stays free: behind it a terminal is in the next line. What has to be cut loses its colours. */
+/** Cuts a line so that the last column stays free, where a terminal would wrap. A line that is cut loses its colours. */
 function cut(line: string, { columns = 0 }: Screen): string {
   const bare = stripVTControlCharacters(line);
   return columns <= 1 || bare.length < columns ? line : bare.slice(0, columns - 1);

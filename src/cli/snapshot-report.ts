@@ -8,7 +8,7 @@ const TOP_PREFIXES = 20;
 const PERMISSION_TYPES = ['read', 'write', 'readwrite'];
 const ALARM_TYPES = ['NONE', 'NOSPACE', 'CORRUPT'];
 
-/** What `snapshot inspect --json` prints: 64-bit numbers are strings, IDs hex, bytes escaped as in Go. */
+/** The output of `snapshot inspect --json`: 64-bit numbers are strings, IDs hex, bytes escaped as in Go. */
 type SnapshotReport = ReturnType<typeof snapshotReport>;
 
 export function snapshotReport(
@@ -82,7 +82,7 @@ export function snapshotReport(
   };
 }
 
-/** Never the hash. */
+/** Tells only whether a password is set; its hash is never shown. */
 function passwordState({ password, noPassword }: User): 'none' | 'set' {
   return noPassword === true || password.length === 0 ? 'none' : 'set';
 }
@@ -92,7 +92,7 @@ export function escaped(text: ByteString): string {
   return text.replaceAll(/[^\x20-\x5b\x5d-\x7e]/g, escapeUnit);
 }
 
-/** Text of the file without what would move the cursor of a terminal. */
+/** Escapes the characters in text from the file that could move a terminal's cursor. */
 function printable(text: string): string {
   return text.replaceAll(/[^\x20-\x5b\x5d-\x7e\u00a1-\uffff]/g, escapeUnit);
 }

@@ -44,7 +44,7 @@ export async function fetchStatus(running: Pick<RunningSyncer, 'call'>): Promise
   return (await running.call({ path: '/status' })) as Status;
 }
 
-/** Until it is interrupted; a replicator that is away for a while is waited for. */
+/** Shows the status repeatedly until interrupted; an unreachable replicator is waited for. */
 async function watch(running: RunningSyncer, flags: StatusFlags): Promise<void> {
   const isDrawn = process.stdout.isTTY === true && flags.json !== true;
   if (isDrawn) process.stdout.write(CLEAR_ALL);

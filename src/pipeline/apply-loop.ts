@@ -16,11 +16,11 @@ import type { SnapshotInstall } from './snapshot-install.ts';
 /** Changes in memory that are not confirmed; above it we wait for the destination. */
 const MAX_OVERLAY_BYTES = 64 * 1024 * 1024;
 /**
- * How long further entries are left to gather, at most, before they are applied. A batch costs as much as some hundred
- * entries, here, and the destination an fsync.
+ * The longest wait for further entries to gather before they are applied. A batch costs this process as much as some
+ * hundred entries, and the destination an fsync.
  */
 const MAX_GATHERING_MS = 20;
-/** Entries that have to come in a millisecond for more to be left to gather. */
+/** Entries per millisecond from which on it pays to let more gather. */
 const GATHERED_RATE = 1.5;
 /** Entries applied in one go before the event loop gets a turn: answers of the destination wait no longer than that. */
 const TURN_MS = 3;
@@ -30,23 +30,26 @@ export interface ApplyLoopOptions {
   readonly state: State;
   readonly writer: DestinationWriter;
   readonly filter: KeyFilter;
-  /** Told what each entry that is sent did. */
+  /** Called with the result of each entry that is sent. */
   readonly onApplied: (applied: Applied) => void;
-  /** Told once, when `isReady`: what was there already has moved the state, and no batch tells of it. */
+  /**
+   * Called once, when `isReady`: entries that the destination had already have moved the state, and no batch reports
+   * them.
+   */
   readonly onReady?: () => void;
   readonly install: Pick<SnapshotInstall, 'isDue' | 'run' | 'compareWithState'>;
-  /** Where the leader says that the source stood when it was asked after the start; undefined until it has answered. */
+  /** The source's committed index, as its leader told it after the start; undefined until the leader has answered. */
   readonly sourceIndex: () => number | undefined;
-  /** By the clock unless given. */
+  /** Replaces the real timer. */
   readonly sleep?: (milliseconds: number) => Promise<unknown>;
 }
 
-/** Writes of which a key is remembered: enough to find out who writes. */
+/** Number of recent writes of which a key is remembered: enough to find out who writes. */
 const NAMED_WRITES = 3;
 
 /**
- * Turns committed entries into effects, in order. Entries up to the destination's checkpoint only
- * move the state: what they did is there already.
+ * Turns committed entries into effects, in order. Entries up to the destination's checkpoint only move the state: the
+ * destination has their effects already.
  */
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
@@ -92,7 +95,7 @@ export class ApplyLoop {
     this.#resume?.();
   }
 
-  /** Look again: a snapshot is pending, or the leader has said where the source stands. */
+  /** Wakes the loop: a snapshot is pending, or the leader has told the source's position. */
   wake(): void {
     this.#resume?.();
   }
@@ -143,10 +146,10 @@ export class ApplyLoop {
   }
 
   /**
-   * Brings the state to where the destination stands, with what is there: snapshots, entries. A destination
-   * that was left on its way to a snapshot that we do not have is compared with the newest state there is:
-   * with an older one, keys would be deleted that the source has. Leases go after that: it may hold a state in which keys
-   * that live are on some that were revoked since.
+   * Brings the state to the destination's position, from snapshots and entries. A destination that was left on its way to
+   * a snapshot that we do not have is compared with the newest state: with an older one, keys would be deleted that the
+   * source has. Leases are revoked only after that, since live keys there may still be bound to leases that have ended
+   * since.
    */
   async #catchUpSilently(checkpoint: Checkpoint): Promise<void> {
     const { state, install, writer, sourceIndex } = this.#options;
@@ -155,7 +158,7 @@ export class ApplyLoop {
     const target = (): number => {
       const { index } = writer.checkpoint?.seeding ?? checkpoint;
       if (index > 0 || !isHalfWay()) return Math.max(index, checkpoint.index);
-      // What we know to be committed says little: after a start without a log it is nothing at all.
+      // Our own commit index says little: after a start without a log it is 0.
       return sourceIndex() ?? Number.POSITIVE_INFINITY;
     };
     while (install.isDue || state.resolved.index < target()) {
@@ -222,8 +225,8 @@ export class ApplyLoop {
     const { steps, state, writer } = this.#options;
     const beside = steps.beside?.();
     if (beside === undefined) return;
-    // The state must not have it before the destination: only leases are compared at a start. So nothing that stands where it
-    // does may be confirmed later.
+    // The state must not have an auth change before the destination, since only leases are compared at a start. So drain
+    // first: a batch at the same position that was confirmed later would confirm this change too.
     if (beside.changes.some(({ kind }) => kind === 'auth')) {
       await writer.drain(Number.POSITIVE_INFINITY);
     }
@@ -250,7 +253,7 @@ export class ApplyLoop {
     }
   }
 
-  /** Returns the place of the first entry that is left. */
+  /** Applies entries for up to TURN_MS. Returns the array index of the first entry that is left. */
   async #applyTurn(entries: readonly Step[], from: number): Promise<number> {
     const { signal } = this.#abort;
     const endMs = performance.now() + TURN_MS;
@@ -303,8 +306,8 @@ function changedKey({ changes }: Applied): ByteString | undefined {
 }
 
 /**
- * Milliseconds to leave further entries to gather, told how many there were last: so long that as many come again at
- * GATHERED_RATE. Below it fewer come, and the wait ends; above it more, until it is as long as it may be.
+ * Returns the milliseconds to wait for further entries, given how many came last: the time in which as many come again at
+ * GATHERED_RATE. Below that rate fewer come and the wait shrinks to 0; above it the wait grows to its maximum.
  */
 function gatheringMs(entries: number): number {
   return Math.min(MAX_GATHERING_MS, Math.floor((entries - 1) / GATHERED_RATE));

@@ -16,7 +16,8 @@ export async function applySilently(
   { steps, state }: { readonly steps: Steps; readonly state: State },
 ): Promise<readonly Change[]> {
   refuseOther(step, checkpoint);
-  // Another replica may have settled it and ended before it could tell: then its reference member is asked again.
+  // Another replica may have settled the step and ended before it could tell us: then the reference member is asked
+  // again.
   const { changes } = await steps.decide(step);
   state.advance({ index: step.index, term: step.term }, changes);
   return changes;

@@ -30,14 +30,14 @@ export class BootstrapProgress {
     this.#timer ??= setInterval(() => this.#log(), REPORT_MS);
   }
 
-  /** @param total where it is known by now */
+  /** @param total the new total, if it is known by now */
   report(done: number, writes: number, total = this.#current?.total ?? 0): void {
     if (this.#current !== undefined) {
       this.#current = { ...this.#current, done, total, writes, seconds: this.#seconds() };
     }
   }
 
-  /** Does work whose steps are told; when it is over, or has failed, there is no bootstrap under way any more. */
+  /** Runs work that reports its steps here, and clears the progress when the work ends or fails. */
   async during<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();

@@ -1,8 +1,8 @@
 import type { Logger } from '../ops/logger.ts';
 
 /**
- * Whether the destination has caught up with the source: it has when the entry is confirmed at which the source stood at
- * first. While entries do not come that the source had committed, it has not, up to where the source stands then.
+ * Tracks whether the destination has caught up with the source: it has once the first index that the source reported is
+ * confirmed. When committed entries fail to arrive, it has to catch up again, to the source's index at that time.
  */
 export class CatchUp {
   readonly #logger: Logger;
@@ -19,12 +19,12 @@ export class CatchUp {
     return this.#isDone;
   }
 
-  /** What has to be confirmed; undefined until the leader has told. */
+  /** The index that has to be confirmed; undefined until the leader has told it. */
   get barrier(): number | undefined {
     return this.#barrier;
   }
 
-  /** The leader has committed `index`; `isMissing`: what it had committed some seconds ago has not come. */
+  /** Notes that the leader has committed `index`. `isMissing`: entries that it committed some seconds ago have not come. */
   told(index: number, isMissing: boolean): void {
     if (this.#isDone && isMissing) {
       this.#isDone = false;

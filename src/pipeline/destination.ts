@@ -14,7 +14,7 @@ import { utf8ToByteString } from '../model/bytes.ts';
 import type { SyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 
-/** What writes to the destination. */
+/** The writer of the destination, and its parts. */
 export interface Destination
   extends Pick<DestinationParts, 'client' | 'filter' | 'leases' | 'auth'> {
   readonly writer: DestinationWriter;
@@ -24,7 +24,7 @@ type DestinationEvents = Pick<
   WriterOptions,
   'onConfirmed' | 'onBatch' | 'onRetry' | 'onRecovered' | 'fence'
 > & {
-  /** Told of what goes wrong while writing goes on. */
+  /** Called with errors that don't stop the writing. */
   readonly onTrouble?: (error: SyncerError) => void;
 };
 

@@ -1,6 +1,6 @@
 import type { Outcome } from '../model/changes.ts';
 
-/** Entries by what they did, since somebody took the counts: a counter of metrics is too slow for every entry. */
+/** Counts entries by outcome between two calls of `take`: a metrics counter is too slow for every entry. */
 export class OutcomeCounts {
   #counts = new Map<Outcome['kind'], number>();
 
@@ -8,7 +8,7 @@ export class OutcomeCounts {
     this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1);
   }
 
-  /** What was counted, which begins anew. */
+  /** Returns the counts and resets them. */
   take(): ReadonlyMap<Outcome['kind'], number> {
     const counts = this.#counts;
     this.#counts = new Map();

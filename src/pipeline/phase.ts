@@ -1,4 +1,4 @@
-/** What the replicator is doing. */
+/** The phases of the replicator. */
 export const PHASES = [
   'starting',
   'standby',
@@ -15,8 +15,8 @@ export const PHASES = [
 export type Phase = (typeof PHASES)[number];
 
 /**
- * How far a bootstrap is: first the snapshot is read into a new state, then the destination is brought to it. A watch reads all keys of the
- * source before. Or how far a check is.
+ * The progress of a bootstrap or a check. A bootstrap first loads the snapshot into a new state, then brings the
+ * destination to it; a watch reads all keys of the source before that.
  */
 export interface Progress {
   readonly step:

@@ -29,12 +29,13 @@ import { SnapshotInstall } from './snapshot-install.ts';
 import { StateCommits } from './state-commits.ts';
 
 /*
- * Room `pipeline`: from a source to the destination. Read this file, then apply-loop.ts. It knows sources by their port alone.
+ * Room `pipeline`: from a source to the destination. Read this file, then apply-loop.ts. It knows sources only through
+ * source.ts.
  */
 
 const DRAIN_MS = 10_000;
 
-/** What a source is opened with, and what becomes of it. */
+/** The parts that a pipeline is built from, and its callbacks. */
 interface PipelineOptions {
   readonly config: DestinationConfig & FilterConfig & ProgramConfig;
   readonly logger: Logger;
@@ -44,15 +45,15 @@ interface PipelineOptions {
   /** Client of the destination. */
   readonly client: EtcdClient;
   readonly openSource: (context: SourceContext) => SourceStream;
-  /** It is followed already, and only told to us from now on. */
+  /** True when the source is already being followed, and only its events are handed to us from now on. */
   readonly isFollowed?: boolean;
-  /** With --ha: what shows that we lead. */
+  /** With --ha: the proof that this replica leads. */
   readonly fence?: (() => Fence) | undefined;
-  /** See the function of this name. */
+  /** Refuses to go on when another etcd-syncer replicates the other way; see the function `refuseReversed`. */
   readonly refuseReversed: () => Promise<void>;
-  /** Told when the destination has everything that the source had at our start, or after entries did not come. */
+  /** Called when the destination has everything that the source had at our start, and again after entries were missing. */
   readonly onCaughtUp?: () => void;
-  /** Told once, when the checkpoint is claimed: it can be promoted from now on. */
+  /** Called once, when the checkpoint is claimed: the destination can be promoted from then on. */
   readonly onWriting?: () => void;
 }
 
@@ -182,7 +183,7 @@ export class Pipeline {
     return this.#isFrozen;
   }
 
-  /** Aborted when it ends, for whatever reason. */
+  /** Aborted when the pipeline ends, for whatever reason. */
   get ending(): AbortSignal {
     return this.#abort.signal;
   }
@@ -291,13 +292,13 @@ export class Pipeline {
     this.#fail(error);
   }
 
-  /** What it has told so far was told to somebody else. */
+  /** Takes over the positions of a source that is already followed: its earlier events went to the standby. */
   #joinSource(): void {
     this.#onCommitted(this.committed);
     this.#followStand();
   }
 
-  /** A loop that ends before it is told to has failed. */
+  /** Starts writing in the background; any error but an abort fails the pipeline. */
   #write(signal: AbortSignal): void {
     this.#writing = this.#writeToDestination().catch((error: unknown) => {
       if (error !== signal.reason && !isAbort(error)) this.#fail(toSyncerError(error));
@@ -324,7 +325,7 @@ export class Pipeline {
     if (ownershipOf(this.destination.filter, checkpoint).leases) void this.#sweepLeases();
     if (this.destination.filter.sharesKeys) void this.#bringBackKeys();
     await this.#settleHeld(checkpoint);
-    // What the destination has was committed, whether or not a leader is there to say so.
+    // Entries that the destination has were committed, whether or not a leader is there to say so.
     const isHere = this.source.holds(checkpoint);
     this.#apply.committed(Math.max(this.committed, isHere ? checkpoint.index : 0));
     this.#applying = this.#apply.run(checkpoint);
@@ -333,7 +334,7 @@ export class Pipeline {
     await done;
   }
 
-  /** Only where the state is that of the destination: an older one would undo what has come since. */
+  /** Retries held auth changes, but only if the state matches the destination: an older one would undo later changes. */
   async #settleHeld({ index, partsDone, seeding, isChangingAuth }: Checkpoint): Promise<void> {
     const { client, auth, filter } = this.destination;
     const { confirmedReader, checkpointIndex } = this.storage.state;
@@ -344,8 +345,8 @@ export class Pipeline {
   }
 
   /**
-   * Ends us when what we write comes back: whoever goes the other way may have begun with us, or after us. The one that is
-   * new gives way, and the other one waits for that.
+   * Ends the pipeline when our writes come back: an etcd-syncer for the other direction may have started with us, or
+   * after us. The new one gives way, and the other one waits for that.
    */
   #watchUpstream(isNew: boolean): void {
     const { config, client } = this.#options;
@@ -431,13 +432,13 @@ export class Pipeline {
 
   #followStand(): void {
     const { index, isMissing } = this.source.stand;
-    // Before its first answer it may have other news.
+    // The source may signal other news before it has told its first index.
     if (index > 0) {
       this.lag.committed(index, Math.floor(performance.now()));
       this.#catchUp.told(index, isMissing);
       this.#catchUp.confirmed(this.confirmed);
     }
-    // It may wait for where the source stands.
+    // The apply loop may be waiting for the source's position.
     this.#apply.wake();
   }
 
@@ -457,9 +458,9 @@ export class Pipeline {
   }
 
   #fail(error: SyncerError): void {
-    // From then on nothing that becomes of the source or of our seat there matters.
+    // After a promotion, errors of the source or of our seat no longer matter.
     if (this.#isPromoted && isOfSource(error.code)) return;
-    // What has come since may be of the other history: none of it goes there any more.
+    // Entries received since may belong to the other history: none of them may reach the destination.
     if (error.code === 'SOURCE_HISTORY_DIVERGED') this.destination.writer.stop();
     this.#end(error);
   }

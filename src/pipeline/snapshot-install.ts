@@ -37,7 +37,7 @@ export class SnapshotInstall {
     this.#progress = new BootstrapProgress(options.logger);
   }
 
-  /** Whether there is a snapshot that the state has not reached. */
+  /** True when there is a snapshot that the state has not reached. */
   get isDue(): boolean {
     const { pending, state } = this.#options;
     return (pending.find()?.position.index ?? 0) > state.confirmed.index;
@@ -53,14 +53,14 @@ export class SnapshotInstall {
     const snapshot = this.#choose();
     if (snapshot === undefined) return;
     const { index } = snapshot.position;
-    // What came before it is of no use any more; a newer one is installed after it.
+    // Older snapshots are of no use any more; a newer one is installed after this one.
     await pending.removeUpTo(index - 1);
     await this.bring(snapshot);
     await pending.removeUpTo(index);
     onInstalled(index);
   }
 
-  /** Makes a snapshot the state, of this process and of the destination. Errors as of `run`. */
+  /** Makes a snapshot the state, of this process and of the destination. Errors: those of `run`. */
   async bring(snapshot: PendingSnapshot): Promise<void> {
     const { state, writer } = this.#options;
     await this.#progress.during(async () => {
@@ -105,8 +105,8 @@ export class SnapshotInstall {
   }
 
   /**
-   * The destination compares what it holds with our state, which is at least as new as what it was being
-   * brought to: for one that was left half way, or held foreign keys.
+   * Compares the destination with our state, which is at least as new as any snapshot that it was being brought to. For a
+   * destination that was left half way, or held foreign keys.
    */
   async compareWithState(): Promise<void> {
     const { state, writer, former, logger } = this.#options;
@@ -123,7 +123,7 @@ export class SnapshotInstall {
     });
   }
 
-  /** The newest, unless the destination is on its way to an older one already. */
+  /** Picks the newest snapshot, unless the destination is already being brought to an older one. */
   #choose(): PendingSnapshot | undefined {
     const { pending, writer } = this.#options;
     const seeding = writer.checkpoint?.seeding;
@@ -186,9 +186,9 @@ export class SnapshotInstall {
   }
 
   /**
-   * Whether the destination holds what the confirmed state says. Entries without effects move the state
-   * and not the checkpoint; on the way to a snapshot the state may have gone ahead silently. Where part of the next
-   * entry is there, neither state tells which; before the first one, what is there is somebody else's.
+   * Returns true when the destination holds what the confirmed state says. Entries without effects move the state and not
+   * the checkpoint; on the way to a snapshot the state may have gone ahead silently. If part of the next entry is there,
+   * no state tells which part; before the first entry, all data there is somebody else's.
    */
   #isStateThere(): boolean {
     const { state, writer } = this.#options;

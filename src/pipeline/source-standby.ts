@@ -22,7 +22,7 @@ const LOOK_MS = 500;
 const LEVEL_MS = 3_000;
 /** A source that says nothing for so long is not heard: a quiet one is asked every 5 s. */
 const HEARD_MS = 12_000;
-/** After so long without anything new of what the source tells, the writer may not hear it. */
+/** When the destination lacks entries and has not moved for this long, the writer may have lost the source. */
 const DOUBT_MS = 5_000;
 
 export interface SourceStandbyOptions {
@@ -35,9 +35,9 @@ export interface SourceStandbyOptions {
 }
 
 /**
- * Stands by for a writer whose source every replica can follow for itself. The source tells what happens, the destination's
- * checkpoint how much of it the writer has brought there: so far our state goes. Whoever leads next goes on with the source as
- * it is followed here.
+ * Stands by for a writer whose source every replica can follow for itself. The source supplies the steps, and our state
+ * applies them only up to the destination's checkpoint. If this replica leads next, it goes on with the source as it is
+ * followed here.
  */
 export class SourceStandby implements Follower<KeptSource> {
   readonly #options: SourceStandbyOptions;
@@ -46,7 +46,7 @@ export class SourceStandby implements Follower<KeptSource> {
   #stream: SourceStream | undefined;
   #checkpoint: Checkpoint | undefined;
   #levelMs = Number.NEGATIVE_INFINITY;
-  /** When the destination went on last, or had all that the source has told. */
+  /** The last time that the destination's checkpoint moved, or had all steps that the source has sent. */
   #movedMs = performance.now();
   #failure: SyncerError | undefined;
   #running: Promise<void> = Promise.resolve();
@@ -128,7 +128,7 @@ export class SourceStandby implements Follower<KeptSource> {
     await source.unfollow();
   }
 
-  /** The source is still followed then. */
+  /** Stops standing by and returns the source, which is still being followed. */
   async stop(): Promise<KeptSource> {
     this.#abort.abort();
     await this.#running;
@@ -150,7 +150,7 @@ export class SourceStandby implements Follower<KeptSource> {
   async #look(signal: AbortSignal): Promise<void> {
     const { client, checkpointKey, source } = this.#options;
     const { checkpoint } = await readCheckpoint(client, checkpointKey);
-    // The first writer has not begun: what would be followed here may not be what it gets.
+    // Until the first writer has begun, the source followed here may not be the one that it gets.
     if (checkpoint === undefined || source.hasFailed) return;
     const before = this.#checkpoint?.index;
     this.#checkpoint = checkpointFor(checkpoint, source.kind) as Checkpoint;
@@ -164,7 +164,7 @@ export class SourceStandby implements Follower<KeptSource> {
     const { source } = this.#options;
     const stream = await source.follow(
       {
-        // It is not ours to end: whoever leads takes it over.
+        // A signal that never aborts: the source must outlive the standby, to be taken over when this replica leads.
         signal: new AbortController().signal,
         isStandingBy: () => true,
         isCaughtUp: () => false,
@@ -186,10 +186,10 @@ export class SourceStandby implements Follower<KeptSource> {
     const { kept } = this.#options.source;
     const { state, snapshots } = kept;
     const { index, seeding } = checkpoint;
-    // A destination that is being compared stands nowhere.
+    // A destination that is being compared has no defined position.
     if (seeding !== undefined) return;
     if (this.#install.isDue) {
-      // Steps before it may be missing, and the destination is not there yet.
+      // The destination has not reached the snapshot yet, and steps before the snapshot may be missing here.
       if ((snapshots.find()?.position.index ?? 0) > index) return;
       await state.confirmResolved();
       await this.#install.run();
@@ -214,7 +214,7 @@ export class SourceStandby implements Follower<KeptSource> {
     }
   }
 
-  /** A destination that is away is told of by whoever looks for the leader there. */
+  /** Stops following after a permanent error. An unreachable destination is reported by the leader election instead. */
   async #lookFailed(error: SyncerError): Promise<void> {
     const { code, message } = error;
     this.#options.logger.debug({ code, reason: message }, 'could not follow the destination');
@@ -227,7 +227,7 @@ export class SourceStandby implements Follower<KeptSource> {
     const { errors, logger } = this.#options;
     errors.note(error);
     logger.warn({ code: error.code, reason: error.message }, 'does not follow the source any more');
-    // The writer finds that out, too, and says so at the destination; or we do when we lead.
+    // The writer detects a diverged history too, and marks the destination; or we do when we lead.
     if (error.code !== 'SOURCE_HISTORY_DIVERGED') this.#failure = error;
   }
 }

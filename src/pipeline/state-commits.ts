@@ -1,8 +1,8 @@
 import type { State } from '../state/state.ts';
 
 /**
- * From one commit of the state to the next. Each costs two threads a turn and the disk an fsync; what is lost in a
- * crash is applied again, from the log and without a write to the destination.
+ * The least time between two commits of the state. Each costs two threads a turn and the disk an fsync; entries lost in a
+ * crash are applied again, from the log and without a write to the destination.
  */
 const SPACING_MS = 50;
 
@@ -19,13 +19,13 @@ export class StateCommits {
     this.#state = state;
   }
 
-  /** Resolves when the state has at least these. Errors: those of State.confirm. */
+  /** Resolves when the state has confirmed at least these indexes. Errors: those of State.confirm. */
   confirm(index: number, checkpointIndex: number): Promise<void> {
     this.#index = Math.max(this.#index, index);
     this.#checkpointIndex = Math.max(this.#checkpointIndex, checkpointIndex);
     if (this.#pending === undefined) {
       this.#pending = this.#turn().then(() => this.#commit());
-      // Whoever asked is told of a failure; here it only ends the waiting.
+      // The caller of `confirm` gets the failure; `idle` only waits.
       this.#last = this.#pending.catch(() => undefined);
     }
     return this.#pending;

@@ -9,16 +9,16 @@ import { type Finding, failed, ok, warning } from '../ops/finding.ts';
 import type { CertificateConfig } from '../status/certificate-watch.ts';
 import { filesInUse, type SecureServer } from '../status/certificate-watch.ts';
 
-/** When the certificates end that are shown and trusted on our side. Errors: TLS_FILES. */
+/** Checks the expiry of the certificates that our side shows and trusts. Errors: TLS_FILES. */
 export async function lookAtOwnEnds(config: CertificateConfig): Promise<readonly Finding[]> {
   const nowMs = Date.now();
   const ends = await endsOfFiles(filesInUse(config));
-  // That of the peer certificate is among its own findings then.
+  // An expired peer certificate is reported by its own check.
   const others = ends.filter(({ at, endMs }) => at !== config.peerCertFile || endMs > nowMs);
   return judge('our certificates', others, nowMs);
 }
 
-/** When those end that servers show. One that is not reached is for other checks to name. Errors: TLS_FILES. */
+/** Checks the expiry of the servers' certificates. Other checks report an unreachable server. Errors: TLS_FILES. */
 export async function lookAtServerEnds(
   side: 'source' | 'destination' | 'standby',
   servers: readonly SecureServer[],

@@ -25,7 +25,10 @@ import { type Limit, maxRequestBytes, maxTxnOps } from './limits.ts';
 /** Never written: its transaction's condition does not hold. */
 const NEVER_WRITTEN = '__etcd_syncer_preflight__' as ByteString;
 
-/** Alarms, a leader, and that it is not the source. Errors: those of refuseSource and the client. */
+/**
+ * Checks that the destination has no alarms, has a leader, and is not the source. Errors: those of refuseSource and the
+ * client.
+ */
 export async function lookAtHealth(
   config: DestinationConfig,
   client: EtcdClient,
@@ -62,8 +65,8 @@ async function statusOf(client: EtcdClient): Promise<pb.StatusResponse | undefin
 }
 
 /**
- * Whether we may write where we have to: a transaction with a put for each prefix, whose condition never holds. It
- * changes nothing, but the members judge it as any other.
+ * Checks that we may write where we have to, by a transaction with a put for each prefix whose condition never holds. It
+ * changes nothing, but the members check its permissions as for any other.
  */
 export async function lookAtDestRights(
   config: FilterConfig & DestinationConfig,
@@ -102,7 +105,10 @@ export async function lookAtDestRights(
   return warning(check, 'DEST_PERMISSION', text);
 }
 
-/** What the first start would meet. Errors: those of the client, DEST_CHECKPOINT_FORMAT, DEST_PROMOTED. */
+/**
+ * Checks the data that a start would find at the destination. Errors: those of the client, DEST_CHECKPOINT_FORMAT,
+ * DEST_PROMOTED.
+ */
 export async function lookAtContents(
   config: FilterConfig & DestinationConfig & ProgramConfig,
   client: EtcdClient,
@@ -134,7 +140,10 @@ export async function lookAtContents(
     : ok(check, `a checkpoint of this source at index ${formatCount(checkpoint.index)}`);
 }
 
-/** Whether clients may come there with revisions of the source. Errors: those of the destination's client. */
+/**
+ * Checks that the destination is safe for clients that hold revisions of the source. Errors: those of the destination's
+ * client.
+ */
 export async function lookAtRevisions(
   config: FilterConfig & DestinationConfig,
   source: EtcdClient | undefined,
@@ -188,10 +197,10 @@ function shown({ value, isExact }: Limit, format: (value: number) => string): st
 
 /** `etcd grpc-proxy` answers a keepalive that members refuse, too, but not before five seconds have gone by. */
 const ANSWER_MS = 4_000;
-/** Given to no lease by anybody, so that none is renewed. */
+/** An ID that no lease has, so that the trial keepalive renews none. */
 const NO_LEASE = 0x7e7c_d57a_6e5b_1001n;
 
-/** Whether keepalives get through to the members. Errors: those of the client when it can't log in. */
+/** Returns true when keepalives get through to the members. Errors: those of the client when it can't log in. */
 async function renewsLeases(client: Pick<EtcdClient, 'keepAlive'>): Promise<boolean> {
   const stream = await client.keepAlive();
   let timer: NodeJS.Timeout | undefined;
@@ -213,7 +222,7 @@ type Reader = Pick<EtcdClient, 'range'>;
 
 const CHECK = 'other etcd-syncers';
 
-/** Whether others write to the destination, or from there to the source. Errors: those of the clients. */
+/** Checks for other etcd-syncers that write to the destination, or from it to the source. Errors: those of the clients. */
 export async function lookAtOtherPairs(
   { checkpointPrefix, destIsClone }: Pick<DestinationConfig, 'checkpointPrefix' | 'destIsClone'>,
   source: Reader | undefined,
@@ -241,7 +250,7 @@ export async function lookAtOtherPairs(
   return [failed(CHECK, code, message)];
 }
 
-/** undefined: our user has no right to read at the source, which it takes none to follow. */
+/** undefined = our user may not read at the source; following it needs no such right. */
 async function writersIfAllowed(source: Reader, prefix: string): Promise<Writers | undefined> {
   try {
     return await readWriters(source, prefix);

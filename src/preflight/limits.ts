@@ -1,29 +1,29 @@
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { SyncerError } from '../ops/errors.ts';
 
-/** What gRPC gets on top of --max-request-bytes (etcd api/v3rpc/grpc.go grpcOverheadBytes). */
+/** Bytes that gRPC allows on top of --max-request-bytes (etcd api/v3rpc/grpc.go grpcOverheadBytes). */
 const OVERHEAD_BYTES = 512 * 1024;
 const MIB = 1024 * 1024;
-/** The first is over the limit of a server without flags. */
+/** Request sizes to try. The first is over the limit of a server with default flags. */
 const SIZES = [2.25 * MIB, 16 * MIB] as const;
 const MOST_OPS = 8_192;
-/** A member, or the front of a proxy, won't take it. */
+/** The refusal of a member, or of a proxy's front side, to receive a request. */
 const NOT_TAKEN = /received message larger than max \(\d+ vs\. (\d+)\)/;
-/** `etcd grpc-proxy` won't pass it on: its --max-send-bytes, to which nothing is added. */
+/** The refusal of `etcd grpc-proxy` to pass a request on. It names --max-send-bytes, without any overhead. */
 const NOT_PASSED_ON = /trying to send message larger than max \(\d+ vs\. (\d+)\)/;
-/** More than what a request has beside the bytes that are asked for. */
+/** An upper bound on a request's bytes beside its payload. */
 const ENVELOPE_BYTES = 1024;
 
-/** A limit that was found, or what it is at least. */
+/** A limit that was found exactly, or a lower bound on it. */
 export interface Limit {
   readonly value: number;
   readonly isExact: boolean;
 }
 
 /**
- * --max-request-bytes of the server in use, or what a proxy in front of it passes on if that is less. It is asked for by a
- * read that is absurdly long, which gRPC refuses with the limit before any of it is looked at. Below the limit it is refused
- * for it has no key: no server ever works on it, or writes it to its log as a slow request. Errors: those of the client.
+ * Finds --max-request-bytes of the server in use, or the limit of a proxy in front of it if that is less. It sends an
+ * oversized read, which gRPC refuses unread, naming the limit. Below the limit the read is refused for its empty key, so
+ * no server ever works on it or logs it as a slow request. Errors: those of the client.
  */
 export async function maxRequestBytes(client: EtcdClient): Promise<Limit> {
   for (const size of SIZES) {
@@ -33,7 +33,7 @@ export async function maxRequestBytes(client: EtcdClient): Promise<Limit> {
   return { value: (SIZES.at(-1) ?? 0) - OVERHEAD_BYTES, isExact: false };
 }
 
-/** undefined = so many bytes are taken. */
+/** Returns the limit that refuses a request of this size; undefined = the size is accepted. */
 async function limitBelow(client: EtcdClient, bytes: number): Promise<number | undefined> {
   const text = await refusalOf(client, bytes);
   const [, taken] = NOT_TAKEN.exec(text) ?? [];
@@ -44,7 +44,7 @@ async function limitBelow(client: EtcdClient, bytes: number): Promise<number | u
   return behind ?? Number(most) - (taken === undefined ? 0 : OVERHEAD_BYTES);
 }
 
-/** What a read of so many bytes is refused with. */
+/** Returns the error text with which a read of this size is refused. */
 async function refusalOf(client: EtcdClient, bytes: number): Promise<string> {
   try {
     await client.range({ key: new Uint8Array(0), range_end: new Uint8Array(bytes) });

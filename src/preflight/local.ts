@@ -14,17 +14,23 @@ import { percentilesOf } from '../verify/percentiles.ts';
 const SYNCS = 20;
 const ENOUGH_MS = 1_000;
 const BLOCK_BYTES = 8 * 1024;
-/** What etcd asks of a disk: p99 of fsync below 10 ms. Ours may be slower, as nobody waits for one entry. */
+/**
+ * The median fsync time that counts as slow. etcd wants p99 below 10 ms; our disk may be slower, as nobody waits for a
+ * single entry.
+ */
 const SLOW_MS = 100;
 
-/** Without their values, of which one may be a password. */
+/** Warns of environment variables that match no option. Their values are not shown: one may be a password. */
 export function lookAtEnvironment(environment: NodeJS.ProcessEnv): readonly Finding[] {
   const names = unknownVariables(environment).join(', ');
   if (names === '') return [];
   return [{ check: 'environment', state: 'warning', text: `there is no option for ${names}` }];
 }
 
-/** Who may ask the running etcd-syncer for a cut-over: to find out that nobody may is too late when the source is dead. */
+/**
+ * Checks that an operator can ask the running etcd-syncer for a cut-over: when the source is dead it is too late to find
+ * out.
+ */
 export function lookAtOperators({
   httpTokenFile,
   httpClientCaFile,
@@ -35,7 +41,7 @@ export function lookAtOperators({
   return [notice('operators', 'HTTP_FORBIDDEN', text)];
 }
 
-/** Whether `run` could have its HTTP port. Errors: HTTP_LISTEN. */
+/** Checks that `run` could listen on its HTTP port. Errors: HTTP_LISTEN. */
 export async function lookAtHttpPort({
   httpListen: listen,
 }: HttpConfig): Promise<readonly Finding[]> {
@@ -77,7 +83,7 @@ export async function lookAtSnapshotSpace(
   return free < 2 * bytes ? warning(check, 'DISK_SPACE', text) : ok(check, text);
 }
 
-/** The directory, or the first above it that is there. */
+/** Runs `work` on the directory, or on its nearest ancestor that exists. */
 async function nearestThere<T>(dir: string, work: (dir: string) => Promise<T>): Promise<T> {
   try {
     return await work(dir);
@@ -95,7 +101,7 @@ async function lookAtSpace(dir: string, logMaxSize: number): Promise<Finding> {
 
 async function lookAtSync(dir: string): Promise<Finding> {
   const path = join(dir, `.etcd-syncer-preflight-${process.pid}`);
-  // One that was killed may have left it.
+  // A killed process may have left the file behind.
   await rm(path, { force: true });
   const file = await open(path, 'wx', 0o600);
   const durations: number[] = [];

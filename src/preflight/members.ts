@@ -14,11 +14,11 @@ const SKEW_SECONDS = 3;
 interface Answer {
   readonly url: string;
   readonly version: string;
-  /** Its clock minus ours; undefined when it does not tell. */
+  /** The member's clock minus ours; undefined when it does not tell its time. */
   readonly skewSeconds: number | undefined;
 }
 
-/** Versions and clocks of a cluster, by /version of each URL: reachable at all is the first thing that it tells. */
+/** Checks that a cluster's members are reachable, and their versions and clocks, by /version of each URL. */
 export async function lookAtMembers(
   side: 'source' | 'destination' | 'standby',
   urls: readonly string[],
@@ -88,7 +88,7 @@ function versions(side: string, answers: readonly Answer[]): Finding {
   return failed(`${side} members`, 'SOURCE_UNSUPPORTED_VERSION', text);
 }
 
-/** Whether an upgrade of the source would fail beside our seat. */
+/** Warns when an upgrade of the source would fail while our seat is there. */
 function lookAtPatches(found: readonly string[]): readonly Finding[] {
   const needed = patchFirst(found);
   return needed === undefined ? [] : [warning('source upgrade', needed.code, needed.message)];
@@ -108,7 +108,7 @@ function clocks(side: string, answers: readonly Answer[]): Finding {
   return warning(check, 'CLOCK_SKEW', `${worst.url} is ${Math.round(off)} s ${way} us`);
 }
 
-/** Whether clients use the v2 API, whose keys stay behind. Errors: CONFIG_FILE, those of TlsSource. */
+/** Warns when the source has keys of the v2 API, which are not replicated. Errors: CONFIG_FILE, those of TlsSource. */
 export async function lookAtV2Keys(
   config: SourceConfig,
   logger: Logger,

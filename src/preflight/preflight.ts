@@ -21,7 +21,8 @@ import { lookAtMembers } from './members.ts';
 import { lookAtStandby } from './raft/look-at-standby.ts';
 
 /*
- * Room `preflight`: looks at all that a start depends on, and changes nothing. What is of one kind of source is in a folder of its name.
+ * Room `preflight`: checks all that a start depends on, and changes nothing. Checks for one kind of source are in a
+ * folder of that name.
  */
 
 interface PreflightOptions extends LookAtSourceOptions {
@@ -37,7 +38,7 @@ export async function* preflight(options: PreflightOptions): AsyncGenerator<Find
   yield* lookAtEnvironment(environment);
   yield* await look('disk', () => lookAtDisk(config));
   yield* lookAtOperators(config);
-  // `run` has it by the time that it looks at all this.
+  // `run` already holds the port when it runs these checks.
   if (options.withInbound) yield* await look('http port', () => lookAtHttpPort(config));
   yield* await look('our certificates', () => lookAtOwnEnds(config));
   const identity = yield* options.lookAtSource(options);
@@ -54,7 +55,7 @@ export async function* preflight(options: PreflightOptions): AsyncGenerator<Find
     destination.close();
     destTls.close();
   };
-  // What is under way fails at once then.
+  // Closing the clients makes requests under way fail at once.
   signal.addEventListener('abort', close);
   try {
     if (!signal.aborted) yield* lookAtDestination(options, source, destination, destTls, identity);
@@ -105,7 +106,7 @@ async function* lookAtDestination(
   yield* await look('limits', () => lookAtLimits(config, source, destination));
 }
 
-/** undefined = it does not answer that either. */
+/** Asks for the version over gRPC; undefined = the destination does not answer that either. */
 async function versionByGrpc(destination: EtcdClient): Promise<string | undefined> {
   try {
     return (await destination.status()).version;

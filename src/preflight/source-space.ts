@@ -6,11 +6,11 @@ import type { DatabaseSize, DatabaseSizes } from '../source/database-sizes.ts';
 import { assumedQuota, BYTES_PER_WRITE, limitOf } from '../source/judge-transfer.ts';
 
 const CHECK = 'source space';
-/** Over which writes are counted. */
+/** The time over which writes are counted. */
 const MEASURE_MS = 1_000;
-/** Links between sites have at least so much. */
+/** The least bandwidth expected of a link between sites, in bytes a second. */
 const SLOW_LINK_BYTES = 10_000_000 / 8;
-/** As much of the quota as that in use leaves no room for a snapshot's transfer. */
+/** With this share of the quota in use, there is no room for the writes during a snapshot's transfer. */
 const NEARLY_FULL = 0.85;
 
 /** How large the members' databases are; the largest tells how large a snapshot is. */
@@ -22,7 +22,7 @@ export async function readSizes(
   return found.toSorted((a, b) => b.usedBytes - a.usedBytes);
 }
 
-/** Whether the members have room to send their snapshot while clients write. Errors: the signal's reason. */
+/** Checks that the members have room to send their snapshot while clients write. Errors: the signal's reason. */
 export async function lookAtSourceSpace(
   sizes: Pick<DatabaseSizes, 'read'>,
   members: readonly Member[],
@@ -53,7 +53,7 @@ export function judgeSpace(
   if (quota === Number.POSITIVE_INFINITY) return ok(CHECK, `${taken}, and has no quota`);
   const assumed = quotaBytes === undefined ? ', which is assumed: no member tells its quota' : '';
   const room = Math.max(0, limitOf(fullest) - usedBytes);
-  // An idle source may be written to as soon as it sends.
+  // Assume at least one write a second: an idle source may be written to while it sends a snapshot.
   const seconds = room / (Math.max(1, writes) * BYTES_PER_WRITE);
   const needed = bytes / Math.max(seconds, 0.001);
   const link = `${((8 * needed) / 1e6).toPrecision(2)} Mbit/s`;

@@ -6,19 +6,19 @@ import { SyncerError } from '../ops/errors.ts';
 import { Writer } from '../wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeVersionCompare } from '../wire/txn-encode.ts';
 
-/** Writes under way at once, enough to share the server's fsyncs, and their bytes. */
+/** Limits on concurrent writes and on their bytes; enough to share the server's fsyncs. */
 const IN_FLIGHT = 128;
 const BYTES_IN_FLIGHT = 1024 * 1024;
 const TRIAL_MS = 500;
-/** Sent between two compactions: the destination keeps each write until then, and its room has an end. */
+/** Bytes sent between two compactions: the destination keeps each write until then, and its space is limited. */
 const KEPT_BYTES = 16 * 1024 * 1024;
 
 interface BumpOptions {
   readonly client: Pick<EtcdClient, 'txn' | 'range' | 'deleteRange' | 'compact'>;
   readonly checkpointKey: ByteString;
-  /** Our user has the right to. */
+  /** True when our user has the right to compact. */
   readonly mayCompact: boolean;
-  /** Told how many revisions are written, and of how many. */
+  /** Called with the number of revisions written so far, and the total. */
   readonly onProgress: (done: number, total: number) => void;
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
   readonly signal: AbortSignal;
@@ -32,7 +32,7 @@ export class RevisionBump {
   readonly #options: BumpOptions;
   readonly #scratchKey: ByteString;
   #revision = 0;
-  /** Where the last call of `raise` began, and what it was to get above. */
+  /** The revision at which the last call of `raise` began, and the revision that it had to exceed. */
   #from = 0;
   #target = 0;
 
@@ -47,9 +47,9 @@ export class RevisionBump {
   }
 
   /**
-   * How many revisions a second can be written, found out with as many transactions as are to come, or those of half a second.
-   * They go the whole way through the destination's log and write nothing. Errors: permanent ones of the client; the signal's
-   * reason.
+   * Measures how many revisions a second can be written, by sending `count` transactions or as many as fit into half a
+   * second. They pass through the destination's raft log but write nothing. Errors: permanent ones of the client; the
+   * signal's reason.
    */
   async measure(count: number): Promise<number> {
     const writer = new Writer(256);
@@ -99,7 +99,7 @@ export class RevisionBump {
     this.#revision = Math.max(this.#revision, toNumber(header?.revision));
   }
 
-  /** Drops what the destination keeps of all that was written before. */
+  /** Compacts the destination up to its current revision. */
   async compact(): Promise<void> {
     const { client, checkpointKey, retry } = this.#options;
     const { header } = await retry('ask for the revision', () =>
@@ -116,13 +116,13 @@ export class RevisionBump {
       try {
         await client.compact(toLong(BigInt(this.#revision)));
       } catch (error) {
-        // A run before this one came so far.
+        // An earlier run has already compacted this far.
         if (!isEtcdError(error, 'has been compacted')) throw error;
       }
     });
   }
 
-  /** Returns the write that raises it by one. */
+  /** Reads the current revision, and returns the guarded transaction that raises it by one. */
   async #begin(): Promise<Uint8Array> {
     const { client, checkpointKey, retry } = this.#options;
     const { kvs, header } = await retry('read the checkpoint', () =>
@@ -156,7 +156,7 @@ export class RevisionBump {
     );
   }
 
-  /** Does what sends a request again and again, many times at once, for as long as it is wanted. */
+  /** Runs `work`, which sends `request`, repeatedly and concurrently for as long as `isWanted` returns true. */
   async #atOnce(
     request: Uint8Array,
     isWanted: () => boolean,

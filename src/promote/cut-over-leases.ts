@@ -21,12 +21,12 @@ import type { PromotionRequest } from './types.ts';
 /** Share of a lease's TTL that may have gone by since its last keepalive, at the most. */
 const FRESH_SHARE = 2 / 3;
 const FRESH_SECONDS = 10;
-/** For so long no lease is kept alive before clients are let in, at the most. */
+/** The longest time without our keepalives before clients are let in; after it all leases are renewed again. */
 const MAX_SILENT_MS = 10_000;
 /** Leases that get their last keepalive right before clients are let in, those with the shortest TTL: a second's work. */
 const LAST_KEEPALIVES = 10_000;
 
-/** Told a lease and its TTL at the source. */
+/** Decides whether a lease needs renewing, given its ID and its TTL at the source. */
 type IsDue = (id: bigint, ttl: number) => boolean;
 
 interface CutOverLeasesOptions {
@@ -37,15 +37,15 @@ interface CutOverLeasesOptions {
   /** --lease-grace. */
   readonly graceSeconds: number;
   readonly logger: Logger;
-  /** Repeats what a destination that is down may do later. */
+  /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
   readonly signal: AbortSignal;
 }
 
 /**
- * The leases from the mark until clients are let in: they must not run out, and then nobody may keep them alive for a
- * moment, so that refreshes of clients can be told from ours. Errors of all calls: permanent ones of the client; the signal's
- * reason.
+ * Looks after leases from the promotion mark until clients are let in. They must not expire, and at the end our
+ * keepalives must pause, so that refreshes by clients can be told from ours. Errors of all calls: permanent ones of the
+ * client; the signal's reason.
  */
 export class CutOverLeases {
   readonly #options: CutOverLeasesOptions;
@@ -68,17 +68,17 @@ export class CutOverLeases {
     });
   }
 
-  /** Leases that have the TTL that they had at the source, and that in seconds. */
+  /** Leases that have their source TTL again: ID to TTL in seconds. */
   get own(): ReadonlyMap<bigint, number> {
     return this.#lifetimes.own;
   }
 
-  /** Deletes what is left of that at the destination, once clients are there. */
+  /** Deletes the notes that OwnLifetimes has left at the destination. Call it once clients are let in. */
   async clear(): Promise<void> {
     await this.#lifetimes.clear();
   }
 
-  /** Keeps those alive that nobody has kept alive since a crash, before anything that takes long. */
+  /** Renews the leases that nobody has kept alive since a crash. Call it before anything that takes long. */
   async renewUnseen(): Promise<void> {
     const { leases } = this.#options.replication.destination;
     await this.#lifetimes.finish();
@@ -97,19 +97,19 @@ export class CutOverLeases {
     logger.info({ leases, raised: raised.length, seconds }, 'leases have their own lifetimes');
   }
 
-  /** Renews what may have less left than its TTL and the grace; from then on none is kept alive. */
+  /** Renews the leases that may have less time left than their TTL plus the grace, then stops all our keepalives. */
   async fallSilent(): Promise<void> {
     const { replication, graceSeconds } = this.#options;
     const { leases } = replication.destination;
     await this.#fallSilent((id, ttl) => {
-      // Those have their last keepalive after it.
+      // Leases with their own TTL get their last keepalive after the quiet time.
       if (this.own.has(id)) return false;
       const isFading = ttl + graceSeconds + FRESH_SECONDS > leases.ttlOf(id, ttl) * FRESH_SHARE;
       return isFading || leases.isUnseen(id);
     });
   }
 
-  /** Once more for all, when the destination was away from us for so long that they may run out before a client comes. */
+  /** Renews all leases again if the destination was unreachable for so long that they may expire before clients come. */
   async renewIfSilentForLong(): Promise<void> {
     if (performance.now() - this.#silentSinceMs <= MAX_SILENT_MS) return;
     await this.#fallSilent(() => true);
@@ -127,7 +127,7 @@ export class CutOverLeases {
       for (const [id] of raised) leases.forget(id);
       await pause(QUIET_MS, signal);
     }
-    // Those with a TTL of their own end by it, whoever has refreshed them: their time begins as late as can be.
+    // A lease with its own TTL expires by itself, whoever refreshed it last: start its time as late as possible.
     const last = [...this.own].toSorted(([, a], [, b]) => a - b).slice(0, LAST_KEEPALIVES);
     for (const [id, ttl] of this.own) if (!leases.has(id)) leases.hold(id, ttl);
     const ids = last.map(([id]) => id);
@@ -135,7 +135,7 @@ export class CutOverLeases {
     leases.pause();
   }
 
-  /** Renews those that are due, after which all are kept alive. Those that had run out come back. */
+  /** Renews the leases that are due and brings back expired ones. Afterwards all leases are being kept alive. */
   async #renew(isDue: IsDue): Promise<void> {
     const { replication, config, logger, retry, signal } = this.#options;
     const { leases } = replication.destination;
@@ -155,7 +155,7 @@ export class CutOverLeases {
     const { filter } = replication.destination;
     const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
     await bringBackLeases(lost, { ...replication.destination, limits, state, logger, retry });
-    // That may have taken minutes.
+    // Bringing them back may have taken minutes.
     await leases.renew(due, signal);
   }
 }
@@ -167,7 +167,10 @@ export function raisedLeases({ storage, destination }: CutOverPipeline): [bigint
   );
 }
 
-/** How many leases the destination itself ends before --lease-grace is over. Those that are made anew are kept alive for it. */
+/**
+ * Counts the leases that expire at the destination before --lease-grace is over. Leases that are granted anew don't
+ * count: they are kept alive through the grace.
+ */
 export function leasesCutShort(
   { storage, destination }: CutOverPipeline,
   { leaseGrace, leaseLimit }: PromotionRequest,
@@ -189,10 +192,10 @@ interface LostLeasesOptions {
   readonly leases: Pick<LeaseKeeper, 'grant'>;
   readonly filter: KeyFilter;
   readonly limits: TxnLimits;
-  /** May be older than what the destination stands at. */
+  /** The local state, which may be older than the destination. */
   readonly state: ConfirmedState;
   readonly logger: Logger;
-  /** Repeats what a destination that is down may do later. */
+  /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
 }
 
@@ -231,7 +234,7 @@ async function isDone(client: Pick<EtcdClient, 'txn'>, request: Uint8Array): Pro
   try {
     return (await client.txn(request)).succeeded === true;
   } catch (error) {
-    // So short that it has ended once more: it is looked at again before clients are let in.
+    // The lease is so short that it has expired again; it is checked once more before clients are let in.
     if (isEtcdError(error, 'requested lease not found')) return false;
     throw error;
   }

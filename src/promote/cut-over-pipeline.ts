@@ -3,7 +3,7 @@ import type { ByteString } from '../model/bytes.ts';
 import type { Destination } from '../pipeline/destination.ts';
 import type { End, GivenUp } from '../source/source.ts';
 
-/** What is promoted: a running replication, or what one that ended has left on the disk. */
+/** The replication to promote: a running one, or the data that a stopped one has left on disk. */
 export interface CutOverPipeline {
   readonly storage: Pick<KeptState, 'state'>;
   readonly destination: Destination;
@@ -13,13 +13,13 @@ export interface CutOverPipeline {
   readonly committed: number;
   /** Last index that the source is known to have committed, whether or not it has come. */
   readonly sourceCommitted: number;
-  /** The destination has what was confirmed before the start, with its leases. */
+  /** True once the destination has everything that was confirmed before the start, including leases. */
   readonly isReady: boolean;
-  /** The destination has all that came of the source: what is missing has to come from there. */
+  /** True when the destination has all that was received: anything missing must still come from the source. */
   readonly isDrained: boolean;
-  /** Entries so far with which clients changed keys; the end of a lease is none. */
+  /** Number of entries so far in which clients changed keys; the end of a lease does not count. */
   readonly writes: number;
-  /** A key of each of the newest of them, of three at the most. */
+  /** Returns one key from each of the newest `count` writes; three keys at most. */
   writtenKeys(count: number): readonly ByteString[];
   /** Milliseconds since anything was heard of the source; undefined = not known. */
   readonly silentMs: number | undefined;
@@ -35,7 +35,7 @@ export interface CutOverPipeline {
   freeze(): Promise<void>;
   /** The destination is promoted: the end of the seat is no failure any more. */
   promoted(): void;
-  /** See SourceStream. */
+  /** See SourceStream.giveUp. */
   giveUp(end: End, signal: AbortSignal): Promise<GivenUp>;
   /** Entries received behind `index` with which clients wrote to the source; undefined = not known. */
   writesAfter(index: number): Promise<number | undefined>;

@@ -38,7 +38,7 @@ interface CutOverQueueOptions {
 /** Cluster ID for a promotion that ends before it asks anything of a source. */
 const NO_CLUSTER = 0n;
 
-/** The request that finishes a marked promotion: what was asked for stands in the mark. */
+/** The request that finishes a marked promotion; the options of the original request are stored in the mark. */
 const FINISH: PromotionRequest = {
   dryRun: false,
   acceptLoss: true,
@@ -52,9 +52,9 @@ const FINISH: PromotionRequest = {
 const SOURCE_NOT_REACHED =
   'the source was not reached yet; if it is dead, run this with --accept-loss';
 
-/** How far the promotion is that was asked for last. */
+/** The stage of the most recently requested promotion. */
 type Stage =
-  /** For a replication that writes, or for the end of the search for a seat. */
+  /** Waiting for a replication that writes, or for the end of the search for a seat. */
   | { readonly kind: 'waiting'; readonly request: PromotionRequest }
   | { readonly kind: 'begun'; readonly promotion: CutOver };
 
@@ -62,7 +62,7 @@ type Stage =
 export class CutOverQueue {
   readonly #options: CutOverQueueOptions;
   #stage: Stage | undefined;
-  /** Aborted when the one that waits goes on without a seat. */
+  /** Aborted when the waiting promotion goes on without a seat. */
   #search = new AbortController();
   /** This process is `etcd-syncer promote`, not `run`, which goes on after a promotion that came to nothing. */
   #isPromoteCommand = false;
@@ -80,21 +80,21 @@ export class CutOverQueue {
     return this.#promotion?.phase;
   }
 
-  /** Clients may come: what is left are leases. */
+  /** True once clients may come; only leases remain to be settled. */
   get isOpen(): boolean {
     return this.#promotion?.isOpen ?? false;
   }
 
   /**
-   * Begins one, or joins the one under way that was asked for in the same way. Returns at once. Errors: PROMOTE_UNDER_WAY,
-   * PROMOTE_STANDBY; unless loss is accepted, PROMOTE_SOURCE_SILENT while there is no seat, and DEST_UNREACHABLE while
-   * nothing can be written.
+   * Begins a promotion, or joins the one under way if it has the same options. Returns at once. Errors:
+   * PROMOTE_UNDER_WAY, PROMOTE_STANDBY; unless loss is accepted, PROMOTE_SOURCE_SILENT while there is no seat, and
+   * DEST_UNREACHABLE while nothing can be written.
    */
   begin(request: PromotionRequest): PromotionStatus | undefined {
     const { pipeline, ha } = this.#options;
     if (this.#isUnderWay(request)) return this.status;
     const status = ha();
-    // Nobody writes then until a promotion, or something else, is asked for: any replica will do.
+    // While replicas are halted, none writes until an operator steps in, so any of them may promote.
     const mayLead = request.acceptLoss && status?.halted !== undefined;
     if (status !== undefined && status.role !== 'writer' && !mayLead) {
       throw new SyncerError('PROMOTE_STANDBY', `this replica stands by; ${writerOf(status)}`);
@@ -105,7 +105,7 @@ export class CutOverQueue {
       return this.status;
     }
     if (!request.acceptLoss) {
-      // With a seat it is the destination that is waited for: to accept a loss would be no help.
+      // With a seat, we are waiting for the destination: accepting loss would not help.
       throw current?.ending.aborted === false
         ? new SyncerError('DEST_UNREACHABLE', 'the destination took no write of ours yet')
         : new SyncerError('PROMOTE_SOURCE_SILENT', SOURCE_NOT_REACHED);
@@ -116,20 +116,20 @@ export class CutOverQueue {
   }
 
   /**
-   * Calls off what was asked for in this way, unless the destination is being marked, and waits for its end. Returns how it
-   * stands then; undefined = nothing was asked for. Errors: PROMOTE_UNDER_WAY when it was asked for in another way.
+   * Calls off the promotion with these options, unless the destination is being marked, and waits for its end. Returns
+   * its status; undefined = none was requested. Errors: PROMOTE_UNDER_WAY when it has other options.
    */
   async callOff(request: PromotionRequest): Promise<PromotionStatus | undefined> {
     const under = this.#request;
     if (under === undefined) return undefined;
-    // One that is left over was asked for before, in whatever way.
+    // A left-over promotion was requested earlier, with whatever options.
     if (under !== FINISH) refuseOther(under, request);
     const promotion = this.#promotion ?? this.#new(under, NO_CLUSTER);
     if (promotion.callOff()) await this.#ended;
     return promotion.status;
   }
 
-  /** As soon as there is a seat; after a while without one. */
+  /** Queues the request of a `promote` process. It begins once there is a seat, or after a while without one. */
   beginAtStart(request: PromotionRequest): void {
     this.#stage = { kind: 'waiting', request };
     this.#isPromoteCommand = true;
@@ -137,8 +137,8 @@ export class CutOverQueue {
   }
 
   /**
-   * Runs what needs a seat: what finds the source, takes the seat, or replicates on it. While a promotion waits for that,
-   * it gets little time. Errors: those of `work`, whose signal is aborted then, or with `until`.
+   * Runs `work`, which finds the source, takes the seat, or replicates. While a promotion waits for a seat, `work` has a
+   * short time limit. Errors: those of `work`, whose signal is aborted at that limit, or with `until`.
    */
   async limitSeatSearch<T>(
     until: AbortSignal,
@@ -153,7 +153,7 @@ export class CutOverQueue {
     }
   }
 
-  /** Another replica may lead by now: what was asked of us, and has not begun, is for that one to do. */
+  /** Fails a promotion that has not begun: another replica may lead by now, and has to be asked instead. */
   onDeposed(): void {
     if (this.#stage?.kind !== 'waiting' || this.#isPromoteCommand) return;
     const text = 'this replica has lost the leadership: ask the one that writes';
@@ -161,26 +161,26 @@ export class CutOverQueue {
     promotion.failed(new SyncerError('PROMOTE_STANDBY', text));
   }
 
-  /** One waits for a seat, or for the end of the search for one. */
+  /** True while a promotion waits for a seat, or for the end of the search for one. */
   get awaitsSeat(): boolean {
     return this.#stage?.kind === 'waiting';
   }
 
-  /** Whether we do what another process has left to do of a promotion. */
+  /** True when this process should finish a promotion that another process left unfinished. */
   get finishesPromotion(): boolean {
     return this.#options.config.afterPromote || this.awaitsSeat;
   }
 
-  /** A replication writes from now on. */
+  /** Begins the waiting promotion, if any, now that a replication writes. */
   onWriting(pipeline: Pipeline): void {
     if (this.#stage?.kind !== 'waiting') return;
-    // Who runs `promote` by itself sits before it, and knows how the source is.
+    // An operator who runs a standalone `promote` is watching, and knows the state of the source.
     this.#runWith(this.#stage.request, pipeline, !this.#isPromoteCommand);
   }
 
   /**
-   * Begins what is to be promoted without a seat, or without the source, after the error that ended the search for one;
-   * undefined = nothing is.
+   * Creates the promotion that is due without a seat, or without the source, after `error` ended the search for a seat;
+   * undefined = none is due.
    */
   beginWithoutSeat(error: unknown, clusterId: bigint): CutOver | undefined {
     const { code, message } = toSyncerError(error);
@@ -194,29 +194,29 @@ export class CutOverQueue {
   }
 
   /**
-   * Whether a replication, or the search for a seat, has ended for a promotion that came to nothing: it begins anew then.
+   * Returns true when a failed promotion has ended the replication or the search for a seat, which then starts again.
    */
   shouldSeekSeatAgain(error: unknown): boolean {
     const isOfPromotion = ERROR_CODES[toSyncerError(error).code].about === 'promotion';
     return isOfPromotion && !this.awaitsSeat && !this.#isPromoteCommand;
   }
 
-  /** Whether a data directory of a former history may be emptied: `promote` has nothing else to go on with. */
+  /** True when a data directory of an earlier history may be emptied. Never for `promote`, which has no other data. */
   get mayBeginAnew(): boolean {
     return !this.#isPromoteCommand;
   }
 
   /**
-   * For a data directory that is of no source. A process that only promotes would take the seat of the etcd-syncer that
-   * runs on another host, and the checkpoint. Errors: DATA_DIR.
+   * Refuses a standalone `promote` whose data directory belongs to no source: it would take over the seat and the
+   * checkpoint of the etcd-syncer that runs on another host. Errors: DATA_DIR.
    */
   refuseEmptyDataDir(): void {
     if (this.#isPromoteCommand) throw this.#emptyDataDir('no etcd-syncer runs at --http-url');
   }
 
   /**
-   * The error that ended the search for a seat, of a data directory that is of no source: a promotion has nothing to
-   * go on with.
+   * Turns the error that ended a promotion's search for a seat into DATA_DIR: the data directory belongs to no source, so
+   * there is nothing to promote. Returns other errors unchanged.
    */
   explainEmptyDataDir(error: unknown): unknown {
     if (!this.awaitsSeat || !this.#search.signal.aborted) return error;
@@ -229,23 +229,23 @@ export class CutOverQueue {
     return await promoteOffline(promotion, { ...this.#options, ...without, isPromoteCommand });
   }
 
-  /** Gives leases their true lifetimes, and is done. Errors: as of CutOver.settle. */
+  /** Gives leases their true lifetimes, then waits to be stopped. Errors: those of CutOver.settle. */
   async settle(state: State, client: EtcdClient, signal: AbortSignal): Promise<void> {
     await this.#promotion?.settle(state, client, signal);
     await this.waitForStop(signal);
   }
 
-  /** After a promotion: a process that ended by itself would be started again in vain. */
+  /** Waits for the signal after a promotion: a process that exited by itself would be restarted in vain. */
   async waitForStop(signal: AbortSignal): Promise<void> {
     const { logger } = this.#options;
-    // A `promote` that works by itself ends now, and a dry run has promoted nothing.
+    // A standalone `promote` exits now, and a dry run has promoted nothing.
     if (!this.#isPromoteCommand)
       logger.info('the promotion is done: stop this process when you like');
     if (signal.aborted) return;
     await new Promise<void>(resolve => signal.addEventListener('abort', () => resolve()));
   }
 
-  /** Nothing of it may be under way when the parts are closed. */
+  /** Waits for the running promotion to end; none may be running when the parts are closed. */
   async idle(): Promise<void> {
     await this.#ended;
   }
@@ -264,23 +264,23 @@ export class CutOverQueue {
     return new SyncerError('DATA_DIR', text, {}, { cause });
   }
 
-  /** Whether what is asked for is under way; a dry run stands in nobody's way. Errors: PROMOTE_UNDER_WAY. */
+  /** Returns true when this promotion is already under way; a dry run blocks nothing. Errors: PROMOTE_UNDER_WAY. */
   #isUnderWay(request: PromotionRequest): boolean {
     const under = this.#request;
     if (under === undefined || under.dryRun) return false;
-    // What is left to do was asked for before the mark.
+    // The remaining steps follow the request from before the mark, whatever is asked now.
     if (this.#promotion?.isMarked === true) return true;
     if (this.#promotion?.hasEnded === true) return false;
     if (under !== FINISH) refuseOther(under, request);
     return true;
   }
 
-  /** What is to be promoted when the search for a seat has ended with this; undefined = nothing. */
+  /** Returns the request to run after the search for a seat has ended with `code`; undefined = none. */
   #dueWithoutSeat(code: ErrorCode): PromotionRequest | undefined {
     if (this.#stage?.kind !== 'waiting') {
       return code === 'DEST_PROMOTED' && this.#options.config.afterPromote ? FINISH : undefined;
     }
-    // What is only reported leads to another seat.
+    // An error that is only reported leads to another seat.
     const isWithoutSource = isOfSource(code) && ERROR_CODES[code].effect !== 'reported';
     const isDue = this.#search.signal.aborted || isWithoutSource || code === 'DEST_PROMOTED';
     return isDue ? this.#stage.request : undefined;
@@ -298,7 +298,7 @@ export class CutOverQueue {
     this.#search.abort(new SyncerError('PROMOTE_SOURCE_SILENT', reason));
   }
 
-  /** Nothing waits any more from here on. */
+  /** Creates the promotion and makes it the current stage, so that no request is waiting any more. */
   #new(
     request: PromotionRequest,
     clusterId: bigint,
@@ -338,7 +338,7 @@ export class CutOverQueue {
       this.#options.errors.report(error);
       // A dry run has ended nothing: another promotion may be under way.
       if (promotion.request.dryRun) return;
-      // What is left to do can't be resumed by a replication that has ended.
+      // A replication that has ended can't resume the remaining steps.
       if (promotion.isMarked || pipeline.isFrozen) pipeline.abandon(error);
     }
   }

@@ -9,10 +9,10 @@ import { type FreshRevisionsOptions, refreshRevisions, staleKeys } from './fresh
 import { isLittle } from './revisions.ts';
 import type { Rates, RevisionWork } from './types.ts';
 
-/** Keys that are written once more in the time of a revision: they share requests. */
+/** Number of keys that can be rewritten in the time that one revision takes: they share requests. */
 const KEYS_PER_REVISION = 10;
 
-/** Told how much is done, and of how much. */
+/** Called with the amount done so far, and the total. */
 export type OnProgress = (done: number, total: number) => void;
 
 interface CutOverRevisionsOptions {
@@ -22,14 +22,14 @@ interface CutOverRevisionsOptions {
   readonly checkpointKey: ByteString;
   readonly mayCompact: boolean;
   readonly onProgress: OnProgress;
-  /** Repeats what a destination that is down may do later. */
+  /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
   readonly signal: AbortSignal;
 }
 
 /**
- * The destination's revisions, for clients that come with those of the source: none is given out twice. Errors of all calls:
- * permanent ones of the client, DEST_CHECKPOINT_LOST; the signal's reason.
+ * Prepares the destination's revisions for clients that hold revisions of the source, so that none is given out twice.
+ * Errors of all calls: permanent ones of the client, DEST_CHECKPOINT_LOST; the signal's reason.
  */
 export class CutOverRevisions {
   readonly #options: CutOverRevisionsOptions;
@@ -41,22 +41,22 @@ export class CutOverRevisions {
     this.#bump = new RevisionBump({ ...options, client });
   }
 
-  /** How fast the destination is, found out with so many requests at the most. Writes nothing. */
+  /** Measures the destination's write rates with at most this many requests. Writes nothing. */
   async measure(requests: number): Promise<Rates> {
     const revisions = await this.#bump.measure(requests);
     return { revisions, keys: KEYS_PER_REVISION * revisions };
   }
 
   /**
-   * What it takes that no revision up to `target` is one of the destination. Writes nothing.
+   * Estimates the work needed so that the destination uses no revision up to `target`. Writes nothing.
    *
-   * @param limitSeconds keys that take longer are not looked at one by one
+   * @param limitSeconds if rewriting all keys would take longer, they are only counted, not examined one by one
    */
   async look(target: number, limitSeconds: number): Promise<RevisionWork> {
     const { created, revision } = await this.#readCheckpoint();
     const revisions = Math.max(0, target + 1 - revision);
     const isPastKept = revisions === 0 && (await this.#hasRevision(target + 1));
-    // What was there before the checkpoint was equal to the source's, and all else came later.
+    // Keys older than the checkpoint key were equal to the source's, and all others have later revisions.
     if (created > target) return { revisions, keys: 0, isPastKept, rates: undefined };
     const keys = await this.#countKeys();
     const rates = isLittle({ revisions, keys }) ? undefined : await this.measure(revisions + keys);
@@ -67,18 +67,18 @@ export class CutOverRevisions {
     return { revisions, keys: stale, isPastKept, rates };
   }
 
-  /** Whether so many revisions more are written in that time. */
+  /** Returns true when this many further revisions can be written within `seconds`. */
   async isWithin(revisions: number, seconds: number): Promise<boolean> {
     if (isLittle({ revisions, keys: 0 })) return true;
     return revisions <= seconds * (await this.measure(revisions)).revisions;
   }
 
-  /** Gets above `target`. */
+  /** Raises the revision above `target`. */
   async raise(target: number): Promise<void> {
     await this.#bump.raise(target);
   }
 
-  /** Writes keys once more whose revisions are not above `target`, and has the destination forget what was before. */
+  /** Rewrites the stale keys whose revisions are not above `target`, and compacts the history before that. */
   async refreshKeys(target: number): Promise<void> {
     const { onProgress } = this.#options;
     const { created } = await this.#readCheckpoint();
@@ -118,7 +118,7 @@ export class CutOverRevisions {
     return { created: toNumber(kvs?.[0]?.create_revision), revision: toNumber(header?.revision) };
   }
 
-  /** Whether a client can still read at that revision, and watch from there. */
+  /** Returns true when a client can still read at this revision, and watch from it. */
   async #hasRevision(revision: number): Promise<boolean> {
     const { replication, checkpointKey, retry } = this.#options;
     const { client } = replication.destination;
@@ -138,7 +138,7 @@ export class CutOverRevisions {
     });
   }
 
-  /** Ours, and what others have below our prefixes. */
+  /** Counts all keys below our prefixes, including those of other writers. */
   async #countKeys(): Promise<number> {
     const { replication, retry } = this.#options;
     const { client, filter } = replication.destination;

@@ -41,7 +41,7 @@ import { grantedMs, grantWitness } from './witness.ts';
 
 /** A dry run waits no longer for what is on its way. */
 const DRY_DRAIN_MS = 10_000;
-/** How long it can be told when clients were let in, beyond the time in which leases are settled: an outage of ours. */
+/** Lifetime of the witness lease beyond the time in which leases are settled; it covers an outage of this process. */
 const WITNESS_RESERVE_SECONDS = 3_600;
 
 export interface CutOverOptions {
@@ -51,21 +51,21 @@ export interface CutOverOptions {
   readonly clusterId: bigint;
   readonly logger: Logger;
   readonly errors: ErrorLog;
-  /** Why a seat was looked for in vain, where the source lives. */
+  /** The reason why no seat could be taken although the source is alive. */
   readonly seatless?: Remark | undefined;
   /** See Standing. */
   readonly diverged?: string | undefined;
   /** See OutlookOptions. */
   readonly isLate?: boolean;
-  /** The destination is marked already: this one does what another has left to do. */
+  /** True when the destination is marked already: this cut-over finishes the work of an earlier one. */
   readonly isLeftOver?: boolean;
   /** Compares source and destination; returns how many differences there are. Errors: those of Check. */
   readonly compare: (signal: AbortSignal) => Promise<number>;
 }
 
 /**
- * One cut-over, from the question whether it can be done to the last lease. What it has done is at the
- * destination: after a crash another one goes on (`resume`).
+ * One cut-over, from the question whether it can be done to the last lease. Its progress is stored at the destination, so
+ * that another process can go on after a crash (`resume`).
  */
 export class CutOver {
   readonly request: PromotionRequest;
@@ -74,7 +74,7 @@ export class CutOver {
   readonly #startedMs = performance.now();
   readonly #calledOff = new AbortController();
   #step: Step = 'asking the source';
-  /** When it began. */
+  /** Start time of the current step. */
   #stepMs = 0;
   #progress: StepProgress | undefined;
   #mark: Checkpoint | undefined;
@@ -99,7 +99,7 @@ export class CutOver {
     this.#outlook.note({ seatless: options.seatless, diverged: options.diverged });
   }
 
-  /** The phase that the process shows for it; undefined = the phase of replication. */
+  /** The phase that the process shows during the cut-over; undefined = the phase of replication. */
   get phase(): Phase | undefined {
     if (this.#step === 'refused' || this.request.dryRun) return undefined;
     return this.#mark?.promoted?.openMs === undefined ? 'promoting' : 'promoted';
@@ -115,7 +115,7 @@ export class CutOver {
     return this.#mark?.promoted?.openMs !== undefined;
   }
 
-  /** Nothing more comes of it. */
+  /** True when the cut-over is done or was refused. */
   get hasEnded(): boolean {
     return this.#step === 'done' || this.#step === 'refused';
   }
@@ -125,7 +125,7 @@ export class CutOver {
     const standing = this.#outlook.standing;
     const promoted = this.#mark?.promoted;
     const judged = this.#outlook.judge();
-    // What is done needs nothing any more.
+    // Once the destination is marked, hindrances no longer matter.
     const verdict = promoted === undefined ? judged : { ...judged, ready: true, hindrances: [] };
     const error = this.#error;
     return {
@@ -155,12 +155,12 @@ export class CutOver {
     };
   }
 
-  /** Aborted when it is called off: whoever runs it has to end it then. */
+  /** Aborted when the cut-over is called off: the caller of `run` has to stop it then. */
   get calledOff(): AbortSignal {
     return this.#calledOff.signal;
   }
 
-  /** Calls it off. False when it has ended, or when the mark is on its way: then it may be there. */
+  /** Calls the cut-over off. Returns false when it has ended, or when the mark is being written and may exist already. */
   callOff(): boolean {
     const isTooLate = this.#options.isLeftOver === true || this.#isMarking || this.isMarked;
     if (isTooLate || this.hasEnded) return false;
@@ -173,7 +173,7 @@ export class CutOver {
     return true;
   }
 
-  /** It ended before anything was done, or broke off. */
+  /** Records the error that refused or interrupted the cut-over. */
   failed(error: SyncerError): void {
     const text = `stopped while the destination was marked, which may be done (${error.message}): run the same command again`;
     const isUnknown = this.#isMarking && !this.isMarked;
@@ -182,8 +182,8 @@ export class CutOver {
   }
 
   /**
-   * Whether the destination was marked before. A dry run does not wait for one that is away. Errors: permanent ones of the
-   * client, the signal's reason; of a dry run DEST_UNREACHABLE, too.
+   * Returns the destination's promotion mark; undefined = none. A dry run does not wait for an unreachable destination.
+   * Errors: permanent ones of the client, the signal's reason; in a dry run also DEST_UNREACHABLE.
    */
   async findMark(client: EtcdClient, signal: AbortSignal): Promise<PromotedCheckpoint | undefined> {
     const { config, clusterId } = this.#options;
@@ -193,7 +193,7 @@ export class CutOver {
   }
 
   /**
-   * Everything up to where clients may come; a dry run only looks.
+   * Runs all steps up to the point where clients may come; a dry run only looks.
    * Errors: PROMOTE_..., those of the check and the writer, the signal's reason. Replication goes on after one
    * unless `isMarked`.
    */
@@ -208,7 +208,7 @@ export class CutOver {
     await this.#letClientsIn(replication, signal);
   }
 
-  /** Goes on with a promotion whose mark is at the destination; a dry run only looks. Errors: as of `run`. */
+  /** Goes on with a promotion whose mark is at the destination; a dry run only looks. Errors: those of `run`. */
   async resume(
     replication: CutOverPipeline,
     found: Checkpoint,
@@ -223,7 +223,7 @@ export class CutOver {
       endedAt: found.index,
       confirmed: found.index,
       revision: found.revision,
-      // By what was asked for before the mark, and by nothing that is asked for later.
+      // The request from before the mark decides this; later requests don't.
       isRaised: found.promoted?.bumpTo !== undefined,
       held: replication.destination.auth?.held ?? [],
     });
@@ -294,7 +294,10 @@ export class CutOver {
     this.#enter('done');
   }
 
-  /** Another process let clients in, perhaps on another host: no clock is asked, for live leases could seem abandoned. */
+  /**
+   * Finds out from the witness lease when another process, perhaps on another host, let clients in. The wall clock is not
+   * used: it could make live leases seem abandoned.
+   */
   async #openedBefore(
     witness: bigint | undefined,
     client: EtcdClient,
@@ -340,7 +343,7 @@ export class CutOver {
     this.#outlook.note({ rates: await revisions.measure(leasesRaised) });
   }
 
-  /** A user that may not read all of it stands in nobody's way, unless the revision has to be raised. */
+  /** Estimates the work on revisions. Missing read permission is an error only when the revision has to be raised. */
   async #lookAtRevisions(revisions: CutOverRevisions): Promise<RevisionWork | undefined> {
     const { bumpMargin, bumpLimit } = this.request;
     const target = revisionTarget(this.#outlook.standing, this.request);
@@ -354,7 +357,10 @@ export class CutOver {
     }
   }
 
-  /** The point of no return: from the mark on nobody replicates. Errors: as of `run`; no entry is taken any more then. */
+  /**
+   * The point of no return: from the mark on nobody replicates. Errors: those of `run`; no more entries are taken after
+   * an error either.
+   */
   async #endReplication(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { request } = this;
     this.#enter('ending replication');
@@ -403,8 +409,7 @@ export class CutOver {
   }
 
   /**
-   * Users and roles as the source has them at the end. What can't be done does not stand in the way of a cut-over: it
-   * is told.
+   * Brings users and roles to the source's final state. A change that fails is reported, and does not block the cut-over.
    */
   async #settleHeld(
     replication: CutOverPipeline,
@@ -426,13 +431,13 @@ export class CutOver {
     this.#outlook.look(replication);
   }
 
-  /** After the mark; may be repeated. */
+  /** Runs the steps between the mark and letting clients in. May be repeated. */
   async #letClientsIn(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { config, clusterId, logger } = this.#options;
     const { client } = replication.destination;
     const { confirmed: index, revision } = this.#outlook.standing;
     const giving = replication.giveUp({ index, revision }, signal);
-    // What a source with another history has written cannot be counted from our end on.
+    // If the source has another history, its writes after our last entry can't be counted.
     const isOther = this.#outlook.standing.diverged !== undefined;
     const seat = giving.then(given => (isOther ? { ...given, missed: undefined } : given));
     const mark = new PromotedMark(client, config.checkpointPrefix, clusterId);
@@ -454,7 +459,8 @@ export class CutOver {
     this.#outlook.note({ leasesRaised: raisedLeases(replication).length });
     const ttl = config.leaseTtlFloor + WITNESS_RESERVE_SECONDS;
     const isComplete = missed === 0;
-    // The time of the attempt that is heard of: leases would be judged by one when nobody could come yet.
+    // Each attempt takes the time anew: with that of a failed attempt, leases would be judged from a moment when no
+    // client could come yet.
     const letIn = async (): Promise<PromotedCheckpoint> => {
       await leases.renewIfSilentForLong();
       const witness = await grantWitness(client, ttl);
@@ -469,7 +475,7 @@ export class CutOver {
     await leases.clear();
   }
 
-  /** What clients must find done when they come. */
+  /** Does the work on revisions and leases that must be finished before clients come. */
   async #prepare(
     replication: CutOverPipeline,
     leases: CutOverLeases,

@@ -10,7 +10,7 @@ import { writeTouchOp } from '../wire/txn-encode.ts';
 
 /** Transactions under way at once. */
 const IN_FLIGHT = 16;
-/** Keys written between two compactions: the destination keeps each value twice until then, and its room has an end. */
+/** Keys written between two compactions: the destination keeps each value twice until then, and its space is limited. */
 const KEPT_KEYS = 100_000;
 
 export interface FreshRevisionsOptions {
@@ -21,14 +21,14 @@ export interface FreshRevisionsOptions {
   readonly sourceRevision: number;
   /** The revision that a key has at the source; undefined = not known. */
   readonly sourceRevisionOf: (key: ByteString) => number | undefined;
-  /** Repeats what a destination that is down may do later. */
+  /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
   readonly signal: AbortSignal;
 }
 
 /**
- * Our keys at the destination whose revision the source may have given to an older version of them, in pages. Whoever swaps
- * by such a revision writes an old value over a newer one. Errors: permanent ones of the client.
+ * Yields pages of our keys at the destination whose revision the source may have given to an older version of the key. A
+ * compare-and-swap with such a revision would overwrite a newer value. Errors: permanent ones of the client.
  *
  * @param limit the highest revision that the source may have given out
  */
@@ -39,7 +39,7 @@ export async function* staleKeys(
   const { client, filter, sourceRevision, sourceRevisionOf, retry } = options;
   const isStale = (key: ByteString, revision: number): boolean => {
     if (revision > limit) return false;
-    // What the source gave out behind our position may be of this key.
+    // Any revision that the source gave out after our position may have belonged to this key.
     if (revision > sourceRevision) return true;
     const latest = sourceRevisionOf(filter.unmap(key));
     return latest === undefined || revision < latest;
@@ -57,11 +57,11 @@ export async function* staleKeys(
 }
 
 /**
- * Writes each of those keys once more, with the value and the lease that it has. Can be repeated. Errors: permanent ones of the
+ * Rewrites each key that `staleKeys` finds, keeping its value and lease. Can be repeated. Errors: permanent ones of the
  * client; the signal's reason.
  *
- * @param onWritten told how many are done
- * @param compact drops what the destination keeps of before
+ * @param onWritten called with the number of keys done so far
+ * @param compact compacts the destination's history
  */
 export async function refreshRevisions(
   limit: number,

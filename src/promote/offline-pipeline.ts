@@ -13,11 +13,11 @@ import type { CutOverPipeline } from './cut-over-pipeline.ts';
 interface OfflineOptions extends LeftOverOptions {
   readonly errors: ErrorLog;
   readonly fence?: (() => Fence) | undefined;
-  /** For a dry run, which takes no seat to ask by. */
+  /** Tells whether the source answers. Used by a dry run, which takes no seat through which to ask. */
   readonly isSourceThere?: () => Promise<boolean>;
 }
 
-/** What a replication has left in the data directory, brought to the destination without the source. */
+/** Brings the data that a replication has left in the data directory to the destination, without the source. */
 export class OfflinePipeline implements CutOverPipeline {
   readonly destination: Destination;
   readonly sourceRate: number | undefined;
@@ -70,7 +70,7 @@ export class OfflinePipeline implements CutOverPipeline {
     return this.#leftOver.kept;
   }
 
-  /** Aborted with what ended the writing. */
+  /** Aborted with the error that ended the writing. */
   get failed(): AbortSignal {
     return this.#failed.signal;
   }
@@ -117,7 +117,7 @@ export class OfflinePipeline implements CutOverPipeline {
     return this.#apply?.writtenKeys(count) ?? [];
   }
 
-  /** Meets the destination, and begins to bring what is here to it. Errors: as of DestinationWriter.open. */
+  /** Opens the destination's writer and begins to send the local data. Errors: those of DestinationWriter.open. */
   async start(): Promise<void> {
     this.#starting = this.#start();
     await this.#starting;
@@ -163,7 +163,10 @@ export class OfflinePipeline implements CutOverPipeline {
     this.#applying = this.#watch(apply.run(checkpoint));
   }
 
-  /** A process that was killed had not written all that it had sent, or another replica has written since. */
+  /**
+   * Handles a destination that is ahead of the local data: a killed process had not saved all that it had sent, or
+   * another replica has written since.
+   */
   async #followDestination(apply: ApplyLoop, checkpoint: Checkpoint): Promise<void> {
     this.#options.logger.warn(
       { checkpoint: checkpoint.index, committed: this.committed },
@@ -202,7 +205,7 @@ export class OfflinePipeline implements CutOverPipeline {
   async close(): Promise<void> {
     this.#abort.abort();
     this.destination.writer.stop();
-    // Who called it off may not have waited for its start, which ends now.
+    // A caller that called the promotion off may not have waited for `start`, which ends now.
     await this.#starting.catch(() => undefined);
     this.#apply?.stop();
     await this.#applying;

@@ -26,19 +26,19 @@ import {
 
 /** Requests under way at once: enough to share the server's fsyncs. */
 const IN_FLIGHT = 128;
-/** Groups of leases that are made anew at once, which share these. */
+/** Groups of leases that are made anew at once; they share the IN_FLIGHT requests. */
 const GROUPS_AT_ONCE = 8;
 /** Leases that are made anew between two looks at the clock. */
 const AT_ONCE = 2_048;
 /** Keys that a group of leases has together, unless one alone has more. */
 const GROUP_KEYS = 100;
-/** Keepalives a second that they may cost until clients come, all together: a server takes some 10,000 with ease. */
+/** Total keepalives a second that these leases may cost until clients come: a server handles some 10,000 with ease. */
 const KEEPALIVES_PER_SECOND = 5_000;
-/** Keepalives that a lease gets in its TTL until then. */
+/** Keepalives that a lease gets per TTL until clients come. */
 const KEEPALIVES = 2;
 /** Time after which etcd has given up an unanswered request: its own timeout is 5 s and two elections. */
 const LATE_MS = 15_000;
-/** Versions of a note: its keys are without their leases, then they are bound again. */
+/** Version of a note's key while its keys are detached from their leases; the next version means bound again. */
 const UNBOUND = 1;
 
 interface OwnLifetimesOptions {
@@ -50,7 +50,7 @@ interface OwnLifetimesOptions {
   /** Key of the promoted checkpoint; notes lie below it. */
   readonly checkpointKey: ByteString;
   readonly limits: TxnLimits;
-  /** Repeats what a destination that is down may do later. */
+  /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
   readonly signal: AbortSignal;
 }
@@ -67,10 +67,10 @@ interface OwnLifetimesOptions {
  * Errors of all calls: permanent ones of the client, DEST_CHECKPOINT_LOST, DEST_CHECKPOINT_FORMAT; the signal's reason.
  */
 export class OwnLifetimes {
-  /** Leases that have their own TTL, and that in seconds as the destination granted it. */
+  /** Leases that have their own TTL: ID to TTL in seconds, as the destination granted it. */
   readonly own = new Map<bigint, number>();
   readonly #options: OwnLifetimesOptions;
-  /** What the keys of notes begin with. */
+  /** Key prefix of the notes. */
   readonly #notes: ByteString;
   #checkpointVersion: number | undefined;
 
@@ -100,12 +100,12 @@ export class OwnLifetimes {
   }
 
   /**
-   * Makes leases anew, those with the shortest TTL first: a raised one costs most there. What does not fit into the time,
-   * or has too many keys for one transaction, stays as it is.
+   * Makes leases anew, shortest TTL first, since a raised TTL hurts those most. A lease stays as it is when time runs
+   * out, or when it has too many keys for one transaction.
    *
    * @param raised ID and TTL at the source, in seconds
    * @param untilMs when to stop, on the clock of performance.now()
-   * @param onProgress told how many were looked at, and of how many
+   * @param onProgress called with the number of leases looked at, and the total
    */
   async give(
     raised: readonly (readonly [bigint, number])[],
@@ -130,7 +130,7 @@ export class OwnLifetimes {
     }
   }
 
-  /** The note names each key once more, in base64. */
+  /** Returns true when the keys fit into one transaction, in which the note repeats each key in base64. */
   #fit(keys: readonly ByteString[]): boolean {
     const { maxOps, batchBytes } = this.#options.limits;
     const bytes = keys.reduce((sum, key) => sum + 3 * key.length, 0);
@@ -140,14 +140,14 @@ export class OwnLifetimes {
   async #makeAnew(group: readonly Lease[]): Promise<void> {
     const { leases, signal } = this.#options;
     signal.throwIfAborted();
-    // Nobody else has written one of this name: a transaction that finds it there has been done.
+    // The name is unique, so a transaction that finds the note already there has been applied before.
     const name = randomBytes(16).toString('hex');
     const note = (this.#notes + utf8ToByteString(name)) as ByteString;
     const isUnbound = await this.#write(note, UNBOUND - 1, [
       writer => writePutOp(writer, note, encodeUnbound(group), 0n),
       ...group.flatMap(({ keys }) => keys.map(key => bindOf(key, 0n))),
     ]);
-    // A lease of them has ended in this moment, and its keys with it.
+    // One of the leases has just ended, and its keys with it.
     if (!isUnbound) return;
     await inParallel(group, IN_FLIGHT / GROUPS_AT_ONCE, async lease => {
       leases.forget(lease.id);
@@ -157,7 +157,7 @@ export class OwnLifetimes {
     await this.#bind(group, note);
   }
 
-  /** A request without an answer may end the lease that is granted next, so it is waited for. */
+  /** Revokes a lease. An unanswered attempt could arrive late and revoke the new lease, so its timeout is waited out. */
   async #revoke(id: bigint): Promise<void> {
     const { client, retry, signal } = this.#options;
     let isAnswered = true;
@@ -190,7 +190,7 @@ export class OwnLifetimes {
     leases.hold(id, granted, KEEPALIVES);
   }
 
-  /** Binds keys to their leases again. Where one is gone etcd refuses them all: then each is bound by itself. */
+  /** Binds keys to their leases again. If a key is gone, etcd refuses the transaction: then each is bound separately. */
   async #bind(group: readonly Lease[], note: ByteString): Promise<void> {
     const binds = group.flatMap(({ id, keys }) => keys.map(key => bindOf(key, id)));
     const done: Operation = writer => writePutOp(writer, note, EMPTY_BYTES, 0n);
@@ -243,7 +243,7 @@ export class OwnLifetimes {
   }
 }
 
-/** Writes itself into the success list of a transaction. */
+/** An operation that writes itself into the success list of a transaction. */
 type Operation = (writer: Writer) => void;
 
 function bindOf(key: ByteString, lease: bigint): Operation {
@@ -265,12 +265,12 @@ function writeOps(writer: Writer, ops: readonly Operation[], childOps: number): 
   }
 }
 
-/** Leases that share a transaction. */
+/** Splits leases into groups that each share a transaction. */
 function inGroups(leases: readonly Lease[]): Lease[][] {
   const groups: Lease[][] = [];
   let room = 0;
   for (const lease of leases) {
-    // One without keys has its place in the note, too.
+    // A lease without keys still takes space in the note.
     const size = Math.max(1, lease.keys.length);
     if (size > room) {
       groups.push([]);
@@ -302,7 +302,7 @@ function encodeUnbound(leases: readonly Lease[]): Uint8Array {
   return Buffer.from(JSON.stringify({ format: FORMAT_VERSION, leases: rows }));
 }
 
-/** Errors: DEST_CHECKPOINT_FORMAT when it is none of ours. */
+/** Errors: DEST_CHECKPOINT_FORMAT when the bytes are not a note in our format. */
 function decodeUnbound(bytes: Uint8Array): Lease[] {
   try {
     const { format, leases } = JSON.parse(Buffer.from(bytes).toString('utf8')) as {

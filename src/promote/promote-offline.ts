@@ -12,7 +12,7 @@ import type { CutOver } from './cut-over.ts';
 import { OfflinePipeline } from './offline-pipeline.ts';
 import type { PromotedCheckpoint } from './promoted-mark.ts';
 
-/** Without a source: what is there to promote with. */
+/** The parameters of a promotion without a source. */
 export interface WithoutSource {
   readonly clusterId: bigint;
   readonly client: EtcdClient;
@@ -31,8 +31,8 @@ interface PromoteOfflineOptions extends WithoutSource {
 }
 
 /**
- * Promotes with what is in the data directory, and settles the leases. False when it came to nothing, or was a
- * dry run, and a replicator is to look for its seat again. Errors: as of CutOver.run.
+ * Promotes with the data in the data directory, and settles the leases. Returns false when a replicator should look for
+ * its seat again, after a failed promotion or a dry run. Errors: those of CutOver.run.
  */
 export async function promoteOffline(
   promotion: CutOver,
@@ -67,7 +67,10 @@ export async function promoteOffline(
   }
 }
 
-/** Who is started to replicate, and only waits, must not look as if all were well: the mark may be one of long ago. */
+/**
+ * Reports a finished promotion: a process that was started to replicate and only waits must not look healthy, since the
+ * mark may be an old one.
+ */
 function reportOver(
   { index, promoted }: PromotedCheckpoint,
   { isPromoteCommand, errors }: PromoteOfflineOptions,

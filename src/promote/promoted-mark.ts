@@ -6,7 +6,7 @@ import { SyncerError } from '../ops/errors.ts';
 
 export type PromotedCheckpoint = Checkpoint & { readonly promoted: Promoted };
 
-/** The mark of a promotion in the checkpoint, once it is there: read, and moved on in guarded writes. */
+/** Reads the promotion mark in the checkpoint and, once it exists, updates it with guarded writes. */
 export class PromotedMark {
   readonly key: ByteString;
   readonly #client: Pick<EtcdClient, 'range' | 'txn'>;

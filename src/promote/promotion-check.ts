@@ -11,8 +11,8 @@ import { Check, checkOptionsOf } from '../verify/check.ts';
 const LIMIT = 10;
 
 /**
- * Compares source and destination as a whole; returns how many differences there are. Clients stand still meanwhile, so
- * what differs has to be certain at once.
+ * Compares all of source and destination; returns the number of differences. Clients are stopped meanwhile, so unsettled
+ * differences count too.
  *
  * @param confirmedIndex what the replication has confirmed, if there is one: the checkpoint may follow a minute later
  *

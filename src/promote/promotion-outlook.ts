@@ -15,9 +15,9 @@ import { judge } from './verdict.ts';
 
 /** How long the source may take to say where it stands. */
 const ASK_MS = 5_000;
-/** How long a written source is looked out for. */
+/** How long the source is watched for writes by clients. */
 const LOOK_MS = 1_000;
-/** What the source said is asked again before the mark when it is older than this. */
+/** The source is asked again before the mark when its last answer is older than this. */
 const FRESH_MS = 10_000;
 const POLL_MS = 20;
 /** A source that was not heard for so long sends nothing more. */
@@ -46,7 +46,7 @@ const NOWHERE: Standing = {
 
 interface OutlookOptions {
   readonly request: PromotionRequest;
-  /** It had to wait before it could ask the source: how that was when loss was accepted, nobody knows. */
+  /** True when the promotion had to wait before asking the source, whose state when loss was accepted is thus unknown. */
   readonly isLate?: boolean;
   readonly config: Pick<DestinationConfig, 'checkpointPrefix'>;
   readonly clusterId: bigint;
@@ -54,13 +54,13 @@ interface OutlookOptions {
   readonly retry: <T>(what: string, attempt: () => Promise<T>, signal: AbortSignal) => Promise<T>;
 }
 
-/** Where both sides of a cut-over stand, as far as it was asked and waited for. It writes nothing. */
+/** Finds out where both sides of a cut-over stand, by asking and waiting. It writes nothing. */
 export class Outlook {
   readonly #options: OutlookOptions;
   #standing: Standing = NOWHERE;
-  /** When the source was asked last, and the index behind which everything came later. */
+  /** Time of the last question to the source, and the index after which all entries are newer than that question. */
   #asked = { atMs: 0, index: 0 };
-  /** Whether the source answered when the promotion was asked for; undefined = it was not asked yet. */
+  /** True when the source answered at the time of the request; undefined = it was not asked yet. */
   #hasAnswered: boolean | undefined;
 
   constructor(options: OutlookOptions) {
@@ -73,8 +73,8 @@ export class Outlook {
   }
 
   /**
-   * Whether it can be done. Loss was accepted of a source that was dead then, or written to. One that has come back since
-   * has clients again of whom nobody knew: it is judged as without --accept-loss.
+   * Decides whether the cut-over can be done. --accept-loss was given for a source that was dead or being written to. A
+   * source that has come back since may have clients nobody knew of, so it is judged as without --accept-loss.
    */
   judge(): Verdict {
     const { request } = this.#options;
@@ -92,12 +92,12 @@ export class Outlook {
     throw new SyncerError(first.code ?? 'INTERNAL', text);
   }
 
-  /** Something that was found out elsewhere. */
+  /** Records facts that were found out elsewhere. */
   note(change: Partial<Standing>): void {
     this.#standing = { ...this.#standing, ...change };
   }
 
-  /** Looks where the replication is by now. */
+  /** Records the current positions of the replication. */
   look(replication: CutOverPipeline, change: Partial<Standing> = {}): void {
     const { state } = replication.storage;
     const { checkpoint } = replication.destination.writer;
@@ -118,7 +118,7 @@ export class Outlook {
 
   /** Asks the source for an index that is committed by now; undefined when it tells none in time. */
   async ask(replication: CutOverPipeline, signal: AbortSignal): Promise<number | undefined> {
-    // One with another history stands nowhere that could be compared.
+    // The indexes of a source with another history can't be compared with ours.
     const isOther = this.#standing.diverged !== undefined;
     const barrier = isOther ? undefined : await replication.readIndex(ASK_MS, signal);
     this.#asked = { atMs: performance.now(), index: barrier ?? replication.committed };
@@ -132,7 +132,7 @@ export class Outlook {
    * Waits until the destination has what the source had when it was asked, and looks whether anybody writes there. Errors:
    * the signal's reason.
    *
-   * @param barrier what it answered
+   * @param barrier the index that `ask` returned
    */
   async drain(
     replication: CutOverPipeline,
@@ -151,7 +151,7 @@ export class Outlook {
       limitMs,
       signal,
     );
-    // One that died after its answer may have kept what it named.
+    // A source that died after answering may not have sent all entries up to that index.
     const isSourceAnswering = target !== undefined && isSent;
     const lateWrites = replication.writes - before;
     const lateKeys = lateWrites === 0 ? [] : replication.writtenKeys(lateWrites);
@@ -167,7 +167,7 @@ export class Outlook {
     if (performance.now() - atMs < FRESH_MS) return;
     const barrier = await this.ask(replication, signal);
     if (barrier === undefined) return;
-    // What it has committed may still be on its way here.
+    // Committed entries may still be on their way here.
     const untilMs = performance.now() + MISSING_MS;
     while (replication.committed < barrier && performance.now() < untilMs) {
       await pause(POLL_MS, signal);
@@ -187,11 +187,11 @@ export class Outlook {
     limitMs: number,
     signal: AbortSignal,
   ): Promise<boolean> {
-    // A dry run of a process of its own has begun nothing.
+    // A dry run in a standalone process has not started the writer.
     if (replication.destination.writer.checkpoint === undefined) return true;
     const { state } = replication.storage;
     const untilMs = performance.now() + limitMs;
-    // A destination that is ahead of what a crash left here has it, and the state never comes to it.
+    // After a crash the destination may be ahead of the local state, which then never reaches the target.
     const there = (): number =>
       Math.max(state.confirmed.index, replication.destination.writer.checkpoint?.index ?? 0);
     const hasCome = (): boolean => there() >= target && replication.isReady;
@@ -208,8 +208,8 @@ export class Outlook {
   }
 
   /**
-   * For one that has not been claimed. Errors: DEST_CHECKPOINT_LOST, DEST_NOT_EMPTY, permanent ones of the client, the signal's
-   * reason.
+   * Reads the checkpoint directly, since the writer may not have claimed it. Errors: DEST_CHECKPOINT_LOST,
+   * DEST_NOT_EMPTY, permanent ones of the client, the signal's reason.
    */
   async readCheckpoint(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { client } = replication.destination;
@@ -226,7 +226,7 @@ export class Outlook {
         'the destination has no checkpoint of this source',
       );
     }
-    // What a promotion would be refused for, a dry run tells.
+    // A dry run has to report the errors that would refuse a real promotion.
     await neededSeeding(checkpoint, client, replication.destination.filter, 'refuse');
     const { revision, isWhole } = this.#standing;
     const confirmed = Math.max(this.#standing.confirmed, checkpoint.index);
@@ -234,12 +234,12 @@ export class Outlook {
     this.note({
       confirmed,
       revision: Math.max(revision, checkpoint.revision),
-      // One that was claimed and has got nothing yet is as good as empty.
+      // A destination that was claimed but has received nothing yet is as good as empty.
       isWhole: isWhole && !isHalf && confirmed > 0,
     });
   }
 
-  /** Asks before the mark whether our user may do what comes behind it. Errors: as of readRevision. */
+  /** Asks before the mark whether our user may compact, which later steps need. Errors: those of readRevision. */
   async readRights(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const ask = (): Promise<boolean> => mayCompact(client);
     this.note({ mayCompact: await this.#options.retry('ask for our rights', ask, signal) });
@@ -260,7 +260,7 @@ const MISSING_MS = 10_000;
 
 type Arriving = Pick<CutOverPipeline, 'committed' | 'isSnapshotComing' | 'isDrained'>;
 
-/** Whether entries that the source has committed still come here. Pure. */
+/** Detects that entries which the source has committed have stopped arriving. Pure. */
 export class Arrivals {
   #committed: number;
   #sinceMs: number;
@@ -273,7 +273,7 @@ export class Arrivals {
   /** @param target an index that the source has committed */
   haveStopped(replication: Arriving, target: number, nowMs: number): boolean {
     const { committed, isSnapshotComing, isDrained } = replication;
-    // While the destination lacks some that are here, the log may be full: more comes when it has those.
+    // While the destination lacks entries that are here, the log may be full: more arrive once it has them.
     if (committed > this.#committed || committed >= target || isSnapshotComing || !isDrained) {
       this.#committed = committed;
       this.#sinceMs = nowMs;

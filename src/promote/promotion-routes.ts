@@ -23,8 +23,8 @@ export const PROMOTE_PATH = '/v1/promote';
 export const CALL_OFF_PATH = '/v1/promote/call-off';
 
 /**
- * POST /v1/promote begins a promotion, or joins the one under way; how far it is stands in /status. With the same body
- * /v1/promote/call-off calls it off, and says how it stands then.
+ * POST /v1/promote begins a promotion, or joins the one under way; /status shows its progress. With the same body
+ * /v1/promote/call-off calls it off, and answers with its status.
  */
 export function promotionRoutes(
   promotions: Pick<CutOverQueue, 'begin' | 'callOff'>,
@@ -64,7 +64,7 @@ async function requestOf(request: IncomingMessage): Promise<PromotionRequest> {
   };
 }
 
-/** What those routes take. */
+/** Builds the request body for the promotion routes. */
 export function promotionBody(request: PromotionRequest): z.input<typeof body> {
   return {
     dry_run: request.dryRun,

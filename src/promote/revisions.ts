@@ -3,17 +3,17 @@ import { judgeRevisions } from '../pair/revisions.ts';
 import type { PromotionRequest, Remark, RevisionWork, Standing } from './types.ts';
 
 /**
- * Revisions that are left out behind the highest known one of a source that can't be asked. A leader sends entries as it appends
- * them: what it gave out and never sent here is rarely more, and clients wait for each.
+ * Bounds on the revisions that are skipped after the highest known one when the source can't be asked. A leader sends
+ * entries as it appends them, so it has rarely given out more unseen, and clients wait for each revision.
  */
 const LEAST_UNHEARD = 1_000;
 const MOST_UNHEARD = 20_000;
 /**
- * So few are always written: a destination that takes long for them is out of breath, and what was measured says nothing of the
- * next seconds.
+ * Up to this many writes are always done: a destination that takes long for them is briefly overloaded, and a measurement
+ * says nothing about the next seconds.
  */
 const FEW = 5_000;
-/** What our user can't compact stays, and the destination's room has an end: so many writes take some 20 MiB of it. */
+/** The most writes when our user can't compact: they stay in the destination's limited space, and take some 20 MiB. */
 const MOST_KEPT = 50_000;
 
 /**
@@ -33,31 +33,31 @@ export function unapplied({ received, committed, endedAt }: Standing): number {
 }
 
 /**
- * How many revisions a source that can't be asked may have given out beyond that one, if it lived on at its rate since it was
- * last level with us. Pure.
+ * Estimates how many revisions a source that can't be asked may have given out beyond `highestRevision`, if it kept its
+ * rate since we last had all its entries. Pure.
  */
 function unheard({ isSourceAnswering, sinceLevelMs = 0, sourceRate = 0 }: Standing): number {
   return isSourceAnswering ? 0 : LEAST_UNHEARD + Math.ceil((sourceRate * sinceLevelMs) / 1_000);
 }
 
-/** What the destination's revision has to be above when clients come. Pure. */
+/** The revision that the destination has to exceed when clients come. Pure. */
 export function revisionTarget(standing: Standing, { bumpMargin = 0 }: PromotionRequest): number {
   return (
     highestRevision(standing) + Math.max(bumpMargin, Math.min(MOST_UNHEARD, unheard(standing)))
   );
 }
 
-/** How long the destination takes for it, as measured. Pure. */
+/** Seconds that the destination needs for the work, at the measured rates. Pure. */
 function secondsFor({ revisions, keys, rates }: RevisionWork): number {
   return rates === undefined ? 0 : revisions / rates.revisions + keys / rates.keys;
 }
 
-/** Whether anything is to be done. Pure. */
+/** Returns true when there is any work to do. Pure. */
 function isNeeded({ revisions, keys, isPastKept }: RevisionWork): boolean {
   return revisions + keys > 0 || isPastKept;
 }
 
-/** Whether it is done: when that was asked for, or when clients need not wait longer for it than they may. Pure. */
+/** Returns true when the work is to be carried out: it was requested, or it fits into the time limit. Pure. */
 export function isWorkDone({ work, mayCompact }: Standing, request: PromotionRequest): boolean {
   if (request.bumpMargin !== undefined) return true;
   if (work === undefined || !isNeeded(work)) return false;
@@ -65,7 +65,7 @@ export function isWorkDone({ work, mayCompact }: Standing, request: PromotionReq
   return isLittle(work) || secondsFor(work) <= request.bumpLimit;
 }
 
-/** Whether it is done without measuring how long it takes. Pure. */
+/** Returns true when the work is so small that it is done without measuring first. Pure. */
 export function isLittle({ revisions, keys }: Pick<RevisionWork, 'revisions' | 'keys'>): boolean {
   return revisions + keys <= FEW;
 }
@@ -73,7 +73,10 @@ export function isLittle({ revisions, keys }: Pick<RevisionWork, 'revisions' | '
 const RESTART =
   'restart all clients that keep revisions (for Kubernetes API servers and controllers), and write nothing back that was read before the cut-over';
 
-/** What is said of clients that come with revisions of the source: before the end what will be done, after it what was not. Pure. */
+/**
+ * Warnings about clients that hold revisions of the source: before replication ends, what will be done; afterwards, what
+ * was not done. Pure.
+ */
 export function revisionRemarks(standing: Standing, request: PromotionRequest): Remark[] {
   const { endedAt, isRaised, work } = standing;
   if (endedAt !== undefined) {
@@ -93,7 +96,7 @@ export function revisionRemarks(standing: Standing, request: PromotionRequest): 
 function left(standing: Standing, action: string): Remark[] {
   const { destinationRevision, missed = 0, work } = standing;
   const highest = highestRevision(standing) + missed;
-  // It was not asked yet.
+  // The destination was not asked yet.
   if (destinationRevision === 0) return [];
   if (destinationRevision <= highest) {
     const { text } = judgeRevisions(highest, destinationRevision);
@@ -104,7 +107,7 @@ function left(standing: Standing, action: string): Remark[] {
   return [{ code: 'DEST_REVISION_LOW', text }];
 }
 
-/** While the source is in use there is time for it. */
+/** Advises on work that will be skipped. Lifting the revision comes first: there is time while the source is in use. */
 function remedy(
   { mayCompact }: Standing,
   work: RevisionWork,

@@ -7,13 +7,13 @@ import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
 import type { LeaseCounts } from './types.ts';
 
-/** Questions a second: so many that a destination keeps most of its time for its clients. */
+/** Requests a second; few enough to leave the destination most of its time for its clients. */
 const RATE = 1_000;
 const IN_FLIGHT = 64;
 /** Leases that are looked at between two pauses. */
 const AT_ONCE = 500;
 const WAIT_MS = 500;
-/** A lease is looked at a moment after its time: a refresh in its last one may still be on its way. */
+/** Delay before a due lease is looked at: a refresh from its last moment may still be on its way. */
 const SLACK_MS = 1_000;
 const ATTEMPTS = 5;
 
@@ -21,15 +21,15 @@ interface SettleOptions {
   readonly client: Pick<EtcdClient, 'leaseTimeToLive' | 'leaseRevoke'>;
   /** All leases of the source: ID and TTL. */
   readonly leases: Iterable<readonly [bigint, { readonly ttl: number }]>;
-  /** Those that have their own TTL again: it ends them, and nobody has to. */
+  /** Leases that have their own TTL again: they expire by themselves, and need not be revoked. */
   readonly own: ReadonlyMap<bigint, number>;
-  /** --lease-ttl-floor: what TTLs are raised to. It may have been higher when a lease was granted. */
+  /** --lease-ttl-floor: the minimum to which TTLs are raised. It may have been higher when a lease was granted. */
   readonly floorSeconds: number;
   readonly graceSeconds: number;
   /** When clients were let in, on the clock of `now`. */
   readonly openMs: number;
   readonly now: () => number;
-  /** Repeats what a destination that is down may do later. */
+  /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
   readonly signal: AbortSignal;
   readonly onProgress: (counts: LeaseCounts) => void;
@@ -94,7 +94,8 @@ async function settleInTime(
 }
 
 /**
- * Those that an earlier, higher floor has raised. The others have their own TTL, which may be days: they are not waited for.
+ * Returns the leases that an earlier, higher floor has raised. The others have their own TTL, which may be days, and are
+ * not waited for.
  */
 async function raisedOf(
   long: readonly Watched[],
@@ -146,7 +147,7 @@ class Settling {
     }
   }
 
-  /** What has become of a lease; the first look tells which leader all others have to meet. */
+  /** Judges one lease. The first call records the raft term, which all later answers have to match. */
   async look({ id, ttl }: Watched): Promise<ReturnType<typeof judgeLease> | 'ended'> {
     const { client, now, openMs, own, retry } = this.#options;
     const { answer, sentMs } = await retry('look at a lease', async () => {
@@ -193,7 +194,7 @@ interface LeaseSeen {
 }
 
 /**
- * What becomes of a lease whose time is over, counted from when clients were let in:
+ * Judges a lease whose time is over, counted from when clients were let in:
  *
  *   gone       it ended by itself, or a client made it anew with a TTL of its own
  *   alive      somebody has refreshed it since
@@ -216,7 +217,7 @@ export function judgeLease(
 
 /**
  * Keeps leases alive for as long as --lease-grace gives their owners to find the destination: each has its whole TTL after
- * that. A process that ends before leaves them two thirds of it. Errors: the signal's reason.
+ * that. If the process ends earlier, they keep two thirds of their TTL. Errors: the signal's reason.
  *
  * @param leases ID, and the TTL in seconds that the destination granted
  */
@@ -228,7 +229,7 @@ export async function keepThroughGrace(
   signal: AbortSignal,
 ): Promise<void> {
   if (graceSeconds === 0 || leases.size === 0) return;
-  // One that is gone was revoked by its owner.
+  // A lease that is gone was revoked by its owner.
   const keeper = new LeaseKeeper(client, 0, logger, () => undefined);
   try {
     for (const [id, ttl] of leases) keeper.hold(id, ttl);

@@ -12,11 +12,11 @@ export const BUMP_LIMIT_SECONDS = 5;
 /** The limit with --bump-revision, which has the promotion refused when it would take longer. */
 export const ASKED_BUMP_LIMIT_SECONDS = 60;
 
-/** What an operator asks of a promotion. */
+/** The options that an operator gives for a promotion. */
 export interface PromotionRequest {
   /** Only says whether it could be done. */
   readonly dryRun: boolean;
-  /** What the source acknowledged last may be missing: it is dead, or still written to. */
+  /** Accept that the last acknowledged writes may be missing, because the source is dead or still written to. */
   readonly acceptLoss: boolean;
   /** Compare with the source before replication ends. */
   readonly check: boolean;
@@ -25,7 +25,7 @@ export interface PromotionRequest {
    * long.
    */
   readonly bumpMargin: number | undefined;
-  /** How long that may take, in seconds. */
+  /** Time limit for raising the revision, in seconds. */
   readonly bumpLimit: number;
   /** Seconds that leases are given beyond their TTLs. */
   readonly leaseGrace: number;
@@ -50,7 +50,7 @@ const STEPS = [
 ] as const;
 export type Step = (typeof STEPS)[number];
 
-/** What stands in the way, or is worth knowing, with what to do. */
+/** A hindrance or a warning, with advice on what to do. */
 export interface Remark {
   /** undefined = no error of the catalogue. */
   readonly code?: ErrorCode;
@@ -59,13 +59,13 @@ export interface Remark {
 
 export interface Verdict {
   readonly ready: boolean;
-  /** Why not. */
+  /** The reasons why the cut-over can't be done. */
   readonly hindrances: readonly Remark[];
-  /** What does not stand in the way. */
+  /** Remarks that don't block the cut-over. */
   readonly warnings: readonly Remark[];
 }
 
-/** What the destination does in a second. */
+/** The destination's write rates, per second. */
 export interface Rates {
   /** Single writes. */
   readonly revisions: number;
@@ -73,7 +73,7 @@ export interface Rates {
   readonly keys: number;
 }
 
-/** What it takes that no client takes a revision of the source for one of the destination. */
+/** The work needed so that no client mistakes a revision of the source for one of the destination. */
 export interface RevisionWork {
   /** Revisions to be written, one each. */
   readonly revisions: number;
@@ -88,12 +88,12 @@ export interface RevisionWork {
 /** Where both sides stand. */
 export interface Standing {
   readonly isSourceAnswering: boolean;
-  /** Why there is no seat by which to ask it, where that can be mended; undefined = there is one, or the source is silent. */
+  /** The fixable reason why there is no seat to ask the source by; undefined = there is a seat, or the source is silent. */
   readonly seatless?: Remark | undefined;
   /** Why the source is known to have another history than the destination, as after a restore; undefined = it has not. */
   readonly diverged?: string | undefined;
   /**
-   * A replication is under way; otherwise nothing more than what is here can be brought there, or a seat is taken
+   * True when a replication is running. Otherwise only the local data can reach the destination, unless a seat is taken
    * first.
    */
   readonly isWriting: boolean;
@@ -105,7 +105,7 @@ export interface Standing {
   readonly silentMs: number | undefined;
   /** Milliseconds since all that the source had committed was known to be here; undefined = not known. */
   readonly sinceLevelMs: number | undefined;
-  /** Entries a second that it has committed of late; undefined = not known. */
+  /** Entries a second that the source has committed recently; undefined = not known. */
   readonly sourceRate?: number | undefined;
   /** Last index that the source said to have committed when it was asked, or before it fell silent; 0 = it said none. */
   readonly sourceCommitted: number;
@@ -113,35 +113,35 @@ export interface Standing {
   readonly received: number;
   readonly committed: number;
   readonly confirmed: number;
-  /** Where replication has ended; undefined = it has not. */
+  /** The index at which replication has ended; undefined = it has not. */
   readonly endedAt: number | undefined;
   /** Writes that the source took after that and before the seat was given up; undefined = not known. */
   readonly missed: number | undefined;
   /** The source's revision that the destination stands at. */
   readonly revision: number;
-  /** The destination's own; 0 = it was not asked yet. */
+  /** The destination's own revision; 0 = it was not asked yet. */
   readonly destinationRevision: number;
   /** False while nothing of the source is there, or a snapshot or an entry only in part. */
   readonly isWhole: boolean;
-  /** What it takes to raise its revision above the source's; undefined = it was not looked at. */
+  /** The work needed to raise the destination's revision above the source's; undefined = not estimated. */
   readonly work?: RevisionWork | undefined;
-  /** After the end: it is raised, or was. */
+  /** Set after replication has ended: true when the revision is being raised, or was. */
   readonly isRaised?: boolean;
-  /** Whether our user may compact the destination; undefined = it was not asked. */
+  /** True when our user may compact the destination; undefined = it was not asked. */
   readonly mayCompact?: boolean | undefined;
   /** Differences that the comparison found; undefined = nothing was compared. */
   readonly differences: number | undefined;
-  /** What was not carried over of users, roles and auth, with its code. */
+  /** Changes of users, roles and auth that were not carried over, each with its error code. */
   readonly held: readonly { readonly code: ErrorCode; readonly what: string }[];
   /** Leases that live longer at the destination than they do at the source. */
   readonly leasesRaised: number;
-  /** What the destination does in a second; undefined = it was not measured. */
+  /** The destination's write rates; undefined = not measured. */
   readonly rates?: Rates | undefined;
   /** Leases that the destination ends before --lease-grace is over. */
   readonly leasesCutShort: number;
 }
 
-/** What becomes of the leases after the promotion. */
+/** Counts of the outcomes of leases after the promotion. */
 export interface LeaseCounts {
   /** Number of leases with a raised TTL that are looked at. */
   readonly watched: number;
@@ -162,7 +162,7 @@ export interface PromotionStatus extends Verdict {
   readonly dry_run: boolean;
   /** The source's ID, in hex. */
   readonly cluster_id: string;
-  /** Its endpoints. */
+  /** The destination's endpoints, separated by commas. */
   readonly destination: string;
   readonly source_answers: boolean;
   readonly source_silent_seconds?: number | undefined;
@@ -188,15 +188,15 @@ export interface PromotionStatus extends Verdict {
   readonly error?: { readonly code: string; readonly message: string } | undefined;
 }
 
-/** How far a step is that may take long, as in /status. */
+/** The progress of a long step, as shown in /status. */
 export interface StepProgress {
   readonly done: number;
   readonly total: number;
-  /** undefined = nothing tells yet. */
+  /** undefined = no estimate yet. */
   readonly seconds_left?: number;
 }
 
-/** What is left takes as long as what is done has taken. Pure. */
+/** Estimates the time left from the rate so far. Pure. */
 export function stepProgress(done: number, total: number, seconds: number): StepProgress {
   if (done === 0) return { done, total };
   const left = Math.max(0, total - done);
@@ -209,12 +209,12 @@ export function describeStep({ done, total, seconds_left: left }: StepProgress):
   return left === undefined ? text : `${text}, ${left} s left`;
 }
 
-/** --bump-limit where nobody gives it. Pure. */
+/** Returns the default of --bump-limit. Pure. */
 export function bumpLimitOf(bumpMargin: number | undefined): number {
   return bumpMargin === undefined ? BUMP_LIMIT_SECONDS : ASKED_BUMP_LIMIT_SECONDS;
 }
 
-/** The command that asks for this. Requests with the same one ask for the same. Pure. */
+/** Returns the command line for a request. Two requests with the same command line are equivalent. Pure. */
 export function commandOf(request: PromotionRequest): string {
   const { dryRun, acceptLoss, check, bumpMargin, bumpLimit, leaseGrace, leaseLimit } = request;
   return [

@@ -3,7 +3,7 @@ import { quote } from '../wire/describe.ts';
 import { revisionRemarks, unapplied } from './revisions.ts';
 import type { PromotionRequest, Remark, Standing, Verdict } from './types.ts';
 
-/** It is looked at, ended, and granted anew. */
+/** A lease takes three requests: it is looked at, revoked, and granted anew. */
 const REQUESTS_OF_A_LEASE = 3;
 /** Characters of a key that a message shows. */
 const KEY_CHARACTERS = 80;
@@ -16,7 +16,7 @@ function missing({ sourceCommitted, committed, confirmed }: Standing): number {
   return Math.max(0, sourceCommitted - Math.max(committed, confirmed));
 }
 
-/** Whether the destination can be cut over to, and what is to be known before. Pure. */
+/** Decides whether the destination can be cut over to, and lists hindrances and warnings. Pure. */
 export function judge(standing: Standing, request: PromotionRequest): Verdict {
   const hindrances = hindrancesOf(standing, request);
   return {
@@ -141,7 +141,7 @@ function heldWarnings({ held }: Standing): Remark[] {
   return held.map(({ code, what }) => ({ code, text: what }));
 }
 
-/** Before the end they are told what will be done; after it, what was not. */
+/** Warns of leases with raised TTLs: before replication ends, what will be done; afterwards, what was not done. */
 function raisedWarnings(
   { leasesRaised: count, endedAt, rates }: Standing,
   request: PromotionRequest,

@@ -11,7 +11,7 @@ type Client = Pick<EtcdClient, 'leaseGrant' | 'leaseTimeToLive'>;
  * Grants a lease that nobody refreshes when clients are let in: what it has left tells how long ago that was, also after a
  * restart or on another host, where a clock may say anything. Returns its ID. Errors: those of the client.
  *
- * @param ttl seconds for which it may be asked
+ * @param ttl seconds for which the lease can be asked
  */
 export async function grantWitness(client: Client, ttl: number): Promise<bigint> {
   const { ID } = await client.leaseGrant(toLong(0n), ttl);

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** How often the leader is asked. What it had committed at one question has come by the next, or has to be waited for. */
+/** How often the leader is asked. Entries committed at one question count as missing if they have not come by the next. */
 const ASK_MS = 5_000;
-/** What is left of a high rate after each answer, so that half of it is forgotten in an hour. */
+/** Decay factor of the peak rate per answer, so that it halves in an hour. */
 const KEPT_SHARE = 0.999;
 
 export interface AskedStandOptions {
@@ -10,7 +10,7 @@ export interface AskedStandOptions {
   readonly ask: (timeoutMs: number, signal: AbortSignal) => Promise<number | undefined>;
   /** Last index known committed and held here. */
   readonly commit: () => number;
-  /** After each answer. */
+  /** Called after each answer. */
   readonly onAnswer: () => void;
   readonly signal: AbortSignal;
 }
@@ -36,12 +36,12 @@ export class AskedStand {
     return this.#index;
   }
 
-  /** Entries a second that it has committed, at its highest of late. */
+  /** The recent peak of entries a second that the leader has committed. */
   get rate(): number {
     return this.#rate;
   }
 
-  /** What was committed at the question before the last one has not come. */
+  /** True when entries that were committed at the previous question have still not come. */
   get isMissing(): boolean {
     return this.#isMissing;
   }
@@ -70,7 +70,7 @@ export class AskedStand {
     }
   }
 
-  /** The leader has said `index` to a question of `askedMs`, by performance.now(). */
+  /** Notes the leader's answer `index` to a question asked at `askedMs`, by performance.now(). */
   answered(index: number, askedMs: number): void {
     const { commit, onAnswer } = this.#options;
     this.#look();

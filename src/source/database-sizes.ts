@@ -12,12 +12,12 @@ const DEADLINE_MS = 2_000;
 /** Largest answer of /metrics, which takes some 160 KB. */
 const MAX_METRICS_BYTES = 4 * 1024 * 1024;
 
-/** What a member's database takes, and how much it may take. */
+/** The size of a member's database, and its quota. */
 export interface DatabaseSize {
   readonly memberId: bigint;
   /** Size of the database's file, and so of a snapshot. */
   readonly bytes: number;
-  /** Without the pages that the next writes can have. */
+  /** The size without free pages, which the next writes can reuse. */
   readonly usedBytes: number;
   /** Infinity = there is no quota; undefined = the member does not tell. */
   readonly quotaBytes: number | undefined;
@@ -41,7 +41,7 @@ export class DatabaseSizes {
   readonly #login: Login;
   readonly #endpoints: ReadonlySet<string>;
   readonly #clients = new Map<string, EtcdClient>();
-  /** By URL: it changes only with a restart of the member. */
+  /** Quotas by URL; cached, since a quota changes only with a restart of the member. */
   readonly #quotas = new Map<string, number>();
 
   /** Errors: those of loadLogin and TlsSource. */
@@ -63,8 +63,9 @@ export class DatabaseSizes {
   }
 
   /**
-   * Of these members, by way of --source-endpoints and of the client URLs that they name, which get no password of ours. Who does
-   * not answer is missing, as is whoever else answers there: the URL of a member may lead elsewhere from here.
+   * Reads the sizes of these members, through --source-endpoints and the members' own client URLs, which never get our
+   * password. Members that don't answer are left out, as are answers of other servers: a member's URL may lead elsewhere
+   * from here.
    */
   async read(members: readonly SizedMember[]): Promise<readonly DatabaseSize[]> {
     const named = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
@@ -149,7 +150,7 @@ function metric(text: string, name: string): number | undefined {
   return Number.isFinite(value) ? value : undefined;
 }
 
-/** @param told 0 = the member does not say, below it there is none */
+/** @param told the quota as reported: 0 = the member does not say, negative = there is no quota */
 function quotaOf(told: number): number | undefined {
   if (told === 0) return undefined;
   return told < 0 ? Number.POSITIVE_INFINITY : told;

@@ -7,8 +7,8 @@ import type { MeetSource } from './source.ts';
 const MAX_DELAY_MS = 2_000;
 
 /**
- * Which source it is: what the data directory is of, else what the source says, as long as it takes. Errors: DATA_DIR, those
- * of `meet` that a retry can't fix, the signal's reason.
+ * Returns the source's cluster ID: from the data directory, else from the source, retrying until it answers. Errors:
+ * DATA_DIR, those of `meet` that a retry can't fix, the signal's reason.
  */
 export async function findClusterId(
   meet: MeetSource,

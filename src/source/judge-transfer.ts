@@ -7,11 +7,11 @@ const DEFAULT_QUOTA_BYTES = 2 * 1024 * MIB;
 /** Share of the quota that is left for what writes take until the sender has noticed the end of the connection. */
 const RESERVE = 0.05;
 const REACTION_MS = 4_000;
-/** Rates of less than this say nothing yet. */
+/** Rates that were measured for a shorter time than this are not trusted. */
 const MEASURED_MS = 5_000;
-/** An estimate has to be off by so much before a transfer ends that might have succeeded. */
+/** The factor by which an estimate has to exceed the free space before a transfer is ended that might have succeeded. */
 const CERTAINTY = 2;
-/** What an overwrite takes of the database while a snapshot is sent: the pages that it changes are all written anew. */
+/** Bytes by which an overwrite grows the database while a snapshot is sent: all pages that it changes are written anew. */
 export const BYTES_PER_WRITE = 8 * 1024;
 /** How much a database that we can't see may grow by estimate: a quarter of the default quota. */
 const UNSEEN_ROOM_BYTES = DEFAULT_QUOTA_BYTES / 4;
@@ -44,11 +44,12 @@ export function limitOf(size: Pick<DatabaseSize, 'bytes' | 'quotaBytes'>): numbe
 }
 
 /**
- * Why a snapshot is to be broken off: the sender's database would reach its quota, after which the source takes no writes. It is
- * sent out of one read transaction, and no page that is freed meanwhile is used again. undefined = it may go on.
+ * Returns the reason to break off a snapshot: the sender's database would reach its quota, after which the source takes
+ * no writes. A snapshot is sent from one read transaction, so pages freed meanwhile are not reused. undefined = it may go
+ * on.
  *
- * @param samples all of one transfer, the oldest first
- * @param nowMs later than the last one, when the member has stopped to answer
+ * @param samples all samples of one transfer, the oldest first
+ * @param nowMs later than the last sample when the member has stopped answering
  */
 export function judgeTransfer(
   samples: readonly TransferSample[],
@@ -59,7 +60,7 @@ export function judgeTransfer(
   if (first === undefined || last === undefined) return undefined;
   const before = samples.findLast(({ atMs }) => last.atMs - atMs >= REACTION_MS) ?? first;
   const aheadMs = nowMs - last.atMs + REACTION_MS;
-  // A file that has grown before has free pages, and one may grow although it has: they lie apart.
+  // Watch both sizes: a file that grew earlier has free pages, yet may grow anyway because they are scattered.
   const isFull = (['usedBytes', 'bytes'] as const).some(what => {
     const rate = Math.max(growthRate(first, last, what), growthRate(before, last, what));
     return rate > 0 && last.size[what] + rate * aheadMs >= limitOf(last.size);

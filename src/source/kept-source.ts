@@ -9,8 +9,8 @@ import type {
 } from './source.ts';
 
 /**
- * A source that is open, with what is kept of it on our disk. It may be followed for two, one after the other: for a replica
- * that stands by, and then for what writes, to which nothing is sent twice for that.
+ * An open source, with its data on our disk. It can serve two consumers in turn: first a replica that stands by, then the
+ * pipeline that writes, without anything being sent twice.
  */
 export class KeptSource {
   readonly kind: SourceKind;
@@ -42,17 +42,17 @@ export class KeptSource {
     }
   }
 
-  /** It was started for a replica that stood by: whoever takes it over is only told how far it is. */
+  /** True when the source was started for a standby: the pipeline that takes it over only needs its positions. */
   get isFollowed(): boolean {
     return this.#isFollowed;
   }
 
-  /** Nothing more comes of it. */
+  /** True when no more steps will come. */
   get hasFailed(): boolean {
     return this.#relay?.hasFailed === true;
   }
 
-  /** Tells `context` from now on, and whoever was told before no more. */
+  /** Returns the stream, whose events go to `context` from now on instead of the previous context. */
   readonly open = (context: SourceContext): SourceStream => {
     if (this.#relay === undefined) this.#relay = new SourceRelay(context);
     else this.#relay.handTo(context);
@@ -60,7 +60,7 @@ export class KeptSource {
     return this.#stream;
   };
 
-  /** Follows it for a replica that stands by. Errors: those of SourceStream.start, after which it has failed. */
+  /** Starts the source for a replica that stands by. Errors: those of SourceStream.start, after which it has failed. */
   async follow(context: SourceContext, signal: AbortSignal): Promise<SourceStream> {
     const stream = this.open(context);
     try {
@@ -73,7 +73,7 @@ export class KeptSource {
     return stream;
   }
 
-  /** Nothing more is to come of it. Errors: those of SourceStream.stop. */
+  /** Stops following the source for good. Errors: those of SourceStream.stop. */
   async unfollow(): Promise<void> {
     this.#relay?.fail();
     this.#relay?.end();
@@ -91,7 +91,7 @@ export class KeptSource {
   }
 }
 
-/** Stands between a source, which knows one context for its whole life, and those who are told. */
+/** Forwards a source's calls to the current context, since a source knows only one context for its whole life. */
 class SourceRelay implements SourceContext {
   readonly #ended = new AbortController();
   #context: SourceContext;

@@ -23,9 +23,9 @@ export interface SaveOptions {
   /** A client of the source. */
   readonly client: EtcdClient;
   readonly sizes: Pick<DatabaseSizes, 'read'>;
-  /** The folder for snapshots: what breaks off there is removed at the next start. */
+  /** The folder for snapshots; unfinished files there are removed at the next start. */
   readonly dir: string;
-  /** Told how much has come, and of how much. */
+  /** Called with the bytes received so far, and the total. */
   readonly onProgress: (bytes: number, ofBytes: number) => void;
   readonly signal: AbortSignal;
 }
@@ -91,7 +91,7 @@ async function* partsOf(
   }
 }
 
-/** Why the transfer has to end. Rejects when it has ended. */
+/** Watches the member's quota, and resolves with the reason to end the transfer. Rejects when the signal is aborted. */
 async function watchRoom(
   { sizes }: SaveOptions,
   memberId: bigint,

@@ -12,8 +12,8 @@ import type { Logger } from '../ops/logger.ts';
 import type { Metrics, TotalName } from '../ops/metrics.ts';
 
 /*
- * The port between what we listen to and all that is done with it. Each kind of source implements it in rooms of its own,
- * which nobody else imports; the pipeline, promotions, status and checks know this file.
+ * The interface between a source and everything that consumes it. Each kind of source implements it in rooms of its own,
+ * which nobody else imports; the pipeline, promotions, status and checks know only this file.
  *
  * A source says how far it has come (SourceEvents), and is then asked for steps up to there, or for a picture of the
  * whole, which it has put among the pending snapshots before. Read SourceStream first.
@@ -27,30 +27,30 @@ export interface Steps<S extends Step = Step> {
    */
   read(from: number, to: number): Promise<readonly S[]>;
   /**
-   * What a step did, judged by the state before it, which must not move until that is known. At once for nearly all: a
-   * promise for each of them would cost more than most steps do.
+   * Works out what a step did, from the state before it, which must not move until then. Nearly all steps are decided
+   * synchronously: a promise for each would cost more than most steps do.
    */
   decide(step: S): Applied | Promise<Applied>;
   /**
-   * What has changed at the source that no step tells, judged by the state as it is: it goes with the last step.
-   * undefined = nothing. Asked between steps, and when `onStand` was called.
+   * Returns changes at the source that no step carries, relative to the current state; they count as part of the last
+   * step. undefined = none. Called between steps, and after `onStand`.
    */
   beside?(): Applied | undefined;
 }
 
-/** How far the source is by its own word, which may be further than what has come. */
+/** The position that the source itself reports, which may be beyond what has arrived. */
 export interface SourceStand {
   /** Last index that it has said to have committed; 0 = it has said nothing yet. */
   readonly index: number;
-  /** What it had committed at the question before the last one has not come. */
+  /** True when steps that were committed at the previous question have still not come. */
   readonly isMissing: boolean;
   /** Milliseconds since all that it had committed was known to be here; undefined = never. */
   readonly sinceLevelMs: number | undefined;
-  /** Steps a second that it commits, at its highest of late. */
+  /** The recent peak of steps a second that the source commits. */
   readonly rate: number;
 }
 
-/** What a source tells while it is followed. */
+/** The events that a source emits while it is followed. */
 export interface SourceEvents {
   /** Steps up to this index may be read. */
   readonly onCommitted: (index: number) => void;
@@ -62,7 +62,7 @@ export interface SourceEvents {
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** What a source may ask of those who write what it gives. */
+/** The source's view of its consumer: the events, and questions about the destination. */
 export interface SourceContext extends SourceEvents {
   /** Ends questions to the source. */
   readonly signal: AbortSignal;
@@ -76,7 +76,7 @@ export interface SourceContext extends SourceEvents {
   readonly held: () => readonly HeldItem[];
 }
 
-/** What waits on our disk for the destination. */
+/** The steps that wait here for the destination. */
 export interface Backlog {
   readonly durableIndex: number;
   readonly sizeBytes: number;
@@ -84,18 +84,18 @@ export interface Backlog {
   bytesAfter(index: number): number;
 }
 
-/** What /status says of the source; IDs are hex strings. */
+/** The source's part of /status; IDs are hex strings. */
 export interface SourceStatus {
   readonly cluster_id: string;
   readonly member_id: string;
   readonly leader: string;
   readonly term: number;
-  /** Since its leader was heard; 0 when nothing is followed. */
+  /** Seconds since the source's leader was heard; 0 when nothing is followed. */
   readonly silent_seconds: number;
   readonly peers: readonly SourcePeer[];
 }
 
-/** A member of the source, and what runs between it and us. */
+/** A member of the source, and the streams between it and us. */
 export interface SourcePeer {
   readonly id: string;
   readonly url: string;
@@ -103,16 +103,16 @@ export interface SourcePeer {
   readonly version: string | undefined;
   /** Entries come by a stream that we have dialed. */
   readonly msgappStream: boolean;
-  /** All other messages do. */
+  /** All other messages come by a second stream that we have dialed. */
   readonly messageStream: boolean;
-  /** It has dialed us, and is answered on that stream. */
+  /** The member has dialed us, and is answered on that stream. */
   readonly servedMessageStream: boolean;
-  /** Since anything came of it, heartbeats of the connection included; undefined = never. */
+  /** Seconds since anything came from the member, heartbeats of the connection included; undefined = never. */
   readonly secondsSinceHeard: number | undefined;
   readonly lastError: string | undefined;
 }
 
-/** What became of --publish-name. */
+/** The outcome of --publish-name. */
 export interface PublishStatus {
   readonly state: 'waiting' | 'refused' | 'proposed' | 'published';
   /** The reason of a refusal. */
@@ -134,9 +134,9 @@ export interface SourceSections {
   readonly zookeeper?: ZooKeeperStatus;
 }
 
-/** What a watch has given and may see. */
+/** The status of a watch: how often it lost events, and what our user may see. */
 export interface WatchStatus {
-  /** How often all keys were compared since the start, for events were missing. */
+  /** How often all keys were compared since the start because events were missing. */
   readonly comparisons: number;
   /** Our user may see all leases: those without keys, too. */
   readonly all_leases: boolean;
@@ -144,7 +144,7 @@ export interface WatchStatus {
   readonly auth: boolean;
 }
 
-/** How our copy of a ZooKeeper ensemble is. */
+/** The status of our copy of a ZooKeeper ensemble. */
 export interface ZooKeeperStatus {
   /** A client sees no digests and no ACLs, and counts only the nodes that are replicated. */
   readonly way: 'observer' | 'client';
@@ -160,11 +160,11 @@ export interface ZooKeeperStatus {
   readonly snapshots: number;
 }
 
-/** How far a picture is that is being read. */
+/** The progress of a picture (a full copy of the source's data) that is being read. */
 export interface PictureProgress {
   /** Keys are read, or the bytes of a database are saved. */
   readonly step: 'reading' | 'saving';
-  /** Where it will stand. */
+  /** The index that the picture will have. */
   readonly index: number;
   readonly done: number;
   /** 0 = not known yet. */
@@ -178,7 +178,7 @@ export interface End {
   readonly revision: number;
 }
 
-/** What became of our place at a source that is left for good. */
+/** The outcome of giving up our place at a source for good. */
 export interface GivenUp {
   /** For people, with what is left to do. */
   readonly text: string;
@@ -201,7 +201,7 @@ export interface SourceStream {
   readonly silentMs: number | undefined;
   /** A picture of the whole is on its way here. */
   readonly isPictureComing: boolean;
-  /** How far it is; undefined = none comes, or nothing tells. */
+  /** The progress of that picture; undefined = none is coming, or its progress is not known. */
   readonly pictureProgress?: PictureProgress | undefined;
   /** Bytes that have come from the source. */
   readonly receivedBytes: number;
@@ -218,20 +218,20 @@ export interface SourceStream {
   start(signal: AbortSignal): Promise<void>;
   /** Lets go of the source and of what is open, after the context's signal is aborted. A second call does nothing. */
   stop(): Promise<void>;
-  /** Whether it has the step of this position; for what the destination says to have. */
+  /** True when the source still holds the step at this position. Asked for the destination's checkpoint. */
   holds(position: Position): boolean;
   /**
    * Compares the checkpoint with the source's own history as far as it tells. Errors: SOURCE_HISTORY_DIVERGED; what is
    * found out later is told by `onFailed`.
    */
   meet(checkpoint: Checkpoint): Promise<void>;
-  /** The destination has confirmed more, and the state holds it durably: what lies behind may go. */
+  /** Called when the destination has confirmed more and the state holds it durably: older steps may be dropped. */
   confirmed(): Promise<void>;
   /** A step that changes what is never replicated was passed over. */
   leftOut(): void;
   /** An index that was committed when this was called; undefined when the source told none in time. */
   barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
-  /** Gives up for good what the source keeps for us, where it is there to be told. */
+  /** Gives up for good whatever the source keeps for us, if the source can be reached. */
   giveUp(end: End, signal: AbortSignal): Promise<GivenUp>;
   /** Steps behind `index` with which clients wrote to the source; undefined = not known. */
   writesAfter(index: number): Promise<number | undefined>;
@@ -246,7 +246,7 @@ export interface LeftOverOptions {
   readonly client: EtcdClient;
 }
 
-/** What a source that nobody follows any more has left in the data directory: for a cut-over without it. */
+/** The data that a source no longer followed has left in the data directory, for a cut-over without the source. */
 export interface LeftOver {
   readonly kept: KeptState;
   readonly steps: Steps;
@@ -256,14 +256,14 @@ export interface LeftOver {
   readonly committed: number;
   /** Last index that the source is known to have committed, whether or not it has come. */
   readonly sourceCommitted: number;
-  /** Told what the destination has, which was committed. */
+  /** Called with the destination's checkpoint: all entries up to it were committed. */
   met(checkpoint: Checkpoint): void;
-  /** As SourceStream.giveUp: the source may live, though nobody follows it. */
+  /** Works like SourceStream.giveUp: the source may be alive, though nobody follows it. */
   giveUp(end: End, signal: AbortSignal): Promise<GivenUp>;
   close(): Promise<void>;
 }
 
-/** Opens it. Errors: those of its files. */
+/** Opens the left-over data. Errors: those of its files. */
 export type OpenLeftOver = (options: LeftOverOptions) => Promise<LeftOver>;
 
 export interface LookAtSourceOptions {
@@ -271,29 +271,32 @@ export interface LookAtSourceOptions {
   readonly environment: NodeJS.ProcessEnv;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** Listens to see who dials; not while another process of ours does. */
+  /** Open our ports to see who dials; false when `run` itself listens on them. */
   readonly withInbound: boolean;
 }
 
-/** Looks at all that following the source depends on, and changes nothing there. Returns who it is, when it tells. */
+/**
+ * Checks all that following the source depends on, and changes nothing there. Returns the source's identity, if it
+ * answers.
+ */
 export type LookAtSource = (
   options: LookAtSourceOptions,
 ) => AsyncGenerator<Finding, SourceIdentity | undefined>;
 
-/** What a kind of source brings. */
+/** The functions that implement one kind of source. */
 export interface KindOfSource {
   readonly meet: MeetSource;
   readonly lookAt: LookAtSource;
   readonly openLeftOver: OpenLeftOver;
-  /** Puts into the configuration what is left to the source to say. undefined = nothing is. */
+  /** Fills in the parts of the configuration that have to be asked of the source. undefined = there are none. */
   readonly complete?: (
     config: Config,
     environment: NodeJS.ProcessEnv,
     logger: Logger,
   ) => Promise<Config>;
   /**
-   * Whether it can go on from what is in the data directory. If not, that is put aside, and the destination is compared.
-   * undefined = always.
+   * Returns true when this kind can resume from the data directory. If not, the directory is emptied, and the destination
+   * is compared. undefined = it always can.
    */
   readonly canGoOn?: (config: Config) => Promise<boolean>;
   /** undefined = it is followed on a seat, which is taken first. */
@@ -324,7 +327,7 @@ export interface OpenedSource {
   readonly close: () => void;
 }
 
-/** Which source answers at the addresses that are configured. Errors: those of a connection, CONFIG_INVALID. */
+/** Identifies the source that answers at the configured addresses. Errors: those of a connection, CONFIG_INVALID. */
 export type MeetSource = (
   config: Config,
   environment: NodeJS.ProcessEnv,
@@ -333,6 +336,6 @@ export type MeetSource = (
 
 export interface MetSource {
   readonly clusterId: bigint;
-  /** None where it does not name them to us. */
+  /** Empty when the source does not name its members to us. */
   readonly memberIds: readonly bigint[];
 }

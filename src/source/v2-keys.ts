@@ -6,12 +6,12 @@ import type { Logger } from '../ops/logger.ts';
 import { TlsSource } from '../ops/tls.ts';
 
 const PATH = '/v2/keys/';
-/** The first key comes within that, whatever its value; of the rest nothing is wanted. */
+/** Enough of the answer to see the first key, whatever its value; the rest is not read. */
 const MAX_BYTES = 4_096;
 
 /**
  * Keys of the v2 API at the source: its members of 3.4 and 3.5 keep them beside the others, with --enable-v2, and they are
- * not replicated. Told once, and then shown.
+ * not replicated. They are reported once as an error, and then shown in the status.
  */
 export class V2Keys {
   readonly #report: (error: SyncerError) => void;
@@ -31,13 +31,13 @@ export class V2Keys {
     return this.#writes;
   }
 
-  /** An entry that changes some was passed over. */
+  /** Notes that an entry which changes v2 keys was passed over. */
   passedOver(): void {
     this.#writes += 1;
     this.found();
   }
 
-  /** The source has some. */
+  /** Notes that the source has v2 keys. */
   found(): void {
     if (!this.#areThere) this.#report(v2KeysLeftOut());
     this.#areThere = true;

@@ -20,7 +20,7 @@ import type { TlsFiles } from '../ops/tls-files.ts';
 /** Files are read this often: an alert is to end soon after a renewal. */
 const LOOK_MS = 30_000;
 const SERVER_MS = 3_600_000;
-/** For a server that was not reached. */
+/** The delay before a server that was not reached is asked again. */
 const AGAIN_MS = 60_000;
 const WARN_MS = 86_400_000;
 
@@ -35,15 +35,15 @@ interface CertificateWatchOptions {
   readonly logger: Logger;
 }
 
-/** Tells by metrics when each certificate ends that `run` depends on, and once a day in the log which do soon. */
+/** Exports the expiry of each certificate that `run` depends on as a metric, and logs once a day those that expire soon. */
 export class CertificateWatch {
   readonly #options: CertificateWatchOptions;
-  /** Last seen of servers, by URL, and when to look again. */
+  /** By server URL: the expiry that was seen last, and when to look again. */
   readonly #servers = new Map<string, { end: CertificateEnd | undefined; againMs: number }>();
-  /** When our files end, as of the last time that all could be read. */
+  /** The expiry of our certificate files, as of the last time that all could be read. */
   #files: readonly CertificateEnd[] = [];
   #timer: NodeJS.Timeout | undefined;
-  /** The checks of the start have just said it. */
+  /** Time of the next warning. The first is a day away, since the preflight checks have just warned. */
   #warnMs = Date.now() + WARN_MS;
 
   constructor(options: CertificateWatchOptions) {
@@ -97,7 +97,7 @@ export class CertificateWatch {
       servers.map(async ({ url, files }) => {
         const last = this.#servers.get(url);
         if (last !== undefined && nowMs < last.againMs) return;
-        // Not asked twice while it lets us wait.
+        // Set first, so that a slow server is not asked twice at once.
         this.#servers.set(url, { end: last?.end, againMs: nowMs + AGAIN_MS });
         try {
           const end = await endOfServer(url, files);
@@ -110,14 +110,14 @@ export class CertificateWatch {
     return [...this.#servers.values()].flatMap(({ end }) => end ?? []);
   }
 
-  /** For the debug log alone: whoever uses the files reports them as an error. */
+  /** Logs at debug level only: the code that uses the files reports the same problem as an error. */
   #say(cause: unknown): void {
     const { code, message } = toSyncerError(cause);
     this.#options.logger.debug({ code }, `when certificates end can't be told: ${message}`);
   }
 }
 
-/** A server that shows us a certificate, and what we show it. */
+/** A server that shows us a certificate, and the TLS files with which we connect to it. */
 export interface SecureServer {
   readonly url: string;
   readonly files: TlsFiles;

@@ -1,24 +1,24 @@
-/** What the replicator looks like at one moment. */
+/** The replicator's lag and counters at one moment. */
 export interface Reading {
   readonly lagEntries: number;
   readonly lagBytes: number;
   readonly lagSeconds: number;
-  /** These grow: entries confirmed and bytes sent to the destination, bytes received from the source. */
+  /** Growing totals: entries confirmed and bytes sent to the destination, bytes received from the source. */
   readonly entries: number;
   readonly bytes: number;
   readonly receivedBytes: number;
 }
 
-/** Over the last seconds. */
+/** Mean rates over the last seconds. */
 export interface Throughput {
   readonly entries_per_second: number;
   readonly bytes_per_second: number;
   readonly received_bytes_per_second: number;
 }
 
-/** What happened within one interval: the worst lag, the mean throughput. */
+/** The summary of one interval: the worst lag, the mean throughput. */
 export interface Point extends Throughput {
-  /** Its end, as Unix time. */
+  /** The end of the interval, as Unix time. */
   readonly at: number;
   readonly lag_entries: number;
   readonly lag_bytes: number;
@@ -58,7 +58,7 @@ export class History {
   note(reading: Reading, atMs: number, unixSeconds: number): void {
     const now = { atMs, reading };
     const before = this.#recent.at(-1);
-    // Another seat counts from zero again.
+    // The totals start from zero again on another seat.
     if (before !== undefined && isReset(before.reading, reading)) this.#forget();
     this.#recent.push(now);
     while ((this.#recent[1]?.atMs ?? atMs) <= atMs - WINDOW_MS) this.#recent.shift();

@@ -8,7 +8,7 @@ import type { Status, Verdict } from './status.ts';
 
 const EVERY_MS = 1_000;
 
-/** Looks at the replicator once a second, keeps the last hour for /v1/history, and has the log say what is wrong. */
+/** Samples the replicator once a second, keeps the last hour for /v1/history, and logs trouble. */
 export class Recorder {
   readonly #history = new History();
   readonly #log: VerdictLog;
@@ -72,14 +72,14 @@ const SHORT_MS = 5_000;
 /** How often a line says that the process lives. */
 const ALIVE_MS = 3_600_000;
 
-/** Tells the log when trouble begins and when it is over, and once an hour that all goes on. To be told of each look. */
+/** Logs when trouble begins and ends, and once an hour that the process lives. Call `note` with every sample. */
 export class VerdictLog {
   readonly #logger: Logger;
-  /** When the trouble began that was told last; undefined while all is well. */
+  /** Start time of the trouble that was logged last; undefined while all is well. */
   #told: string | undefined;
-  /** When the first trouble began that has not ended in something good yet. */
+  /** Start time of the first trouble since the state was last good. */
   #beganMs = 0;
-  /** At the last line of life. */
+  /** Time and confirmed index at the last "still here" line. */
   #alive: { readonly ms: number; readonly confirmed: number } | undefined;
 
   constructor(logger: Logger) {

@@ -20,7 +20,7 @@ export interface RepairBody {
   readonly roles: readonly string[];
 }
 
-/** What a repair did, as it is answered. */
+/** The answer to a repair request: counts of what was done. */
 export interface RepairAnswer {
   readonly puts: number;
   readonly deletes: number;
@@ -33,8 +33,8 @@ export interface RepairAnswer {
 }
 
 /**
- * Takes what `check` found to differ and has the writer put it right. Only names come in, never values: what
- * they are to be is the writer's to know.
+ * The route that has the writer repair the differences that `check` found. A request holds only names, never values: the
+ * writer knows the right values itself.
  */
 export function repairRoute(pipeline: () => Pipeline | undefined): Route {
   return {

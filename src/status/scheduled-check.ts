@@ -16,16 +16,16 @@ import type { CheckStatus } from './status.ts';
 
 /** Differences that are kept for the message. */
 const LIMIT = 3;
-/** Until the first check, of the interval: a process that starts again and again is not to read everything each time. */
+/** Share of the interval before the first check: a process that keeps restarting must not read everything each time. */
 const FIRST_SHARE = 0.1;
 const MAX_FIRST_MS = 600_000;
 const POLL_MS = 500;
 
 export interface ScheduledCheckOptions {
   readonly intervalSeconds: number;
-  /** Whether the replicator has caught up; until then nothing is compared. */
+  /** Returns true when the replicator has caught up; until then nothing is compared. */
   readonly isReplicating: () => boolean;
-  /** Makes one comparison. @param run how many there were before */
+  /** Makes one comparison. @param run the number of earlier comparisons */
   readonly compare: (run: number, signal: AbortSignal) => Promise<CheckReport>;
   /** Called when the last comparison has ended. */
   readonly close: () => void;
@@ -65,7 +65,7 @@ export class ScheduledCheck {
   static async start(options: CheckedPipeline): Promise<ScheduledCheck | undefined> {
     const { config, environment, logger } = options;
     if (config.checkInterval === 0) return undefined;
-    // Of its own: a slow read of a check must not turn the writer to another endpoint.
+    // Checks have their own clients: a slow read must not make the writer fail over to another endpoint.
     const source = await openSourceClient(config, environment, logger);
     try {
       const destination = await openDestinationClient(config, environment, logger);
@@ -78,7 +78,7 @@ export class ScheduledCheck {
             source,
             destination,
             share: config.checkSample / 100,
-            // Another part each time.
+            // A different sample each time.
             seed: run,
             maxRate: config.checkMaxRate,
             maxLoad: config.checkMaxLoad / 100,
@@ -100,7 +100,7 @@ export class ScheduledCheck {
     }
   }
 
-  /** How the last one ended that went through; undefined before. */
+  /** The result of the last completed check; undefined before the first. */
   get last(): CheckStatus | undefined {
     return this.#last;
   }

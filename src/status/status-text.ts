@@ -9,7 +9,7 @@ import type { CheckStatus, Status } from './status.ts';
 /** A leader sends heartbeats several times a second. */
 const LONG_SILENCE_SECONDS = 10;
 
-/** Where it is shown; both are undefined for a file or another program. */
+/** The terminal that the status is shown on; both fields are undefined for a file or another program. */
 export interface Paper {
   readonly columns?: number;
   readonly isColoured?: boolean;
@@ -149,14 +149,14 @@ export function formatStatusLine(status: Status): string {
   ].join('  ');
 }
 
-/** Members that do not lead have streams, too, and nothing comes on them. */
+/** Warns of a silent leader. Open streams prove nothing: other members have them too, and send nothing on them. */
 function describeSilence({ silent_seconds: silent }: Status['source']): string[] {
   return silent < LONG_SILENCE_SECONDS
     ? []
     : [`NOTHING heard of the source for ${silent.toFixed(0)} s`];
 }
 
-/** Whether a member has a stream to us; without a seat there is none to be missed. */
+/** Returns true when a member has a stream to us, or when there is no seat and so no stream to expect. */
 function isDialed({ source: { peers } }: Status): boolean {
   return peers.length === 0 || peers.some(peer => peer.servedMessageStream);
 }

@@ -6,7 +6,7 @@ import type { SourceSections, SourceStatus } from '../source/source.ts';
 import type { Throughput } from './history.ts';
 
 /*
- * Room `status`: what people and their tools are shown of a running process. Read this file, then verdict.ts.
+ * Room `status`: the view of a running process for people and their tools. Read this file, then verdict.ts.
  */
 
 /** How a check ended; times are ISO 8601. */
@@ -15,11 +15,11 @@ export interface CheckStatus {
   readonly keys: number;
   readonly differences: number;
   readonly seconds: number;
-  /** When one was tried later and could not be brought to its end. */
+  /** Time of a later check that could not be completed. */
   readonly failed_at?: string;
 }
 
-/** What somebody who looks for one second has to know. */
+/** The state of the replication at a glance. */
 export interface Verdict {
   readonly state: 'good' | 'warning' | 'bad';
   readonly text: string;
@@ -31,7 +31,7 @@ export interface Verdict {
   readonly since?: string;
   /** Code of the error behind it, if there is one. */
   readonly code?: string;
-  /** What to do, if anything. */
+  /** Advice on what to do, if any. */
   readonly action?: string;
 }
 
@@ -39,7 +39,7 @@ export interface Verdict {
 interface ReplicaStatus {
   readonly leading: boolean;
   readonly term: number;
-  /** Its last entry, and the last one that a majority of its real members has. */
+  /** The standby's last entry, and the last entry that a majority of its real members has. */
   readonly index: number;
   readonly committed: number;
   /** How often the hashes of both sides were compared, and found equal; when last, ISO 8601. */
@@ -56,7 +56,7 @@ interface ReplicaStatus {
 /** The answer of /status; IDs are hex strings. */
 export interface Status extends SourceSections {
   readonly version: string;
-  /** undefined = it runs an older release. */
+  /** undefined = the process runs an older release. */
   readonly verdict?: Verdict;
   readonly phase: Phase;
   readonly uptime_seconds: number;
@@ -90,7 +90,10 @@ export interface Status extends SourceSections {
     readonly endpoint: string;
     /** 0 until it is written to. */
     readonly revision: number;
-    /** How that stands to the source's: what is not `high` concerns clients that keep revisions over a cut-over. */
+    /**
+     * The destination's revision relative to the source's. Anything but `high` affects clients that keep revisions over a
+     * cut-over.
+     */
     readonly revision_state: RevisionState | undefined;
     readonly leases: number;
     readonly batches: number;
@@ -102,12 +105,12 @@ export interface Status extends SourceSections {
     readonly blocked: boolean;
   };
   readonly log_bytes: number;
-  /** The last one of --check-interval. */
+  /** The last check made by --check-interval. */
   readonly check?: CheckStatus;
   readonly auth_held: readonly {
     readonly code: string;
     readonly what: string;
-    /** What `auth settle` calls it. */
+    /** The name to give to `auth settle`. */
     readonly subject: string;
     /** ISO 8601. */
     readonly since: string;

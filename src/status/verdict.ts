@@ -5,7 +5,7 @@ import type { Status, Verdict } from './status.ts';
 
 /** A lag that nobody has to look at. */
 const FINE_SECONDS = 5;
-/** As the alert EtcdSyncerLagging has it. */
+/** The threshold of the alert EtcdSyncerLagging. */
 const BAD_SECONDS = 30;
 /** Leaders send heartbeats several times a second. */
 const SILENT_SECONDS = 10;
@@ -14,11 +14,11 @@ const BEFORE_MS = 15_000;
 
 type Side = NonNullable<Verdict['side']>;
 
-/** A verdict as a single look gives it: nobody knows yet since when. */
+/** A verdict from a single status, which can't tell since when it holds. */
 interface Judgement extends Omit<Verdict, 'since' | 'code'> {
-  /** Tells one trouble from the next. Numbers in the text change while it lasts. */
+  /** Identifies the trouble. The text can't, since its numbers change while the trouble lasts. */
   readonly kind: string;
-  /** How long it had lasted before anybody could see it. */
+  /** How long the trouble had lasted before it became visible. */
   readonly seconds?: number;
 }
 
@@ -26,7 +26,7 @@ interface Judgement extends Omit<Verdict, 'since' | 'code'> {
 const CUT_OVER =
   'Look at the source: `etcdctl --endpoints=SOURCE endpoint status --cluster`. Is it dead for good? `etcd-syncer promote --accept-loss --dry-run` says whether the destination can take over.';
 
-/** Says what is wrong in one sentence, since when, and what to do. It has to be asked about once a second. */
+/** Says what is wrong in one sentence, since when, and what to do. Call `verdictOf` about once a second. */
 export class VerdictWatch {
   #kind = '';
   #sinceMs = 0;
@@ -59,7 +59,7 @@ function errorOf(
   return isErrorCode(code) ? { code, action: ERROR_CODES[code].action } : { code };
 }
 
-/** Whether an error may be behind trouble on that side. Those of certificates are met on all of them. */
+/** Returns true when an error may be the cause of trouble on that side. Certificate errors occur on all sides. */
 function isAbout(code: string, side: Side): boolean {
   if (!isErrorCode(code)) return side === 'here';
   const { about } = ERROR_CODES[code];
@@ -122,7 +122,7 @@ function judge(status: Status): Judgement {
   return following(status);
 }
 
-/** Nothing keeps entries from arriving; what of them is not right yet? */
+/** Judges a replication whose entries arrive in time, listing any remaining problems. */
 function following(status: Status): Judgement {
   const { lag, destination, auth_held, check, v2_keys, replica } = status;
   const doubts: { readonly text: string; readonly action: string }[] = [];

@@ -18,15 +18,15 @@ import type {
 } from '../source/source.ts';
 import { replicateOrPromote } from './or-promote.ts';
 
-/** A source that was met, and what is open for it and for the destination. */
+/** A source whose identity is known, with the storage and the destination client that are open for it. */
 export interface FollowedSource {
   readonly storage: KeptState;
   /** Client of the destination. */
   readonly client: EtcdClient;
-  /** See the function of this name. */
+  /** Refuses to go on when another etcd-syncer replicates the other way; see the function `refuseReversed`. */
   readonly refuseReversed: () => Promise<void>;
   readonly openSource: (context: SourceContext) => SourceStream;
-  /** A replica that stood by has it followed already. */
+  /** True when this replica already followed the source while it stood by. */
   readonly isFollowed?: boolean;
 }
 
@@ -95,7 +95,7 @@ async function followIn(
       promotions.limitSeatSearch(signal, async until => {
         const source = await openKept(options, clusterId, take());
         const close = async (): Promise<void> => {
-          // Whoever stands by need not wait until all is closed here.
+          // A standby need not wait until everything is closed here.
           if (signal.aborted) await options.lead?.resign();
           await source.close();
         };
@@ -105,7 +105,10 @@ async function followIn(
   );
 }
 
-/** @param had by the replica that stood by. What has failed meanwhile is opened anew, and says why */
+/**
+ * @param had the source that this replica had open while it stood by. If it has failed, it is opened anew, which reports
+ * why
+ */
 async function openKept(
   options: FollowOptions,
   clusterId: bigint,
@@ -131,7 +134,7 @@ async function follow(
     await refuseReversed(config, environment, logger);
   };
   try {
-    // Replicas have looked at their start.
+    // With --ha this was checked when the replica started.
     if (lead === undefined) await ensureOneWay();
     await replicate(
       {

@@ -51,22 +51,22 @@ import { SeatLoop, type SeatParts } from './seat-loop.ts';
 import { isSeatless, kindOf } from './source-kinds.ts';
 
 /*
- * Room `syncer`: the composition of what `run` runs. Read this file, then source-kinds.ts and follow-source.ts. It decides nothing that a
- * room below could.
+ * Room `syncer`: puts together the parts of `run`. Read this file, then source-kinds.ts and follow-source.ts. It decides
+ * nothing that a room below could.
  */
 
 /** Shortest deadline for the calls that keep leadership. */
 const LEAST_DEADLINE_MS = 500;
-/** A source that is followed without a seat is asked where it stands so often, or says it by itself. */
+/** The interval at which a source without a seat is asked for its position, or reports it by itself. */
 const HEARD_EACH_MS = 5_000;
 
-/** What replicas of all kinds of sources have. */
+/** The replica options that are common to all kinds of sources. */
 type SharedByReplicas = Omit<
   ContenderOptions<unknown>,
   'heardEachMs' | 'close' | 'meetSource' | 'standBy'
 >;
 
-/** With --ha: for how long we write. */
+/** With --ha: the period during which this replica writes. */
 interface Term extends Pick<Lead<unknown>, 'leadership' | 'signal'> {
   readonly caughtUp?: () => void;
 }
@@ -211,7 +211,10 @@ export class MirrorMode {
     return { verdict: this.#verdicts.verdictOf(status, Date.now()), ...status };
   }
 
-  /** A standby that reaches the source wants to write. A promotion has to be done by whoever has begun it. */
+  /**
+   * Handles a standby that reaches the source and wants to write. Refuses during a promotion, which the replica that
+   * began it has to finish.
+   */
   #standBack(): boolean {
     if (this.#cutOvers.phase !== undefined) return false;
     return this.#replica?.standBack(this.#pipeline?.silentMs) === true;
@@ -226,7 +229,7 @@ export class MirrorMode {
     }
   }
 
-  /** Begins anew whenever somebody has said that the source has another history by now. */
+  /** Replicates, and starts over with an empty data directory whenever a resync has declared a new history of the source. */
   async #inEachHistory(): Promise<void> {
     const { ha, dataDir } = this.#config;
     const kind = kindOf(this.#config);
@@ -250,7 +253,10 @@ export class MirrorMode {
     }
   }
 
-  /** The data directory is of another kind of source, or of other keys. Errors: DATA_DIR for a promotion, which needs it. */
+  /**
+   * Empties a data directory of another kind of source, or of other keys. Errors: DATA_DIR for a promotion, which needs
+   * the data.
+   */
   async #putAside(): Promise<void> {
     const { dataDir, source } = this.#config;
     const text = `${dataDir} is of another --source or --prefix than --source=${source} with these prefixes`;
@@ -261,7 +267,7 @@ export class MirrorMode {
     this.#logger.warn(`${text}: begins anew, and compares the destination`);
   }
 
-  /** One of several. A promotion that finds an empty data directory says so. */
+  /** Runs #asReplica, and explains the failure of a promotion that finds an empty data directory. */
   async #asReplicaWithData(kind: KindOfSource): Promise<void> {
     try {
       await this.#asReplica(kind);
@@ -272,7 +278,7 @@ export class MirrorMode {
     }
   }
 
-  /** One of several: writes when it leads. */
+  /** Runs as one of several replicas, and writes while it leads. */
   async #asReplica(kind: KindOfSource): Promise<void> {
     const config = this.#config;
     const clusterId = await this.#cutOvers.limitSeatSearch(this.#abort.signal, signal =>
@@ -340,7 +346,7 @@ export class MirrorMode {
     });
   }
 
-  /** The one that writes has the seat, and the others follow it. */
+  /** The replica that writes has the seat, and the others follow that replica. */
   async #shareSeat(shared: SharedByReplicas): Promise<void> {
     const { config, clusterId, logger, errors } = shared;
     const replica = new Contender<Storage>({
@@ -472,7 +478,7 @@ export class MirrorMode {
     this.#checks = checks;
     try {
       await pipeline.run(signal);
-      // What clients write from now on is no difference.
+      // Clients may write to the destination from now on, which must not count as differences.
       await checks?.stop();
       const { storage, client } = source;
       if (this.#cutOvers.isOpen)

@@ -3,7 +3,7 @@ import type { Logger } from '../ops/logger.ts';
 import { ReplicaMode } from '../standby/replica-mode.ts';
 import { MirrorMode } from './mirror-mode.ts';
 
-/** What `run` runs until it is told to stop, by --mode. */
+/** Creates the syncer for --mode, which `run` runs until it is told to stop. */
 export function syncerOf(
   config: Config,
   environment: NodeJS.ProcessEnv,

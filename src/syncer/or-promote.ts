@@ -11,13 +11,13 @@ export interface OrPromoteOptions {
   readonly logger: Logger;
   readonly promotions: CutOverQueue;
   readonly signal: AbortSignal;
-  /** Which source the data directory is of; undefined = of none yet. */
+  /** Returns the cluster ID of the source that the data directory belongs to; undefined = none yet. */
   readonly clusterId: () => Promise<bigint | undefined>;
   /** Replicates until its end. */
   readonly replicate: (clusterId: bigint | undefined) => Promise<void>;
-  /** With --ha: what shows that we lead. */
+  /** With --ha: the proof that this replica leads. */
   readonly gate?: (WriteGate & { readonly fence: Fence }) | undefined;
-  /** Closes what a promotion without the source opens by itself. */
+  /** Closes the storage that a promotion without the source opens by itself. */
   readonly release?: () => Promise<void>;
 }
 

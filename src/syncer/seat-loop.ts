@@ -29,12 +29,12 @@ import { replicateOrPromote } from './or-promote.ts';
 const LEAVE_RETRY_MS = 2_000;
 const MAX_SEAT_DELAY_MS = 60_000;
 
-/** A seat that was taken, and what is open for it and for the destination. */
+/** A seat that was taken, with the storage and the clients that are open for it. */
 export interface SeatParts
   extends Pick<OpenSeat, 'seat' | 'storage' | 'source' | 'expectSeat' | 'onPromoted'> {
   /** Client of the destination. */
   readonly client: EtcdClient;
-  /** See the function of this name. */
+  /** Refuses to go on when another etcd-syncer replicates the other way; see the function `refuseReversed`. */
   readonly refuseReversed: () => Promise<void>;
 }
 
@@ -60,7 +60,7 @@ export class SeatLoop {
   /** Aborted when we are to stop, or do not lead any more. */
   readonly #until: AbortSignal;
   #hasToldOfRights = false;
-  /** The one that can't be resumed, for its log is lost. */
+  /** The seat that can't be resumed, because its log is lost. */
   #lostSeat: bigint | undefined;
 
   constructor(options: SeatLoopOptions) {
@@ -123,7 +123,7 @@ export class SeatLoop {
       signal: this.#until,
       clusterId: async () => lead?.clusterId ?? (await config.dataDir.clusterId()),
       gate: lead?.leadership,
-      // What the standby had open, when no seat has taken it over.
+      // Closes the storage that was open while standing by, unless a seat has taken it over.
       release: async () => await lead?.close(),
       replicate: async clusterId => {
         const source = clusterId ?? (await this.#meetSource());
@@ -137,7 +137,7 @@ export class SeatLoop {
     });
   }
 
-  /** For an empty data directory: which source it is, as long as it takes to say. */
+  /** For an empty data directory: asks the source for its cluster ID, retrying until it answers. */
   async #meetSource(): Promise<bigint> {
     const { config, environment, logger, errors, promotions } = this.#options;
     const onRetry = (error: SyncerError): void => void errors.note(error);
@@ -146,7 +146,10 @@ export class SeatLoop {
     );
   }
 
-  /** Before a seat is taken in vain. Errors: those of lookAtCheckpoint, refusePromoted and judgeHistory. */
+  /**
+   * Checks the checkpoint first, so that no seat is taken in vain. Errors: those of lookAtCheckpoint, refusePromoted and
+   * judgeHistory.
+   */
   async #meetCheckpoint(clusterId: bigint): Promise<Checkpoint | undefined> {
     const { config, environment, logger } = this.#options;
     const checkpoint = await lookAtCheckpoint(config, environment, logger, clusterId);
@@ -171,7 +174,7 @@ export class SeatLoop {
         if (named === former) return;
         const asked = { ...source, sourcePeers: config.sourcePeers, seat, signal: this.#until };
         await expectFormerSeat({ ...asked, former: named }).catch((error: unknown) => {
-          // One that has died meanwhile sends nothing, and what is here already must not wait for it.
+          // A source that has died meanwhile sends nothing, and the entries already here must not wait for it.
           if (!isRetried(toSyncerError(error).code)) throw error;
         });
       };
@@ -196,7 +199,7 @@ export class SeatLoop {
     const storage =
       lead?.takeStorage() ?? (clusterId === undefined ? undefined : await openStorage(clusterId));
     try {
-      // A promotion does not wait for it: it ends this direction. Nor does a takeover: replicas have looked at their start.
+      // A promotion skips this check, since it ends this direction. So does a takeover: replicas check at their start.
       if (!promotions.awaitsSeat && lead === undefined) await this.#refuseReversed();
       const last = (await config.dataDir.identity.read())?.memberId;
       const seat = await promotions.limitSeatSearch(this.#until, signal => {
@@ -234,7 +237,7 @@ export class SeatLoop {
     };
   }
 
-  /** Errors: those of the function of this name. */
+  /** Errors: those of the imported function `refuseReversed`. */
   async #refuseReversed(): Promise<void> {
     const { config, environment, logger } = this.#options;
     const unknown = await refuseReversed(config, environment, logger);
@@ -245,7 +248,10 @@ export class SeatLoop {
     logger.warn({ code: unknown.code }, text);
   }
 
-  /** Before anything is taken from the source. One that does not answer sends nothing either. Errors: SOURCE_HISTORY_DIVERGED. */
+  /**
+   * Checks that the source knows our former seat, before anything is taken from it. Waits for a source that does not
+   * answer, which sends nothing either. Errors: SOURCE_HISTORY_DIVERGED.
+   */
   async #expectSeat(former: bigint, seat: Seat, source: SourceAccess): Promise<void> {
     const { config, promotions, logger } = this.#options;
     await promotions.limitSeatSearch(this.#until, signal =>
@@ -298,7 +304,7 @@ export class SeatLoop {
   }
 }
 
-/** Whether the source had a member when it was where our state is. */
+/** Returns true when our state lists the ID as a current or removed member of the source. */
 function hadMember({ state }: Storage, id: bigint): boolean {
   const { members, removed } = state.membership;
   return members.has(id) || removed.has(id);

@@ -11,7 +11,7 @@ import { openLeftOver } from '../zookeeper/left-over.ts';
 import { lookAtEnsemble } from '../zookeeper/look-at-ensemble.ts';
 import { nameEnsemble, openZooKeeper } from '../zookeeper/open-zookeeper.ts';
 
-/** What each kind of source brings, by the name that `--source` has for it. */
+/** The implementation of each kind of source, by its name in `--source`. */
 const SOURCES: Readonly<Record<Config['source'], KindOfSource>> = {
   // A learner is followed on a seat: see SeatLoop.
   raft: {
@@ -44,7 +44,7 @@ const SOURCES: Readonly<Record<Config['source'], KindOfSource>> = {
   },
 };
 
-/** Whether it is followed without a seat. */
+/** Returns true when the kind of source is followed without a seat. */
 export function isSeatless(kind: KindOfSource): kind is SeatlessKind {
   return kind.open !== undefined;
 }

@@ -10,16 +10,16 @@ import type { Difference } from './types.ts';
 const TYPES = ['read', 'write', 'readwrite'];
 
 interface AuthRules {
-  /** The user that writes to the destination: it and its rights may be there for that alone. */
+  /** The user that writes to the destination: it and its rights may exist only for that purpose. */
   readonly ownUser: string | undefined;
   /** Users that are the destination's own, whatever the source has of these names: --dest-keep-users. */
   readonly keptUsers: readonly string[];
 }
 
 /**
- * In what the source's users, their roles, and the roles' permissions differ at the destination, which may have others
- * beside them (foreignAuth). Passwords can't be read, and switching auth on is not carried over by itself: neither is
- * compared. Pure.
+ * Lists the differences in the source's users, their roles, and the roles' permissions at the destination, which may have
+ * others beside them (foreignAuth). Passwords can't be read, and switching auth on is not carried over by itself: neither
+ * is compared. Pure.
  */
 export function authDifferences(
   source: AuthState,
@@ -38,15 +38,15 @@ export function authDifferences(
   for (const role of source.roles.values()) {
     const there = destination.roles.get(role.name);
     if (there === undefined) found.push(missing('role-missing', role.name));
-    // Whoever has it may do everything: etcd 3.6 and later list that for it, earlier ones nothing.
+    // The role root allows everything: etcd 3.6 and later list that as a permission, earlier versions list none.
     else if (role.name !== ROOT) found.push(...permissionDifferences(role, there));
   }
   return found;
 }
 
 /**
- * What only the destination has and an operator may want gone: not what it needs for itself, which is root, the user that
- * writes, the kept ones, and the roles of them all. Pure.
+ * Returns the users and roles that only the destination has and an operator may want to remove. Leaves out those it needs
+ * itself: root, the user that writes, the kept users, and all their roles. Pure.
  */
 export function removableAuth(
   source: AuthState,

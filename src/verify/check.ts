@@ -29,13 +29,13 @@ import type { Difference, DifferenceKind } from './types.ts';
 
 /*
  * Room `verify`: compares source and destination by what their clients would read, and plans repairs. Read this file, then
- * key-check.ts. Of what is in here only `resync` and `probe` write.
+ * key-check.ts. In this room only `resync` and `probe` write.
  */
 
 /** How long one request is repeated while a cluster is away. */
 export const PATIENCE_MS = 30_000;
 
-/** What every comparison with the destination is given. */
+/** Options common to all comparisons with the destination. */
 export interface CompareOptions extends PaceLimits {
   readonly destination: EtcdClient;
   readonly filter: KeyFilter;
@@ -43,7 +43,7 @@ export interface CompareOptions extends PaceLimits {
   /** Source keys that begin with it are compared; '' = all that are replicated. */
   readonly onlyPrefix: ByteString;
   readonly withValues: boolean;
-  /** As of `run`. Where foreign keys stay, what only the destination has is no difference. */
+  /** The option of `run`. Where foreign keys are kept, data that only the destination has is no difference. */
   readonly onNonempty: OnNonempty;
   /** Differences that are kept; all are counted. */
   readonly limit: number;
@@ -54,15 +54,15 @@ export interface CheckOptions extends CompareOptions {
   readonly source: EtcdClient;
   readonly withLeases: boolean;
   readonly withAuth: boolean;
-  /** Whether `progress` is to have a total. A member holds up everybody else while it counts. */
+  /** Count the keys first, so that `progress` has a total. A member holds up all other requests while it counts. */
   readonly withTotal?: boolean;
   /** Users of the destination that replication leaves as they are. */
   readonly keptUsers: readonly string[];
   /** Users to log in as at both sides; undefined = nobody. */
   readonly logins?: LoginOptions | undefined;
-  /** Where a check that broke off had come to; undefined = the beginning. */
+  /** The point that an interrupted check had reached; undefined = the beginning. */
   readonly from?: CheckMark | undefined;
-  /** Values and TTLs are compared of this share, 0 to 1. */
+  /** The share of values and TTLs that is compared, 0 to 1. */
   readonly share: number;
   readonly seed: number;
   /** How long an aligned pair, or the arrival of what is on its way, is waited for. */
@@ -101,10 +101,10 @@ export class Check {
   readonly #startedMs = performance.now();
   #ownership: Ownership = { keys: true, leases: true };
   #keys: KeyCheck | undefined;
-  /** Once all keys are compared: another check looks at leases, users and roles anew. */
+  /** The mark once all keys are compared; a resumed check looks at leases, users and roles anew. */
   #keysDone: CheckMark | undefined;
   #beside: Partial<BesideKeys> = {};
-  /** Since their TTLs are compared. */
+  /** Progress of the leases; undefined until the comparison of their TTLs begins. */
   #leases: { readonly done: number; readonly total: number; readonly sinceMs: number } | undefined;
 
   constructor(options: CheckOptions) {
@@ -132,7 +132,7 @@ export class Check {
     return { step: 'checking', done: compared, total: atLeast, seconds: this.#seconds };
   }
 
-  /** Where another check may go on; undefined = nowhere yet. */
+  /** The point from which another check can resume; undefined = none yet. */
   get mark(): CheckMark | undefined {
     if (this.#keysDone !== undefined) return this.#keysDone;
     const keys = this.#keys?.mark;
@@ -205,7 +205,7 @@ export class Check {
     );
   }
 
-  /** What the source has committed by now; undefined = it tells that to the role root alone. */
+  /** Returns the source's committed index; undefined = the source tells it only to the role root. */
   async #committedIndex(): Promise<number | undefined> {
     const { source } = this.#options;
     try {
@@ -232,7 +232,7 @@ export class Check {
       const here = await look(source);
       if (here.checkpoint?.writer === there.checkpoint?.writer) throw sameCluster(clusterId);
     } catch (error) {
-      // Replaced by hand, as docs/cut-over.md has it: that of the destination can be read.
+      // The source's checkpoint was replaced by hand (docs/cut-over.md). The destination's is readable, so they differ.
       if (!(error instanceof SyncerError) || error.code !== 'DEST_CHECKPOINT_FORMAT') throw error;
     }
     return there;
@@ -336,15 +336,15 @@ export class Check {
   }
 }
 
-/** How long something is waited for: a replicator with nothing to write moves its checkpoint once a minute. */
+/** The default time to wait: a replicator with nothing to write moves its checkpoint only once a minute. */
 export const WAIT_SECONDS = 90;
 
-/** What only whoever checks can say. */
+/** The options that only the caller of a check can supply. */
 type Given = 'source' | 'destination' | 'confirmedIndex' | 'limit' | 'logger' | 'signal';
 
 /**
- * Everything that `run` with these options replicates, compared as fast as it goes. Whoever checks names what is to be
- * otherwise. Errors: CONFIG_INVALID.
+ * Returns default options that compare everything that `run` with this configuration replicates, at full speed. The
+ * caller overrides them as needed. Errors: CONFIG_INVALID.
  */
 export function checkOptionsOf(
   config: FilterConfig & DestinationConfig,

@@ -28,7 +28,7 @@ export async function* join(
   for (;;) {
     await Promise.all([left.fill(), right.fill()]);
     const rows: Row[] = [];
-    // Up to the end of the page that ends first: what comes behind it is not known yet.
+    // Stop at the end of the page that ends first: the keys after it are not known yet.
     while (left.isFilled && right.isFilled) {
       const row = rowOf(left.current, right.current);
       if (row === undefined) break;

@@ -22,7 +22,7 @@ const DIGEST_CHARS = 12;
 
 export interface KeyCheckOptions {
   readonly source: KeySource;
-  /** How many keys there are, for the progress. */
+  /** Counts the keys, for the progress. */
   readonly count?: ((pair: AlignedPair) => Promise<number>) | undefined;
   readonly destination: Pick<EtcdClient, 'range' | 'status' | 'memberList'>;
   readonly pairs: Pick<AlignedPairs, 'take'>;
@@ -30,7 +30,7 @@ export interface KeyCheckOptions {
   /** Prefixes of the destination to look under, ascending. */
   readonly prefixes: readonly ByteString[];
   readonly withValues: boolean;
-  /** Values are compared of this share of the keys, 0 to 1. */
+  /** The share of the keys whose values are compared, 0 to 1. */
   readonly share: number;
   readonly seed: number;
   /** Keys that only the destination has are no difference. */
@@ -39,7 +39,7 @@ export interface KeyCheckOptions {
   readonly pace: Pace;
   readonly patience: Patience;
   readonly findings: Findings;
-  /** Where an earlier one had come to. */
+  /** The point that an earlier check had reached. */
   readonly from?: KeyCheckMark | undefined;
 }
 
@@ -107,7 +107,7 @@ export class KeyCheck {
     }
   }
 
-  /** 0 when it can't be told: nothing but the progress needs it. */
+  /** Counts the keys; 0 when that fails, since only the progress needs the count. */
   async #countAt(pair: AlignedPair): Promise<number> {
     try {
       return (await this.#options.count?.(pair)) ?? 0;
@@ -118,7 +118,8 @@ export class KeyCheck {
   }
 
   /**
-   * The pair to go on with after one that is no longer to be read. Errors: the one given, when that is not its cause.
+   * Returns a newer pair to go on with after `pair` was compacted. Errors: SOURCE_HISTORY_DIVERGED for a revision that
+   * the source has not reached; `error` itself when it is no compaction.
    */
   async #newer(pair: AlignedPair, error: unknown): Promise<AlignedPair> {
     if (isEtcdError(error, 'is a future revision')) {
@@ -130,7 +131,7 @@ export class KeyCheck {
       );
     }
     if (!isEtcdError(error, 'has been compacted')) throw error;
-    // Of the destination a newer revision will do, of the source there is one only with a new checkpoint.
+    // At the destination any newer revision will do; a newer source revision needs a new checkpoint.
     const isSource = error instanceof SyncerError && error.code === 'SOURCE_REFUSED';
     return await this.#options.pairs.take(isSource ? pair.sourceRevision : 0);
   }
@@ -243,7 +244,7 @@ function leaseText(lease = 0n): ByteString {
   return (lease === 0n ? 'no lease' : `lease ${leaseId(lease)}`) as ByteString;
 }
 
-/** As etcdctl prints it. */
+/** Formats a lease ID as etcdctl prints it. */
 export function leaseId(lease: bigint): ByteString {
   return BigInt.asUintN(64, lease).toString(16) as ByteString;
 }
@@ -261,7 +262,7 @@ export function contentOf(
   };
 }
 
-/** What may be told of a value. */
+/** Describes a value by its length and hash, without revealing it. */
 export function contentText(value: Uint8Array): ByteString {
   const hash = createHash('sha256').update(value).digest('hex').slice(0, DIGEST_CHARS);
   return `${value.length} bytes, sha256 ${hash}` as ByteString;

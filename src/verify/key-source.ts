@@ -10,13 +10,13 @@ import { pagesAt } from './pages.ts';
 import type { Patience } from './patience.ts';
 import type { AlignedPair } from './types.ts';
 
-/** What the destination is compared with. Keys are the destination's. */
+/** The side that the destination is compared with. Keys have their names at the destination. */
 export interface KeySource {
   /** Keys behind `after`, ascending; values may be empty when they are not wanted. */
   pages(after: ByteString, pair: AlignedPair, keysOnly: boolean): AsyncIterable<KeyPage>;
   value(key: ByteString, pair: AlignedPair): Promise<Uint8Array>;
   isLive(lease: bigint): Promise<boolean>;
-  /** Whether it can be told what the key was at the pair's source revision. */
+  /** Returns true when the key's state at the pair's source revision is known. */
   isKnown(key: ByteString, pair: AlignedPair): boolean;
 }
 
@@ -54,7 +54,7 @@ export class LiveSource implements KeySource {
     return await valueAt(client, filter.unmap(key), pair.sourceRevision, pace, patience);
   }
 
-  /** Keys where it looks, roughly: some may be left out by the filter. Asked once: it is work for the member. */
+  /** Counts the keys under the prefixes, including any that the filter leaves out. Call it once: it loads the member. */
   async count(pair: AlignedPair): Promise<number> {
     const { client, prefixes } = this.#options;
     let total = 0;

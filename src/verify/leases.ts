@@ -15,23 +15,23 @@ const LOOKUPS_IN_FLIGHT = 16;
 
 interface LeaseLookOptions {
   readonly source: Pick<EtcdClient, 'leases' | 'leaseTimeToLive' | 'range'>;
-  /** Keys that may be read there. */
+  /** A prefix that our user may read at the source. */
   readonly sourcePrefix: ByteString;
   readonly destination: Pick<EtcdClient, 'leases' | 'leaseTimeToLive' | 'range'>;
-  /** Where we keep what is ours at the destination. */
+  /** The prefix of etcd-syncer's own keys at the destination. */
   readonly checkpointPrefix: ByteString;
   /** Leases that only the destination has are no difference. */
   readonly keepsForeign: boolean;
-  /** TTLs are compared of this share of the leases, 0 to 1. */
+  /** The share of the leases whose TTLs are compared, 0 to 1. */
   readonly share: number;
   readonly seed: number;
   readonly pace: Pace;
   readonly patience: Patience;
-  /** Told how many leases have had their TTLs compared. */
+  /** Called with the number of leases whose TTLs have been compared, and the total. */
   readonly onProgress?: (done: number, total: number) => void;
 }
 
-/** What is found in one look. */
+/** The result of one comparison of the leases. */
 interface LeaseLook {
   readonly differences: readonly Difference[];
   readonly compared: number;
@@ -39,8 +39,8 @@ interface LeaseLook {
 }
 
 /**
- * Compares which leases there are, and whether each lives at the destination as long as at the source at
- * least: TTLs are raised there. Errors: those of the clients.
+ * Compares which leases exist, and checks that each TTL at the destination is at least the source's (it may be raised).
+ * Errors: those of the clients.
  */
 export async function lookAtLeases(options: LeaseLookOptions): Promise<LeaseLook> {
   const { source, destination, keepsForeign, share, seed, patience } = options;
@@ -50,11 +50,11 @@ export async function lookAtLeases(options: LeaseLookOptions): Promise<LeaseLook
     readable: ByteString,
   ): Promise<Set<bigint>> =>
     patience.with('list leases', async () => {
-      // A member lists those that it has applied itself. To answer this it has to have applied all that was committed.
+      // A member lists only the leases that it has applied. This read makes it apply all that was committed.
       await readHeader(client, readable);
       return new Set(await leaseIds(client));
     });
-  // The source last: what is missing then was there before, and is there still.
+  // Read the source last, so that a lease reported as missing still exists at the source.
   const there = await list(destination, checkpointPrefix);
   const own = await patience.with('list leases', () => ownLeases(destination, checkpointPrefix));
   const wanted = await list(source, sourcePrefix);
@@ -90,7 +90,7 @@ async function ttlDifferences(
     const startedMs = performance.now();
     const [left, right] = await Promise.all([granted(source, id), granted(destination, id)]);
     await pace.take(1, performance.now() - startedMs);
-    // One that is gone meanwhile is not for this comparison.
+    // Skip a lease that has ended meanwhile.
     if (left > 0 && right > 0 && right < left) {
       found.push(difference('lease-ttl', id, `TTL ${left} s`, `TTL ${right} s`));
     }
@@ -115,8 +115,8 @@ function difference(
 }
 
 /**
- * Leases of keys under the checkpoint prefix: that of the replica which writes is none of the source's. Errors: those
- * of the client.
+ * Returns the leases of keys under the checkpoint prefix: the writing replica has one that is not the source's. Errors:
+ * those of the client.
  */
 async function ownLeases(
   destination: Pick<EtcdClient, 'range'>,

@@ -8,7 +8,7 @@ export interface Login {
   readonly password: string;
 }
 
-/** What became of a login; `off` = the cluster checks no credentials. */
+/** The outcome of a login; `off` = the cluster checks no credentials. */
 type LoginAnswer = 'logs in' | 'refused' | 'off';
 
 /** Logs in at a side. Errors: those of the client. */
@@ -20,7 +20,7 @@ interface LoginLook {
   readonly tried: number;
 }
 
-/** Logs in as each user at both sides: what no list of users tells is whether their passwords are the same. */
+/** Logs in as each user at both sides, since no list of users shows whether the passwords are equal. */
 export async function lookAtLogins(
   logins: readonly Login[],
   source: Authenticate,

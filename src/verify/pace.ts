@@ -6,24 +6,23 @@ interface PaceOptions {
   /** Keys a second; 0 = as fast as it goes. */
   readonly perSecond: number;
   /**
-   * Share of the time that is spent reading, 0 to 1. A cluster that has much to do answers more slowly, and is
-   * left alone the longer.
+   * Share of the time that is spent reading, 0 to 1. A busy cluster answers more slowly, and so gets longer pauses.
    */
   readonly share: number;
-  /** Whether the replicator lags so far behind that reading has to wait. */
+  /** Returns true when the replicator lags so far behind that reading has to wait. */
   readonly isBehind: () => Promise<boolean>;
   /** Monotonic milliseconds. */
   readonly now: () => number;
   readonly sleep: (delayMs: number) => Promise<unknown>;
 }
 
-/** How a comparison is to hold back. */
+/** Limits on the load that a comparison causes. */
 export interface PaceLimits {
   /** Keys a second and side; 0 = as fast as it goes. */
   readonly maxRate: number;
   /** Share of the time that each side may be read, 0 to 1. */
   readonly maxLoad: number;
-  /** Whether the replicator lags too far behind for anything to be read. */
+  /** Returns true when the replicator lags too far behind for anything to be read. */
   readonly isBehind: () => Promise<boolean>;
   readonly signal: AbortSignal;
 }
@@ -48,16 +47,16 @@ export class Pace {
     this.#options = options;
   }
 
-  /** At most this many keys in one request, so that a low rate is no row of bursts. */
+  /** The most keys in one request, so that a low rate does not turn into a series of bursts. */
   get pageKeys(): number {
     const { perSecond } = this.#options;
     return perSecond === 0 ? Number.POSITIVE_INFINITY : Math.max(1, perSecond);
   }
 
   /**
-   * Waits until what was read before has had its time, then counts these.
+   * Waits until the limits allow more reading, and counts these keys against the rate.
    *
-   * @param tookMs how long the cluster had for them
+   * @param tookMs how long the cluster took to answer with these keys
    */
   async take(keys: number, tookMs: number): Promise<void> {
     const { perSecond, share, isBehind, now, sleep } = this.#options;

@@ -9,7 +9,7 @@ import type { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import type { Pace } from './pace.ts';
 import type { Patience } from './patience.ts';
 
-/** From here on a member that is asked for keys alone answers from its index, which knows no leases. */
+/** From this version on, a member answers a keys-only read from its index, which has no leases. */
 const KEYS_WITHOUT_LEASES = '3.7.0';
 
 /**
@@ -22,7 +22,7 @@ export interface PagesOptions {
   readonly client: Pick<EtcdClient, 'range' | 'status' | 'memberList'>;
   /** Ascending, none within another; [''] = all keys. */
   readonly prefixes: readonly ByteString[];
-  /** A key of this side behind which the pages begin; '' = with the first. */
+  /** The pages begin after this key, named as on this side; '' = at the first key. */
   readonly after: ByteString;
   readonly revision: number;
   /** Values are not wanted: they may be empty. Leases are always there. */
@@ -62,9 +62,9 @@ export async function* pagesAt(options: PagesOptions): AsyncGenerator<KeyPage> {
 }
 
 /**
- * Reads keys without their values as long as the member that answers is known to name leases then, and whole from the first
- * answer on of which that can't be told. The members of one cluster may differ, and a balancer may lead each request to
- * another one: the ID in both answers has to be the same.
+ * Returns a range function whose answers always include leases. It reads keys without values while the answering member
+ * is known to include leases then, and with values from the first doubt on. Members may run different versions, and a
+ * balancer may send each request to another one, so the member IDs of the range and status answers have to match.
  */
 function rangesWithLeases(
   client: PagesOptions['client'],
@@ -94,7 +94,7 @@ async function olderMember(client: PagesOptions['client']): Promise<bigint | und
   }
 }
 
-/** Whether `etcd grpc-proxy` answers: it names itself as the only member, without an ID. */
+/** Returns true when `etcd grpc-proxy` answers: it lists itself as the only member, without an ID. */
 async function isProxied(client: PagesOptions['client']): Promise<boolean> {
   try {
     const { members } = await client.memberList();

@@ -23,7 +23,7 @@ interface PairOptions {
 
 /** How far the source was at some moment. */
 interface SourceStand {
-  /** undefined = it does not tell. */
+  /** undefined = the source does not tell its index. */
   readonly index: number | undefined;
   readonly revision: number;
 }
@@ -41,9 +41,9 @@ export class AlignedPairs {
   }
 
   /**
-   * The newest pair, or one beyond a source revision that is gone.
+   * Returns the newest pair, waiting if needed for one beyond a compacted source revision.
    *
-   * @param beyond the pair's source revision is above it; 0 = any
+   * @param beyond the pair's source revision has to be above this; 0 = any
    *
    * Errors: CHECK_NO_CHECKPOINT, CHECK_NO_PAIR when none came in time or none will, those of the client.
    */
@@ -76,14 +76,14 @@ export class AlignedPairs {
    * that the source had written by `stand`. False when there was none in time.
    */
   async goesOn(from: number, stand: SourceStand): Promise<boolean> {
-    // Entries that write nothing there may leave the checkpoint where it is, but not the source's revision.
+    // Entries that write nothing at the destination may leave the checkpoint unmoved, so compare revisions too.
     return await this.#shows(
       stand.index ?? Number.POSITIVE_INFINITY,
       ({ index, revision }) => index > from || revision >= stand.revision,
     );
   }
 
-  /** Waits for a checkpoint, or for the replicator to have confirmed `index`. */
+  /** Waits until the checkpoint satisfies `isIt`, or the replicator has confirmed `index`; false on timeout. */
   async #shows(index: number, isIt: (checkpoint: Checkpoint) => boolean): Promise<boolean> {
     const { waitMs, patience, confirmedIndex } = this.#options;
     const deadline = performance.now() + waitMs;
@@ -112,7 +112,7 @@ export class AlignedPairs {
   }
 }
 
-/** Why the destination stands at no single revision of the source, or at none that is still there. */
+/** Says why the destination matches no single revision of the source, or only a compacted one; undefined = no flaw. */
 export function flawOf(checkpoint: Checkpoint, beyond: number): string | undefined {
   if (checkpoint.promoted !== undefined) {
     return 'the destination was promoted, and clients may have written there since';

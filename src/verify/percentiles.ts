@@ -5,7 +5,7 @@ export interface Percentiles {
   readonly max: number;
 }
 
-/** By nearest rank; undefined of nothing. Pure. */
+/** Computes percentiles by nearest rank; undefined for an empty list. Pure. */
 export function percentilesOf(durations: readonly number[]): Percentiles | undefined {
   const sorted = durations.toSorted((a, b) => a - b);
   const max = sorted.at(-1);

@@ -5,32 +5,32 @@ import { SyncerError } from '../ops/errors.ts';
 
 /** The state of both sides when an operator wants the source followed anew. */
 export interface ResyncFacts {
-  /** The source. */
+  /** The source's cluster ID. */
   readonly clusterId: bigint;
-  /** Its revision, as its leader told; undefined = we may not ask. */
+  /** The source's revision, as its leader told it; undefined = we may not ask. */
   readonly sourceRevision: number | undefined;
   /** All checkpoints at the destination that can be read. */
   readonly found: readonly ExistingCheckpoint[];
-  /** The filter of the options, as a checkpoint has it. */
+  /** The configured filter, in the form that a checkpoint stores. */
   readonly filter: string;
-  /** Why the data directory, if it is at hand, says that the source is not followed any more. */
+  /** The reason noted in the data directory, if one is at hand, why the source is no longer followed. */
   readonly noted: string | undefined;
-  /** The operator knows better. */
+  /** True with --force: resync even when nothing shows that it is needed. */
   readonly isForced: boolean;
   readonly nowMs: number;
 }
 
 export interface ResyncPlan {
-  /** What shows that it is needed. */
+  /** The evidence that a resync is needed. */
   readonly reason: string;
-  /** What the standby stands at; undefined = nothing of ours is there. */
+  /** The standby's current checkpoint; undefined = it has none. */
   readonly before: Checkpoint | undefined;
-  /** The checkpoint to be written; undefined = another call has asked for it, and it is still to be done. */
+  /** The checkpoint to write; undefined = an earlier call has requested the resync, which is still pending. */
   readonly next: Omit<Checkpoint, 'writer'> | undefined;
 }
 
 /**
- * Whether the standby is to be compared with the source as it is now, and from which checkpoint on. Pure.
+ * Decides whether the standby is to be compared with the source as it is now, and from which checkpoint. Pure.
  *
  * Errors: RESYNC_NOT_NEEDED, DEST_PROMOTED, DEST_CHECKPOINT_FOREIGN.
  */
@@ -88,7 +88,7 @@ function formerOf({ clusterId, found, filter }: ResyncFacts): Checkpoint | undef
   return former;
 }
 
-/** @param own the checkpoint whose place it takes */
+/** @param own the checkpoint that the new one replaces */
 function anew(
   { clusterId, nowMs }: ResyncFacts,
   before: Checkpoint | undefined,
@@ -102,7 +102,7 @@ function anew(
     term: 0,
     revision: 1,
     partsDone: 0,
-    // A clock that was set back must not make it a former one.
+    // The new history must sort after the old ones, even if the clock was set back.
     history: Math.max(nowMs, last + 1),
     seeding: toCompare(undefined) satisfies Seeding,
     filter,

@@ -14,11 +14,11 @@ import type { ProbedSource } from './probed-source.ts';
 /** Puts that may wait for the source's answer at a time: a slow source is not flooded. */
 const MAX_IN_FLIGHT = 64;
 const POLL_MS = 20;
-/** What is on its way when it is told to end has so long to arrive. */
+/** Time that keys on their way get to arrive after the probe was told to end. */
 const LAST_WAIT_MS = 1_000;
-/** How long the destination may take to let the keys go. */
+/** How long the destination may take to delete the probe's keys. */
 const CLEAN_UP_MS = 10_000;
-/** The keys outlive the probe by this, when it can't take them away. */
+/** Seconds by which the keys outlive a probe that can't delete them. */
 const RESERVE_SECONDS = 60;
 const VALUE = Buffer.from('etcd-syncer probe');
 
@@ -28,15 +28,15 @@ interface ProbeOptions {
   /** Endpoints of the destination's client. */
   readonly destEndpoints: readonly string[];
   readonly filter: KeyFilter;
-  /** At the source; behind it each run has a name of its own, and keys below that. */
+  /** The key prefix at the source. Each run appends a random name, and writes its keys below that. */
   readonly prefix: ByteString;
   readonly count: number;
   readonly intervalMs: number;
-  /** Ends the sending, however many there are; undefined = when `count` are sent. */
+  /** Stop sending after this time, whatever the count; undefined = when `count` keys are sent. */
   readonly durationMs: number | undefined;
   /** How long keys may take to arrive after the last was sent. */
   readonly waitMs: number;
-  /** Ends it early: what is there by then is reported. */
+  /** Ends the probe early; the results so far are reported. */
   readonly signal: AbortSignal;
 }
 
@@ -45,7 +45,7 @@ export interface ProbeReport {
   readonly visible: number;
   /** From sending a key to its event at the destination; undefined when none arrived. */
   readonly lag: Percentiles | undefined;
-  /** From sending a key to the source's answer, which is a part of it. */
+  /** From sending a key to the source's answer; this is part of `lag`. */
   readonly write: Percentiles | undefined;
   /** False when keys are still at the destination: they go when the replicator gets there, or with their lease. */
   readonly isClean: boolean;
@@ -87,7 +87,7 @@ class Run {
 
   async run(): Promise<ProbeReport> {
     const { source, destination, destEndpoints } = this.#options;
-    // The watch has no deadline, and does not turn to another endpoint: after this there is one that answers.
+    // The watch has no deadline and does not fail over, so first move the client to an endpoint that answers.
     await askEachEndpoint(destEndpoints, () => this.#isEmpty());
     const arrivals = await Arrivals.open(destination, this.#target, key => this.#arrived(key));
     try {
@@ -112,7 +112,7 @@ class Run {
     };
   }
 
-  /** After which the keys may go by themselves. */
+  /** Seconds after which the keys may expire by themselves. */
   get #seconds(): number {
     const { count, intervalMs, durationMs = count * intervalMs, waitMs } = this.#options;
     return Math.ceil((durationMs + waitMs) / 1_000) + RESERVE_SECONDS;
@@ -123,7 +123,7 @@ class Run {
     const begin = performance.now();
     for (let i = 0; i < count; i += 1) {
       const dueMs = begin + i * intervalMs;
-      // By the clock as well: the source may be slower than the interval, which may be 0.
+      // Check the clock as well: the source may be slower than the interval, which may be 0.
       if (Math.max(dueMs, performance.now()) - begin >= durationMs) return;
       await this.#pause(dueMs - performance.now());
       while (this.#inFlight >= MAX_IN_FLIGHT && !this.#isOver) await this.#pause(POLL_MS);
@@ -168,7 +168,7 @@ class Run {
     }
   }
 
-  /** A put that is under way at the end might not be taken away. */
+  /** Waits for the puts under way, whose keys the clean-up might otherwise miss. */
   async #settleWrites(): Promise<void> {
     while (this.#inFlight > 0) await sleep(POLL_MS);
   }
@@ -182,9 +182,9 @@ class Run {
     }
   }
 
-  /** Whether the destination has no key of the probe. */
+  /** Returns true when the destination has no key of the probe. */
   async #isEmpty(): Promise<boolean> {
-    // A source may have a key for what is above them.
+    // Without the last slash, since a source may also have a key for the parent node.
     const name = this.#target.slice(0, -1) as ByteString;
     return (await countKeys(this.#options.destination, name)) === 0;
   }
@@ -193,7 +193,7 @@ class Run {
     return this.#options.signal.aborted || this.#failure !== undefined;
   }
 
-  /** Ends at once when it is over. */
+  /** Sleeps, but returns at once when the signal is aborted. */
   async #pause(ms: number): Promise<void> {
     if (ms <= 0) return;
     const { signal } = this.#options;

@@ -3,17 +3,17 @@ import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { toBigInt, toLong } from '../etcd/int64.ts';
 import { type ByteString, fromByteString } from '../model/bytes.ts';
 
-/** Where a probe writes. */
+/** The source as a probe writes to it. */
 export interface ProbedSource {
   /**
    * Called before the first put. When it fails, nothing is left to end.
    *
-   * @param prefix of all keys
-   * @param seconds after which they go by themselves, should nobody take them away
+   * @param prefix the prefix of all keys
+   * @param seconds time after which the keys expire if nobody deletes them
    */
   begin(prefix: ByteString, seconds: number): Promise<void>;
   put(key: ByteString, value: Uint8Array): Promise<void>;
-  /** Takes all keys away; no put is under way. */
+  /** Deletes all keys of the probe. Called when no put is under way. */
   end(): Promise<void>;
 }
 
@@ -23,14 +23,14 @@ export class ProbedEtcd implements ProbedSource {
   readonly #endpoints: readonly string[];
   #lease = 0n;
 
-  /** @param endpoints those of the client */
+  /** @param endpoints the client's endpoints */
   constructor(client: EtcdClient, endpoints: readonly string[]) {
     this.#client = client;
     this.#endpoints = endpoints;
   }
 
   async begin(_: ByteString, seconds: number): Promise<void> {
-    // One that was granted without an answer binds nothing and runs out.
+    // A lease whose grant went unanswered has no keys, and expires by itself.
     const { ID } = await askEachEndpoint(this.#endpoints, () =>
       this.#client.leaseGrant(toLong(0n), seconds),
     );

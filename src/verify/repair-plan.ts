@@ -1,7 +1,7 @@
 import type { ByteString } from '../model/bytes.ts';
 import type { Difference, DifferenceKind } from './types.ts';
 
-/** What is done about a difference. */
+/** The actions that repair a difference. */
 export const REPAIR_ACTIONS = [
   'put',
   'delete',
@@ -41,7 +41,7 @@ export interface RepairStep {
   readonly subject: ByteString;
 }
 
-/** What is to be done about differences, each thing once, leases that keys need first. Pure. */
+/** Turns differences into repair steps, without duplicates; leases that keys need come first. Pure. */
 export function planRepair(found: readonly Difference[]): readonly RepairStep[] {
   const steps = new Map<string, RepairStep>();
   for (const { kind, subject } of found) {
@@ -59,7 +59,7 @@ interface RepairChunk {
   readonly roles: readonly ByteString[];
 }
 
-/** What one part may hold. */
+/** Limits on the size of one chunk. */
 interface ChunkLimits {
   readonly steps: number;
   /** Number of steps for leases, users and roles. */
@@ -106,7 +106,7 @@ function chunkOf(steps: readonly RepairStep[]): RepairChunk {
   };
 }
 
-/** Leases that are to be there, keys, leases that are to go, roles and then users, which need them. */
+/** The order of steps: leases to grant or renew, keys, leases to revoke, roles, then users, which need the roles. */
 function orderOf({ action }: RepairStep): number {
   if (action === 'grant lease' || action === 'renew lease') return 0;
   if (action === 'put' || action === 'delete') return 1;

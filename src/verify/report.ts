@@ -2,16 +2,16 @@ import type { ByteString } from '../model/bytes.ts';
 import type { AlignedPair, Difference, DifferenceKind } from './types.ts';
 import { DIFFERENCE_KINDS } from './types.ts';
 
-/** What is compared beside keys. */
+/** The results of comparing leases, users, roles and logins. */
 export interface BesideKeys {
   readonly leases: number;
   readonly users: number;
   readonly roles: number;
   /** Users who logged in at the source. */
   readonly logins: number;
-  /** What only the destination has and may have. */
+  /** Number of leases that only the destination has, and is allowed to have. */
   readonly foreignLeases: number;
-  /** By name: one that was deleted at the source may be among them, and can log in. */
+  /** Names of users that only the destination has. One that was deleted at the source may be among them, and can log in. */
   readonly foreignUsers: readonly ByteString[];
   readonly foreignRoles: readonly ByteString[];
 }
@@ -21,7 +21,7 @@ export interface CheckReport extends BesideKeys {
   readonly kind?: 'zookeeper';
   readonly clusterId: bigint;
   readonly pairs: readonly AlignedPair[];
-  /** Revision of the source at the end: how far it is beyond what was compared. */
+  /** The source's revision at the end of the check, which shows how far it is ahead of what was compared. */
   readonly sourceRevision: number;
   /** The source had written more before the check began, and none of it was seen to arrive. */
   readonly isStale: boolean;
@@ -34,17 +34,17 @@ export interface CheckReport extends BesideKeys {
   readonly total: number;
   readonly counts: Readonly<Record<DifferenceKind, number>>;
   readonly first: readonly Difference[];
-  /** What differs though it may only be on its way: counted apart. */
+  /** Number of differences that may only be changes still on their way; not part of `total`. */
   readonly unsettled: number;
   readonly firstUnsettled: readonly Difference[];
   readonly seconds: number;
 }
 
-/** What `isStale` means, for people. */
+/** Explains `isStale` to people. */
 export const STALE =
   'the source had written more before the check began, and the checkpoint has not moved since';
 
-/** A report as it is when keys alone were compared. */
+/** The defaults of a report when only keys were compared. */
 const NOTHING_BESIDE = {
   leases: 0,
   users: 0,
@@ -58,7 +58,7 @@ const NOTHING_BESIDE = {
   isStale: false,
 };
 
-/** @param rest what the comparison of keys does not tell; what was compared beside them may be missing */
+/** @param rest the fields that the comparison of keys does not supply; those of BesideKeys are optional */
 export function reportOf(
   { compared, values, foreign, unknown, pairs }: KeyCheckProgress,
   { total, counts, first }: Findings,
@@ -135,7 +135,7 @@ export class Findings {
   }
 }
 
-/** What was gone through so far. */
+/** Counts of the keys that a check has compared so far. */
 export interface KeyCheckProgress {
   /** Keys that either side has. */
   readonly compared: number;
@@ -143,9 +143,9 @@ export interface KeyCheckProgress {
   readonly values: number;
   /** Keys that only the destination has and may have. */
   readonly foreign: number;
-  /** Keys of which it can't be told what the source held at the pair. */
+  /** Keys whose state at the pair's source revision is not known. */
   readonly unknown: number;
-  /** Keys of the source where it looks; 0 = not counted. */
+  /** Number of source keys under the compared prefixes; 0 = not counted. */
   readonly total: number;
   /** The pairs that were used; one more each time a side had been compacted. */
   readonly pairs: readonly AlignedPair[];

@@ -44,8 +44,8 @@ export interface ResyncReport extends ResyncPlan {
 }
 
 /**
- * Has the destination compared with the source as it is now, by whichever etcd-syncer runs or is started later: all that is
- * changed is the checkpoint, whose history makes that of their data directories a former one.
+ * Requests that the destination be compared with the source as it is now, by whichever etcd-syncer runs or is started
+ * later. Only the checkpoint is changed: its new history marks their data directories as outdated.
  *
  * Errors: those of planResync, SAME_CLUSTER, DEST_NOT_EMPTY, of the source and the destination.
  */
@@ -77,7 +77,7 @@ async function attemptResync(
   const prefix = utf8ToByteString(config.checkpointPrefix);
   const key = checkpointKey(prefix, clusterId);
   const ask = <T>(question: () => Promise<T>) => askEachEndpoint(config.destEndpoints, question);
-  // One that can't be read was put there by hand, to keep every etcd-syncer away.
+  // An unreadable checkpoint was put there by hand, to keep every etcd-syncer away.
   const there = await ask(() => readCheckpoint(client, key));
   const sourceRevision = await revisionOf(
     source,
@@ -129,7 +129,7 @@ function versionOf(found: readonly ExistingCheckpoint[], clusterId: bigint): num
  * The source's revision, as its leader tells: a standby that is whole must not be given up for a source that can't be
  * followed. undefined = our user may not ask, or there is only its peer port to ask.
  *
- * Errors: SAME_CLUSTER when it has the destination's own checkpoint; those of the client.
+ * Errors: SAME_CLUSTER when the source has the destination's own checkpoint; those of the client.
  */
 async function revisionOf(
   source: EtcdClient | undefined,

@@ -3,8 +3,8 @@ import type { ByteString } from '../model/bytes.ts';
 const RANGE = 2 ** 32;
 
 /**
- * Whether a key is in the sample: by a hash of it, so that the same seed takes the same keys again, on
- * whichever side and in whatever pages they are read. Pure.
+ * Returns true when a key is in the sample. A hash of the key decides, so that the same seed picks the same keys again,
+ * on either side and in any paging. Pure.
  *
  * @param share 0 to 1
  */

@@ -3,12 +3,15 @@ import type { AlignedPairs } from './pair.ts';
 import type { Patience } from './patience.ts';
 import type { Difference } from './types.ts';
 
-/** Looks after the destination has caught up: a lease is revoked there shortly after the batch that took its keys. */
+/**
+ * How often to look after the destination has caught up: a lease is revoked there shortly after the batch that deleted
+ * its keys.
+ */
 const LOOKS = 3;
 const LOOK_MS = 1_000;
 
 interface SettleOptions {
-  /** What differs now, read at the destination first and at the source afterwards. */
+  /** Returns the current differences, reading the destination first and the source afterwards. */
   readonly look: () => Promise<readonly Difference[]>;
   /** Index up to which the source has committed; undefined = it does not tell. */
   readonly committedIndex: () => Promise<number | undefined>;
@@ -18,14 +21,14 @@ interface SettleOptions {
 
 interface Settled {
   readonly differences: readonly Difference[];
-  /** False when it could not be seen that the destination has caught up: they may be on their way. */
+  /** False when the destination was not seen to catch up: the differences may be changes still on their way. */
   readonly isCertain: boolean;
 }
 
 /**
- * Differences of what has no revisions (leases, users, roles): etcd tells only how they are now. What differs
- * is looked at again when the destination has everything that the source had committed by then; what was
- * merely on its way is gone by that time.
+ * Finds the lasting differences in data without revisions (leases, users, roles), of which etcd tells only the current
+ * state. Differences are looked at again once the destination has everything that the source had committed by then;
+ * changes that were merely on their way have arrived by that time.
  *
  * Errors: those of `look` and AlignedPairs.
  */

@@ -72,7 +72,7 @@ interface SnapshotPairOptions {
   readonly patience: Patience;
 }
 
-/** The checkpoint as it was, and the destination's revision at which it was still that. */
+/** A past version of the checkpoint, and a revision of the destination at which that version was current. */
 interface Found {
   readonly checkpoint: Checkpoint;
   readonly writtenAt: number;
@@ -112,7 +112,10 @@ export class SnapshotPairs {
     };
   }
 
-  /** Itself, or where the destination stood before it was on its way to what comes next. Errors: CHECK_NO_PAIR. */
+  /**
+   * Returns `found`, or the last consistent checkpoint before it if `found` is in the middle of a change. Errors:
+   * CHECK_NO_PAIR.
+   */
   async #whole(found: Found): Promise<Found> {
     const flaw = flawOf(found.checkpoint, 0);
     if (flaw === undefined) return found;
@@ -128,8 +131,8 @@ export class SnapshotPairs {
   }
 
   /**
-   * The last one up to a revision of the destination that is before something. Checkpoints never go back, so it can be
-   * halved for.
+   * Finds the last checkpoint up to the destination's revision `last` that satisfies `isBefore`. Checkpoints never go
+   * back, so a binary search works.
    */
   async #search(last: number, isBefore: (found: Found) => boolean): Promise<Found | undefined> {
     let found: Found | undefined;
@@ -168,12 +171,12 @@ export class SnapshotPairs {
   }
 }
 
-/** What a snapshot of the source holds. */
+/** The contents of a snapshot of the source. */
 export interface SnapshotContents {
   readonly state: StateReader;
-  /** Source revision that the key was deleted at, of keys that are not there; undefined = not known. */
+  /** Returns the source revision at which an absent key was deleted; undefined = not known. */
   readonly deletedAt: (key: ByteString) => number | undefined;
-  /** It knows of those deleted after this revision, as far as they are not compacted. */
+  /** `deletedAt` knows the deletions after this revision, unless they were compacted. */
   readonly deletionsAfter: number;
 }
 
@@ -206,8 +209,8 @@ export class SnapshotSource implements KeySource {
   }
 
   /**
-   * A key that changed after the pair's revision was something else there; compaction may have taken along when one
-   * was deleted.
+   * A key that changed after the pair's revision had another state then; and a compaction may have removed the record of
+   * when a key was deleted.
    */
   isKnown(key: ByteString, { sourceRevision }: AlignedPair): boolean {
     const { state, deletedAt, deletionsAfter } = this.#contents;

@@ -1,6 +1,6 @@
 import type { ByteString } from '../model/bytes.ts';
 
-/** In what two clusters can differ, in the order in which it is reported. */
+/** The ways in which two clusters can differ, in the order of reports. */
 export const DIFFERENCE_KINDS = [
   'key-missing',
   'key-extra',
@@ -27,8 +27,8 @@ export interface Difference {
 }
 
 /**
- * Where both sides stand at once: what the source held after `sourceRevision`, the destination is to hold at
- * `destinationRevision`.
+ * Two revisions that belong together: the destination at `destinationRevision` has to equal the source at
+ * `sourceRevision`.
  */
 export interface AlignedPair {
   /** Index of the source's last entry that the checkpoint stands for. */

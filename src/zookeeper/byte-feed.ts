@@ -1,8 +1,8 @@
 import { CutOff, JuteReader } from './jute.ts';
 
 /**
- * What has come on a connection and was not read yet. The packets of the quorum port have no length before them: where
- * one ends shows when it is read.
+ * Buffers the unread bytes of a connection. Packets of the quorum port have no length prefix, so their end shows only by
+ * parsing.
  */
 export class ByteFeed {
   #chunks: Buffer[] = [];
@@ -33,7 +33,7 @@ export class ByteFeed {
     }
   }
 
-  /** Puts what has come behind what is left, once it is enough. */
+  /** Appends the chunks that have arrived to the unread bytes, once they are enough for the next record. */
   #join(): boolean {
     const left = this.#bytes.length - this.#pos;
     if (this.#chunks.length === 0 || left + this.#arrived < this.#needed) return false;

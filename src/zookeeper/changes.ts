@@ -14,11 +14,11 @@ import {
 import type { Operation, Transaction } from './transaction.ts';
 
 /**
- * What a transaction does to the keys: a path is a key, a session is a lease, which its ephemeral nodes are bound to.
- * Container, TTL and sequential nodes are ordinary keys, for servers delete them by transactions like these. A key says by which
- * zxid it was written, where others have a revision.
+ * Returns the changes that a transaction makes to the keys. A path is a key; a session is a lease, to which its ephemeral
+ * nodes are bound. Container, TTL and sequential nodes are ordinary keys, since servers delete them by ordinary
+ * transactions. A key records the zxid that wrote it in place of a revision.
  *
- * @param before the state after the transaction before it
+ * @param before the state before the transaction
  */
 export function changesOf(transaction: Transaction, before: StateReader): Applied {
   const { zxid, session, opens, closes } = transaction;
@@ -70,7 +70,7 @@ export function changesOfReading({ zxid, nodes }: Reading, before: StateReader):
   ]);
 }
 
-/** The changes, the last of which says that there were some. */
+/** Returns the changes; if there are any, the last one sets the fixed REVISION. */
 function finished(keys: WriteTxn): Change[] {
   const changes = keys.finish();
   if (changes.length > 0) changes[changes.length - 1] = { kind: 'revision', revision: REVISION };
@@ -84,7 +84,7 @@ function change(keys: WriteTxn, operation: Operation): void {
     keys.deleteRange(key, successor(key));
   else if (operation.kind === 'set') keys.put(key, operation.data, keys.get(key)?.lease ?? 0n);
   else {
-    // A node that outlives its session by a fault of a server is there for good, and so is its key.
+    // A node that outlives its session through a server's fault stays for good, and so does its key.
     const lease = leaseOf(operation.owner);
     const isBound = lease !== 0n && keys.state.getLease(lease) !== undefined;
     keys.put(key, operation.data, isBound ? lease : 0n);

@@ -9,14 +9,14 @@ import { READS, readNodes } from './read-nodes.ts';
 import { covers, type Scope } from './scope.ts';
 import type { Listener, Port, Visit } from './visit.ts';
 
-/** Between two questions how far the leader is. */
+/** The interval at which the server is synced with its leader. */
 const SYNC_MS = 1_000;
 /** Rounds of reads after which a reading ends although its nodes go on changing. */
 const ROUNDS = 8;
 /** Bytes of the paths that wait to be read, and of the values of one reading. Beyond either all nodes are read anew. */
 const MAX_BYTES = 32 * 1024 * 1024;
 
-/** The lesser way into an ensemble: as one of its clients, with recursive watches (3.6 and later). */
+/** Follows an ensemble as one of its clients, with recursive watches (3.6 and later). Less exact than QuorumPort. */
 export class ClientPort implements Port {
   readonly way = 'client';
   readonly #access: Omit<ZooKeeperClientOptions, 'signal'>;
@@ -29,7 +29,8 @@ export class ClientPort implements Port {
 
   /** Errors: those of ZooKeeperClient.open, and of its `watch`. */
   async visit(listener: Listener): Promise<Visit> {
-    // Another process has cut its readings elsewhere: nobody can go on from them but by a newer picture.
+    // An earlier process ended its readings at other zxids, so only a picture newer than the checkpoint can continue
+    // them.
     await listener.meetDestination();
     const client = await ZooKeeperClient.open({ ...this.#access, signal: listener.signal });
     const watcher = new Watcher(client, this.#scope, listener);
@@ -126,7 +127,7 @@ class Watcher implements Visit {
       history.tree.see(path, node, history.zxid);
       await onNodes([{ path, data: node.data }]);
     });
-    // A root that was deleted has left its mark above it, which tells that from another history.
+    // A deleted root shows in the nodes above it, which tells a deletion from another history.
     const missing = this.#scope.roots.filter(root => !history.tree.has(fromByteString(root)));
     for (const above of new Set(missing.flatMap(pathsAbove))) {
       const node = await this.#client.read(above);
@@ -134,7 +135,7 @@ class Watcher implements Visit {
     }
   }
 
-  /** Tells of all that has changed by now, and of a zxid that has moved by changes elsewhere. */
+  /** Reads and reports all nodes that have changed by now, or just a zxid that changes elsewhere have moved. */
   async #readNamed(): Promise<void> {
     const { history, onReading } = this.#listener;
     const reading = await this.#read();
@@ -143,7 +144,7 @@ class Watcher implements Visit {
     onReading(reading);
   }
 
-  /** Nodes that never rest are read as of different moments, none before the reading's zxid. */
+  /** Reads the changed nodes. Nodes that keep changing are read at different moments, none before the reading's zxid. */
   async #read(): Promise<Reading> {
     const client = this.#client;
     const nodes = new Map<ByteString, ClientNode | undefined>();

@@ -29,7 +29,7 @@ const EVENT = -1;
 const PING = -2;
 const AUTH = -4;
 
-/** KeeperException.Code, those that say more than that it did not work. */
+/** The values of KeeperException.Code that we handle specially. */
 const Code = {
   Ok: 0,
   Marshalling: -5,
@@ -42,19 +42,19 @@ const Code = {
 /** Flags of a new node (CreateMode.java). */
 const EPHEMERAL = 1;
 const CONTAINER = 4;
-/** What anybody may do with a node that has no owner of its own. */
+/** All permissions, which the nodes that we create give to everybody. */
 const ALL = 31;
 
 const ANY_VERSION = -1;
 /** AddWatchMode: a watch that stays, for a node and all below it. */
 const RECURSIVE = 1;
-/** Questions are numbered by a positive int, which begins anew behind this. */
+/** The highest request number; numbers are positive ints, and start again after this one. */
 const LAST_NUMBER = 2 ** 31 - 1;
 
-/** What is asked about a node. */
+/** A request about a node. */
 interface Request {
   readonly type: number;
-  /** For people: what ZooKeeper does not do where it refuses. */
+  /** The verb for error messages, such as "read". */
   readonly what: string;
   readonly path: ByteString;
   /** Writes what follows the path; undefined = nothing does. */
@@ -67,7 +67,7 @@ export interface ClientNode extends SeenNode {
 }
 
 export interface ZooKeeperClientOptions {
-  /** Where clients are served; the first that does is taken. */
+  /** The servers' client ports; the first that serves us is used. */
   readonly addresses: readonly Address[];
   readonly login: { readonly user: string | undefined; readonly password: string | undefined };
   /** Ends the connection. */
@@ -142,7 +142,7 @@ export class ZooKeeperClient {
       return client;
     } catch (error) {
       client.#end(toSyncerError(error));
-      // Whoever refuses our certificate says so after the handshake.
+      // A server that refuses our certificate says so only after the handshake.
       throw (await explain(address, error)) ?? error;
     }
   }
@@ -157,8 +157,8 @@ export class ZooKeeperClient {
   }
 
   /**
-   * Has `onChange` told of each node at or below the roots that is created, set or deleted from now on; an error of it ends the
-   * session. Errors: ZOOKEEPER_NO_WATCH.
+   * Calls `onChange` for each node at or below the roots that is created, set or deleted from now on; if it throws, the
+   * session ends. Errors: ZOOKEEPER_NO_WATCH.
    */
   async watch(roots: readonly ByteString[], onChange: (path: ByteString) => void): Promise<void> {
     this.#onChange = onChange;
@@ -209,7 +209,7 @@ export class ZooKeeperClient {
     await this.#create(Op.CreateContainer, path, Buffer.alloc(0), CONTAINER);
   }
 
-  /** One that is not there is none to remove. */
+  /** Removes a node; a missing node is no error. */
   async remove(path: ByteString): Promise<void> {
     const write = (body: JuteWriter): JuteWriter => body.int(ANY_VERSION);
     await this.#ask({ type: Op.Delete, what: 'remove', path, write }, () => true);
@@ -357,7 +357,7 @@ function readEvent(reader: JuteReader): ByteString {
   return toByteString(reader.buffer());
 }
 
-/** We ask for what is there now, and for nothing that comes later. */
+/** Writes the flag that asks for no watch. */
 function withoutWatch(body: JuteWriter): JuteWriter {
   return body.bool(false);
 }

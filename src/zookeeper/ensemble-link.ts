@@ -9,7 +9,7 @@ import { PictureIntake, type PictureIntakeOptions } from './picture-intake.ts';
 import { ReadingStep, TransactionStep, type ZooKeeperStep } from './steps.ts';
 import type { Port, Visit } from './visit.ts';
 
-/** A leader reads its whole tree for a snapshot: it is not asked for one after the other. */
+/** The least time between two requests for a snapshot, for which a leader reads its whole tree. */
 const BETWEEN_SNAPSHOTS_MS = 10_000;
 /** Bytes that may wait for the destination. Beyond them we leave the ensemble, and come back when there is room. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
@@ -22,7 +22,7 @@ export interface EnsembleLinkOptions extends Omit<PictureIntakeOptions, 'history
   readonly waitingBytes: () => number;
   readonly errors: ErrorLog;
   readonly logger: Logger;
-  /** The next step. While `isPictureComing` it is one behind the picture. */
+  /** Called with the next step. While `isPictureComing`, the step comes after that picture. */
   readonly onStep: (step: ZooKeeperStep) => void;
   /** A snapshot begins: transactions behind `history.committed` are not the ensemble's. */
   readonly onSnapshot: () => void;
@@ -56,7 +56,7 @@ export class EnsembleLink {
     return this.#picture.isComing;
   }
 
-  /** Who serves us; undefined = nobody. */
+  /** The address of the server that we follow; undefined = none. */
   get server(): string | undefined {
     return this.#visit?.connection.name;
   }
@@ -81,7 +81,10 @@ export class EnsembleLink {
     return this.#snapshots;
   }
 
-  /** Follows until the signal is aborted. Errors: its reason, and what a retry can't mend, such as ZOOKEEPER_UNKNOWN. */
+  /**
+   * Follows until the signal is aborted. Errors: its reason, and those that a retry can't mend, such as
+   * ZOOKEEPER_UNKNOWN.
+   */
   async run(): Promise<never> {
     const { signal, logger, errors } = this.#options;
     try {

@@ -11,7 +11,7 @@ export interface Reading {
   readonly nodes: ReadonlyMap<ByteString, SeenNode | undefined>;
 }
 
-/** What has come can't be all, or is of another history: only a snapshot helps. */
+/** The transactions received have a gap, or belong to another history: only a snapshot helps. */
 export class BrokenHistory extends SyncerError {
   constructor(text: string) {
     super('ZOOKEEPER_COPY', text);
@@ -19,8 +19,8 @@ export class BrokenHistory extends SyncerError {
 }
 
 /**
- * What an ensemble has told us, from a snapshot on: the tree after the last transaction, and the proof that none is missing.
- * Outlives connections: a server that still has what follows goes on behind `zxid`.
+ * Our copy of an ensemble, from a snapshot on: the tree after the last transaction, and the proof that none is missing.
+ * Outlives connections: a server that still has the later transactions goes on after `zxid`.
  */
 export class History {
   #tree = new DataTree();
@@ -47,8 +47,8 @@ export class History {
   }
 
   /**
-   * The last transaction that a leader has sent whom the ensemble follows; 0 = none yet. What one sends before that is lost when
-   * it ends too soon, and so it is nobody's business.
+   * The last transaction from a leader that the ensemble follows; 0 = none yet. Transactions that a leader sends before
+   * it is followed are lost if it ends too soon, so they must not be passed on.
    */
   get committed(): number {
     return this.#committed;
@@ -59,14 +59,14 @@ export class History {
     return this.#proven;
   }
 
-  /** Transactions that came without one: before 3.6, or with `zookeeper.digest.enabled=false`. */
+  /** Transactions that came without a digest: before 3.6, or with `zookeeper.digest.enabled=false`. */
   get unproven(): number {
     return this.#unproven;
   }
 
   /** A snapshot follows, which is taken while transactions go on from `zxid`. */
   begin(zxid: number): void {
-    // With another seed, as two paths may have met in the hash.
+    // Use a new seed, in case the hashes of two paths have collided.
     this.#tree = new DataTree(Math.floor(Math.random() * 2 ** 32));
     this.#zxid = zxid;
     this.#isSettled = false;
@@ -81,7 +81,7 @@ export class History {
     }
   }
 
-  /** What is known is not believed any more: the next server is asked for a snapshot. */
+  /** Discards the tree as untrustworthy: the next server is asked for a snapshot. */
   forget(): void {
     this.begin(0);
   }
@@ -137,7 +137,7 @@ export class History {
   }
 }
 
-/** One that a server has refused does nothing, and has no digest. */
+/** Returns true for a transaction that a server has refused: it does nothing, and has no digest. */
 function isVoid({ operations, opens, closes }: Transaction): boolean {
   return operations.length === 0 && opens === undefined && closes === undefined;
 }

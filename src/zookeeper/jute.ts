@@ -14,7 +14,7 @@ export class JuteError extends Error {
 /** The bytes end within a record: the rest may still be on its way. */
 export class CutOff extends Error {
   override readonly name = 'CutOff';
-  /** Where the bytes have to reach at least. */
+  /** The offset that the bytes have to reach at least. */
   readonly end: number;
 
   constructor(end: number) {

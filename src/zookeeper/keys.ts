@@ -16,7 +16,7 @@ export function pathOf(prefix: ByteString): ByteString {
   return (prefix.replace(/\/+$/, '') || ROOT) as ByteString;
 }
 
-/** Whether a path is `root` or lies below it. */
+/** Returns true when a path is `root` or lies below it. */
 export function isBelow(path: ByteString, root: ByteString): boolean {
   if (!path.startsWith(root)) return false;
   return root.endsWith('/') || path.length === root.length || path[root.length] === '/';
@@ -37,14 +37,14 @@ export function keyOf(path: Buffer): ByteString {
   return path.length === 0 ? ROOT : toByteString(path);
 }
 
-/** Whether a key is ZooKeeper's own, and not for others. */
+/** Returns true when a key is one of ZooKeeper's own nodes, which are not replicated. */
 export function isSystem(key: ByteString): boolean {
   return isBelow(key, SYSTEM);
 }
 
 /**
- * The lease of a session, or of an ephemeralOwner; 0n for a persistent node and a container. Sessions of servers with an ID
- * from 128 on are negative as the numbers that leases have, which etcd has had trouble with: the highest bit goes.
+ * Returns the lease ID for a session or an ephemeralOwner; 0n for a persistent node and a container. The highest bit is
+ * cleared: sessions of servers with an ID from 128 on would be negative lease IDs, which etcd has had trouble with.
  */
 export function leaseOf(session: bigint): bigint {
   return BigInt.asUintN(63, session);

@@ -2,8 +2,8 @@ import { closeKeptState, openKeptState } from '../data/storage.ts';
 import type { OpenLeftOver } from '../source/source.ts';
 
 /**
- * What an ensemble has left: its state as the destination has it, and a snapshot that is on its way there. Transactions are
- * kept in memory alone, and nearly always confirmed within milliseconds.
+ * Opens the data that an ensemble has left: its state as the destination has it, and any snapshot on its way there.
+ * Transactions are kept in memory alone, and nearly always confirmed within milliseconds.
  */
 export const openLeftOver: OpenLeftOver = async ({ config, clusterId }) => {
   const kept = await openKeptState(config.dataDir, clusterId, 'zookeeper');
@@ -24,5 +24,5 @@ export const openLeftOver: OpenLeftOver = async ({ config, clusterId }) => {
   };
 };
 
-/** What becomes of our place at an ensemble that is left. */
+/** The text about our seat when we leave an ensemble. */
 export const NO_PLACE = 'there is none: an ensemble keeps nothing for an observer';

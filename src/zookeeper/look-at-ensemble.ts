@@ -9,7 +9,7 @@ import { type Address, Connection } from './connection.ts';
 import { addressesOf, nameEnsemble } from './open-zookeeper.ts';
 import { type Scope, scopeOf } from './scope.ts';
 
-/** Whether the ensemble can be followed at the ports that are named. Errors: TLS_FILES; all others are findings. */
+/** Checks that the ensemble can be followed at the configured ports. Errors: TLS_FILES; all others are findings. */
 export async function* lookAtEnsemble({
   config,
   environment,
@@ -31,7 +31,7 @@ export async function* lookAtEnsemble({
   return await nameEnsemble(config, environment, logger);
 }
 
-/** Whether a client may watch and read the roots. Errors: those of ZooKeeperClient. */
+/** Checks that a client may watch and read the roots. Errors: those of ZooKeeperClient. */
 async function lookAsClient(access: ZooKeeperClientOptions, { roots }: Scope): Promise<Finding> {
   const client = await ZooKeeperClient.open(access);
   try {
@@ -45,8 +45,8 @@ async function lookAsClient(access: ZooKeeperClientOptions, { roots }: Scope): P
 }
 
 /**
- * Who listens at the quorum ports. Only the leader does, and followers with `observerMasterPort`. Nothing is sent: whoever
- * introduces itself is sent a snapshot.
+ * Finds the servers that listen at their quorum ports: only the leader does, and followers with `observerMasterPort`.
+ * Nothing is sent, since a server answers any introduction with a snapshot.
  */
 async function lookAtAddresses(
   addresses: readonly Address[],

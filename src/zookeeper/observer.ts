@@ -16,13 +16,13 @@ import { readSnapshot } from './snapshot.ts';
 import { decodeTransaction, type Transaction } from './transaction.ts';
 import type { SentNode } from './tree.ts';
 
-/** Told of what an ensemble sends, in order. */
+/** Callbacks for the data that an ensemble sends, in order. */
 export interface ObserverEvents {
   /** A snapshot begins, into a new tree. */
   readonly onSnapshot: () => Promise<void>;
-  /** Nodes of it, which are in the tree; the next ones are read when this has ended. */
+  /** Nodes of the snapshot, already in the tree; the next ones are read when the promise resolves. */
   readonly onNodes: (nodes: readonly SentNode[]) => Promise<void>;
-  /** A transaction that is in the tree; not a new one while a snapshot that had it settles. */
+  /** A transaction, already in the tree. `isNew` is false when the snapshot that is settling had it already. */
   readonly onTransaction: (transaction: Transaction, isNew: boolean) => void;
   /** The ensemble follows this leader, and the tree is that of the ensemble from now on. */
   readonly onSettled: () => void;
@@ -32,9 +32,9 @@ export interface ObserverEvents {
 
 export interface ObserverOptions extends ObserverEvents {
   readonly connection: Connection;
-  /** What is known already: the server sends what follows, or a snapshot. */
+  /** Our copy so far: the server sends the transactions after it, or a snapshot. */
   readonly history: History;
-  /** Ours: none of the ensemble's configuration. */
+  /** Our server ID, which must not be in the ensemble's configuration. */
   readonly serverId: bigint;
 }
 
@@ -46,12 +46,12 @@ const LEADER_BYTES = 8;
  * Follows an ensemble as an observer: a server that gets every transaction when it is committed, and has no say. Leaders let
  * in whoever speaks the protocol, also where the configuration does not name it (LearnerHandler.java).
  *
- * An ensemble must not feel it. All that is ever sent is here: who we are, where we stand, the two acknowledgements that end
- * a start, and the answers to pings. No transaction is acknowledged, none is asked for.
+ * The ensemble must not be affected. Everything that we ever send is in this class: who we are, where we stand, the two
+ * acknowledgements that end a start, and the answers to pings. No transaction is acknowledged, none is asked for.
  */
 export class Observer {
   readonly #options: ObserverOptions;
-  /** Sent as committed, with the COMMIT still to come. */
+  /** Proposals that are committed at the leader, and whose COMMIT packet is still to come. */
   readonly #proposed: Buffer[] = [];
   #epoch = 0;
 

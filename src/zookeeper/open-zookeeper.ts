@@ -12,7 +12,7 @@ import { findForeign } from './same-as-destination.ts';
 import { StateScope, scopeOf, WHOLE_TREE } from './scope.ts';
 import { ZooKeeperSource, type ZooKeeperSourceOptions } from './zookeeper-source.ts';
 
-/** Which ensemble it is by the name that it was given: ZooKeeper has no cluster ID. */
+/** Derives the ensemble's ID from the name that it was given: ZooKeeper has no cluster ID. */
 export const nameEnsemble: MeetSource = async config => ({
   clusterId: idOf(config),
   memberIds: [],
@@ -36,7 +36,7 @@ export async function openZooKeeper(
     const text = `${config.dataDir} is of another source than "${config.sourceName}"`;
     throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
   }
-  // Replicas observe beside each other.
+  // Replicas observe at the same time, so each needs its own server ID.
   const serverId = serverIdOf(config.ha ? numberOf(await config.dataDir.replicaId()) : id);
   await config.dataDir.identity.write({
     clusterId: id,
@@ -72,8 +72,8 @@ export async function openZooKeeper(
 }
 
 /**
- * As which server we observe. Those of an ensemble have numbers up to 255, and what has one of theirs counts for the quorum.
- * Always the same one: leaders keep metrics for each.
+ * Returns the server ID under which we observe. It is far above 255, the highest of an ensemble's own IDs, which count
+ * for the quorum. It is always the same, since leaders keep metrics for each ID.
  */
 function serverIdOf(id: bigint): bigint {
   return 0x4000_0000n | (id & 0x3fff_ffffn);

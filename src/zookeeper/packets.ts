@@ -1,6 +1,6 @@
 import { type JuteReader, JuteWriter } from './jute.ts';
 
-/** What leaders and learners say to each other (Leader.java). */
+/** The types of packets between leaders and learners (Leader.java). */
 export const Packet = {
   Proposal: 2,
   Ack: 3,
@@ -21,7 +21,7 @@ export const Packet = {
   InformAndActivate: 19,
 } as const;
 
-/** What a learner says to speak: the version since which there are LEADERINFO and ACKEPOCH. */
+/** The protocol version that a learner announces: the first with LEADERINFO and ACKEPOCH. */
 const PROTOCOL = 0x10000;
 
 export interface QuorumPacket {
@@ -64,7 +64,7 @@ export function epochOf(zxid: number): number {
   return Math.floor(zxid / 2 ** 32);
 }
 
-/** As ZooKeeper's own tools write it. */
+/** Formats a zxid as ZooKeeper's own tools do. */
 export function hex(zxid: number | bigint): string {
   return `0x${zxid.toString(16)}`;
 }

@@ -22,7 +22,7 @@ const FILE = 'zookeeper.db';
 
 export interface PictureIntakeOptions {
   readonly history: History;
-  /** What the state holds, which the ensemble has to have had. */
+  /** Our state, which has to be a past state of the ensemble. */
   readonly known: KnownState;
   readonly scope: Pick<StateScope, 'hasChanged' | 'common' | 'pictured'>;
   readonly snapshots: PendingSnapshots;
@@ -35,7 +35,7 @@ export interface PictureIntakeOptions {
     checkpoint: Checkpoint,
   ) => Promise<string | undefined>;
   readonly signal: AbortSignal;
-  /** What the ensemble had at `index` is what we have, or waits among the pending snapshots. */
+  /** Called when the ensemble's data at `index` equals our state, or waits among the pending snapshots. */
   readonly onPicture: (index: number) => void;
   /** SOURCE_HISTORY_DIVERGED, or the disk fails. */
   readonly onFailed: (error: SyncerError) => void;
@@ -44,7 +44,7 @@ export interface PictureIntakeOptions {
 /** Makes a picture for the pipeline of the snapshot that an ensemble sends, when it is known to be of the same history. */
 export class PictureIntake {
   readonly #options: PictureIntakeOptions;
-  /** Until all that was under way when the snapshot was taken has come. */
+  /** The picture being gathered, until all transactions that were under way during the snapshot have come. */
   #gathering: EnsemblePicture | undefined;
   #finishing: Promise<void> | undefined;
   /** Aborted when a picture that is being finished is of no use any more. */
@@ -63,7 +63,7 @@ export class PictureIntake {
     return this.#gathering !== undefined || this.#finishing !== undefined || this.#hasFailed;
   }
 
-  /** Nodes gathered so far are part of it. */
+  /** True while nodes and transactions are being gathered into a picture. */
   get isGathering(): boolean {
     return this.#gathering !== undefined;
   }
@@ -75,7 +75,7 @@ export class PictureIntake {
     this.#destinationIndex = Math.max(index, seeding?.index ?? 0);
   }
 
-  /** Takes the place of a picture that waits for the destination. Errors: those of the file system. */
+  /** Begins a picture, which supersedes one that is still being finished. Errors: those of the file system. */
   async begin(): Promise<void> {
     const { history, snapshots } = this.#options;
     this.#superseded.abort();
@@ -123,7 +123,7 @@ export class PictureIntake {
       });
   }
 
-  /** What the ensemble has had by its own word, or we have of it. */
+  /** The last transaction that the ensemble must have: by its own word, our state or the destination. */
   get #had(): number {
     const { history, known } = this.#options;
     return Math.max(known.resolved.index, history.committed, this.#destinationIndex);
@@ -153,7 +153,7 @@ export class PictureIntake {
     const reason = await this.#findDivergence(picture.path, tree, signal);
     superseded.throwIfAborted();
     if (reason !== undefined) throw otherHistory(reason);
-    // What we have is the same: there is nothing to bring.
+    // A picture that is no newer than our state has nothing to bring.
     if (index > known.resolved.index) {
       await scope.pictured(index);
       await snapshots.add(picture.path, { index, term: 0 }, undefined, rows);
@@ -161,7 +161,7 @@ export class PictureIntake {
     onPicture(index);
   }
 
-  /** Compares it with what we have of the source or, where that was lost, with what the destination has. */
+  /** Compares the picture with our state or, if that was lost, with the destination. */
   async #findDivergence(
     path: string,
     tree: DataTree,

@@ -19,8 +19,8 @@ interface Row {
 type Lease = readonly [bigint, number];
 
 /**
- * Makes a picture of an ensemble: each node once, as it is in the end. What has become of some while the others came takes the
- * place of what they were.
+ * Writes a picture of an ensemble: each node once, in its final state. Changes that arrive during the snapshot replace
+ * the rows of their nodes.
  */
 export class EnsemblePicture {
   readonly path: string;
@@ -74,7 +74,7 @@ export class EnsemblePicture {
 
   /** Ends it with the sessions that there are, and returns how many rows it has. Errors: those of the file system. */
   async end(): Promise<number> {
-    // As they are by now: one that ends while this is written still has its nodes here.
+    // Take the sessions now: one that ends while the file is written still has its nodes in it.
     const leases = [...this.#tree.sessions].map(
       ([session, timeoutMs]) => [leaseOf(session), secondsOf(timeoutMs)] as const,
     );
@@ -113,7 +113,7 @@ export class EnsemblePicture {
     return writer.rows;
   }
 
-  /** undefined = it is no key, or the snapshot had it of a later transaction that has deleted it. */
+  /** Builds a node's row; undefined = the node is not replicated, or a later transaction in the snapshot has deleted it. */
   #rowOf(path: Buffer, value: Buffer): Row | undefined {
     const node = this.#tree.find(path);
     const key = keyOf(path);

@@ -64,7 +64,7 @@ export class QuorumPort implements Port {
       throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
     } finally {
       others.abort();
-      // One that answered a moment later.
+      // Close connections that succeeded a moment after the first.
       for (const dialed of dialing) {
         dialed.then(
           connection => {

@@ -9,10 +9,10 @@ export const READS = 200;
 const LISTS = 8;
 
 /**
- * Reads the nodes of a scope as a client does, parents first, while others write: what it finds was never there at one moment.
- * Ends with an error unless it has come to the end.
+ * Reads the nodes of a scope as a client does, parents first, while others write: the result is not of a single moment.
+ * Throws unless all were read.
  *
- * @param onNode told of one node at a time
+ * @param onNode called with one node at a time
  */
 export async function readNodes(
   client: Pick<ZooKeeperClient, 'read' | 'children'>,

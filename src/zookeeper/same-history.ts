@@ -9,20 +9,20 @@ import type { DataTree } from './tree.ts';
 /** Keys that are looked at in one turn of the event loop: some milliseconds. */
 const TURN_KEYS = 1_000;
 
-/** What we have of a source. */
+/** Our state of a source, as far as the comparison of histories needs it. */
 export type KnownState = Pick<StateReader, 'getKeyHead' | 'scanKeys'> & {
   /** The last transaction in it. */
   readonly resolved: { readonly index: number };
 };
 
 /**
- * Why a snapshot can't be of the ensemble that our state is of, a moment later; undefined = it can. ZooKeeper has no cluster
- * ID, and the zxids of any two ensembles look alike. But a node that was written by a transaction that we have had has to be
- * here as it was there, and one that has gone since has left its mark on its parent. So an ensemble that lost something to a
- * backup, or another one, shows itself, and whatever does not show makes no difference.
+ * Returns the reason why a snapshot can't be a later state of the ensemble that our state is of; undefined = it can.
+ * ZooKeeper has no cluster ID, and the zxids of any two ensembles look alike. But a node written by a transaction that we
+ * have applied has to be the same in both, and a node deleted since has left its mark on its parent. This exposes another
+ * ensemble, or one restored from a backup; a divergence that does not show changes no key.
  *
  * @param tree of the snapshot, or later
- * @param isCommon whether a path was read for both the snapshot and the state
+ * @param isCommon tells whether a path was read for both the snapshot and the state
  */
 export async function findDivergence(
   snapshot: Picture,
@@ -34,7 +34,7 @@ export async function findDivergence(
     for (const { key, record } of rows) {
       if (record === undefined || !isCommon(key)) continue;
       const { index } = known.resolved;
-      // Written since, or deleted: it says nothing.
+      // A node that was written or deleted since proves nothing.
       if (record.modRevision > index || !isCurrent(tree, key, record)) continue;
       const before = known.getKeyHead(key);
       if (before?.modRevision === record.modRevision) continue;
@@ -69,7 +69,10 @@ async function findLost(
   return undefined;
 }
 
-/** It is there, or the nearest node above it that is there has lost a child, or was made, since. */
+/**
+ * Returns true when the node exists, or its nearest existing ancestor was created or had its children changed after
+ * `index`.
+ */
 export function isAccountedFor(path: Buffer, tree: DataTree, index: number): boolean {
   if (tree.has(path)) return true;
   for (let end = path.lastIndexOf(0x2f); end >= 0; end = path.lastIndexOf(0x2f, end - 1)) {
@@ -80,7 +83,7 @@ export function isAccountedFor(path: Buffer, tree: DataTree, index: number): boo
   return false;
 }
 
-/** Whether a row of a picture is the last one of its key. */
+/** Returns true when a row of a picture is the newest version of its key. */
 export function isCurrent(
   tree: DataTree,
   key: ByteString,

@@ -13,7 +13,7 @@ const OPEN = -1n;
  * Reads a snapshot into an empty tree: sessions, the lists of who may do what, and all nodes. It was taken while transactions
  * went on, which follow: see DataTree.apply.
  *
- * @param onNodes told of what has come, while its bytes are there; the next are read when it has ended
+ * @param onNodes called with the nodes that have come, while their bytes are valid; reading goes on when it resolves
  *
  * Errors: JuteError, those of Connection.
  */

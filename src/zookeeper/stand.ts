@@ -1,6 +1,6 @@
 import type { SourceStand } from '../source/source.ts';
 
-/** What is left of a high rate after each ping, so that half of it is forgotten in an hour. */
+/** Decay factor of the peak rate per ping, so that it halves in an hour. */
 const KEPT_SHARE = 0.9998;
 /** A ping may have been on its way already when somebody asks: the one after it was not. */
 const PINGS_TO_WAIT = 2;

@@ -3,9 +3,9 @@ import type { ZooKeeperStep } from './steps.ts';
 /** Steps that have come and are not at the destination yet. */
 export class StepQueue {
   #steps: ZooKeeperStep[] = [];
-  /** Bytes of all that ever came, up to each step and with it. */
+  /** Running totals of bytes, up to and including each step. */
   #ends: number[] = [];
-  /** Those before it have gone. */
+  /** Array index of the first step that was not dropped. */
   #first = 0;
 
   get bytes(): number {
@@ -17,16 +17,16 @@ export class StepQueue {
     this.#steps.push(step);
   }
 
-  /** Those from `from` up to `to`, at most `limit`. */
+  /** Returns the steps with indexes from `from` up to `to`, at most `limit`. */
   read(from: number, to: number, limit: number): readonly ZooKeeperStep[] {
     const start = this.#placeOf(from);
     return this.#steps.slice(start, Math.min(this.#placeOf(to + 1), start + limit));
   }
 
-  /** Lets go of those up to an index. */
+  /** Drops the steps up to an index. */
   drop(index: number): void {
     this.#first = this.#placeOf(index + 1);
-    // Half of it at a time: one by one would move all others each time.
+    // Compact only when half is dropped: doing it for each step would move all others each time.
     if (this.#first < this.#steps.length / 2) return;
     const gone = this.#end(this.#first);
     this.#steps = this.#steps.slice(this.#first);
@@ -34,7 +34,7 @@ export class StepQueue {
     this.#first = 0;
   }
 
-  /** Lets go of those behind an index, which are not the ensemble's any more. */
+  /** Drops the steps after an index, which are not the ensemble's any more. */
   cut(index: number): void {
     const end = this.#placeOf(index + 1);
     this.#steps.length = end;
@@ -58,7 +58,7 @@ export class StepQueue {
     return this.#ends[place - 1] ?? 0;
   }
 
-  /** Where the first one with this index, or above it, is. */
+  /** Finds the array position of the first step with this index or a higher one. */
   #placeOf(index: number): number {
     let [low, high] = [this.#first, this.#steps.length];
     while (low < high) {

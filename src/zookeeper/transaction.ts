@@ -5,12 +5,15 @@ export const CONTAINER = 1n << 63n;
 /** The highest byte of the ephemeralOwner of a node with a TTL, whose milliseconds are in the low five. */
 const TTL_MARK = 0xffn << 56n;
 
-/** Whether an owner stands for a TTL. A session of server 255 looks like one, where no node may have a TTL. */
+/**
+ * Returns true when an owner stands for a TTL. A session of server 255 looks the same; in such an ensemble no node may
+ * have a TTL.
+ */
 export function isTtl(owner: bigint): boolean {
   return owner >= TTL_MARK;
 }
 
-/** What a transaction does to one node. `path` is that of the server: the root is "/". */
+/** A transaction's change to one node. `path` is that of the server: the root is "/". */
 export type Operation =
   | {
       readonly kind: 'create';
@@ -39,7 +42,7 @@ export type Operation =
 /** A transaction as a leader sends it to its observers. Buffers are views of what was sent. */
 export interface Transaction {
   readonly zxid: number;
-  /** Who has asked for it; unsigned. */
+  /** The session that requested the transaction; unsigned. */
   readonly session: bigint;
   /** Unix time in milliseconds. */
   readonly time: number;
@@ -116,7 +119,7 @@ function bodyOf(type: number, reader: JuteReader, session: bigint): Body {
   }
 }
 
-/** All of them are listed up to the one that failed, and then none has happened. */
+/** Decodes the operations of a multi; if one has failed, none has happened. */
 function multi(reader: JuteReader, session: bigint): readonly Operation[] {
   const operations: (Operation | undefined)[] = [];
   let hasFailed = false;
@@ -176,7 +179,7 @@ function created(reader: JuteReader) {
   return { kind: 'create' as const, path, data, isOpen: readAcl(reader) };
 }
 
-/** Whether anybody may do anything with the node. */
+/** Reads an ACL; returns true when anybody may do anything with the node. */
 export function readAcl(reader: JuteReader): boolean {
   let isOpen = false;
   for (let left = reader.count(); left > 0; left -= 1) {
@@ -200,7 +203,7 @@ function closedPaths(reader: JuteReader): readonly Buffer[] | undefined {
   return paths;
 }
 
-/** No list of paths has these bytes: two paths of no length. */
+/** Returns true when only a digest is left. A list with these bytes would be two empty paths, which can't occur. */
 function isDigest(reader: JuteReader): boolean {
   return reader.rest === DIGEST_BYTES && reader.bytes.readInt32BE(reader.pos) === DIGEST_VERSION;
 }

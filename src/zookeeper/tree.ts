@@ -36,13 +36,13 @@ const ROOT = Buffer.alloc(0);
 /** Each server keeps quotas for itself, so the digest leaves out what lies below (ZooDefs.ZOOKEEPER_NODE_SUBTREE). */
 const SYSTEM = Buffer.from('/zookeeper/');
 
-/** A node of a snapshot, as long as the bytes are there that it came in. */
+/** A node of a snapshot; valid only as long as the bytes that it came in. */
 export interface SentNode {
   readonly path: Buffer;
   readonly data: Buffer;
 }
 
-/** With what the tree keeps of it. */
+/** A node of a snapshot, with the fields that the tree keeps. */
 export interface LoadedNode extends SentNode {
   /** STAT_BYTES in the digest's order. */
   readonly stat: Buffer;
@@ -60,9 +60,9 @@ export interface SeenNode {
   readonly owner: bigint;
 }
 
-/** What the tree knows of a node. */
+/** The tree's data about a node. */
 export interface PlacedNode {
-  /** Its own as long as it is there. */
+  /** The node's slot in the tree's memory, unique as long as the node exists. */
   readonly place: number;
   /** zxids. */
   readonly created: number;
@@ -82,7 +82,7 @@ export class DataTree {
   /** Places that nodes have left. */
   readonly #free: number[] = [];
   #used = 0;
-  /** Places by hashes of 53 bits: among a million paths two meet once in 16,000 runs, which the digest shows. */
+  /** Places by path hashes of 53 bits: among a million paths two collide once in 16,000 runs, which the digest shows. */
   readonly #places = new Map<number, number>();
   /** Places of the nodes that each session has: up to 3.5 its end does not name them. */
   readonly #owned = new Map<bigint, Set<number>>();
@@ -92,7 +92,7 @@ export class DataTree {
   #digest = 0n;
   #closed = 0;
 
-  /** @param seed of the hash: with another one, other paths meet */
+  /** @param seed the seed of the hash: with another seed, other paths collide */
   constructor(seed = 0) {
     this.#seed = seed;
   }
@@ -120,7 +120,7 @@ export class DataTree {
     return place === NO_PLACE ? undefined : this.#read(place);
   }
 
-  /** Whether a node has this value, as far as its CRC-32 tells. */
+  /** Returns true when a node has this value, as far as its CRC-32 tells. */
   holds(path: Buffer, data: Uint8Array): boolean {
     const place = this.#placeOf(path);
     return place !== NO_PLACE && this.#node(place).readUInt32LE(CRC) === crcOf(path, data);
@@ -244,7 +244,7 @@ export class DataTree {
     if (place !== NO_PLACE) this.#remove(place);
   }
 
-  /** A child has gone. */
+  /** Notes in the parent's pzxid that a child has gone. */
   #touch(parent: number, zxid: number): void {
     if (parent === NO_PLACE) return;
     const node = this.#node(parent);
@@ -268,7 +268,7 @@ export class DataTree {
     return place;
   }
 
-  /** The stat is there. */
+  /** Completes a node whose stat is already written. */
   #fill(place: number, node: Buffer, path: Buffer, data: Buffer, isOpen: boolean): void {
     node.writeUInt32LE(crcOf(path, data), CRC);
     this.#mark(node, isOpen);
@@ -328,7 +328,7 @@ export class DataTree {
   }
 }
 
-/** Its part of the digest. */
+/** Returns a node's part of the digest. */
 function partOf(node: Buffer): bigint {
   if (((node[FLAGS] as number) & IS_SYSTEM) !== 0) return 0n;
   return BigInt(crc32(node.subarray(0, STAT_BYTES), node.readUInt32LE(CRC)));

@@ -35,9 +35,9 @@ const TELL_MS = 5_000;
 const LOOK_MS = 50;
 
 export interface ZooKeeperSourceOptions {
-  /** Stands for the ensemble, which has no ID: see sourceId. */
+  /** The ID that stands for the ensemble, which has none of its own: see nameEnsemble. */
   readonly id: bigint;
-  /** As which we observe. */
+  /** The server ID under which we observe. */
   readonly serverId: bigint;
   readonly port: Port;
   readonly scope: PictureIntakeOptions['scope'];
@@ -49,10 +49,10 @@ export interface ZooKeeperSourceOptions {
 }
 
 /**
- * A ZooKeeper ensemble that is followed as an observer or a client. Read EnsembleLink for how transactions come, changesOf for what becomes
- * of them, DataTree for how they are proven.
+ * A ZooKeeper ensemble that is followed as an observer or a client. Read EnsembleLink for how transactions come,
+ * changesOf for the changes that they make, DataTree for how they are proven.
  *
- * Nothing is kept on disk but the state: whoever starts again is sent the tree, of which only what differs is written.
+ * Only the state is kept on disk: after a restart the whole tree is sent again, and only the differences are written.
  */
 export class ZooKeeperSource implements SourceStream {
   readonly kind = 'zookeeper';
@@ -90,7 +90,7 @@ export class ZooKeeperSource implements SourceStream {
       onSettled: () => this.#commit(),
       onPicture: index => this.#pictured(index),
       onPing: zxid => {
-        // What comes with a picture is on its way.
+        // Transactions that come with a picture are on their way, not missing.
         if (!this.#link.isPictureComing) this.#stand.told(zxid);
       },
       onFailed: context.onFailed,
@@ -236,7 +236,7 @@ export class ZooKeeperSource implements SourceStream {
   }
 }
 
-/** All runs over one connection, both ways. */
+/** Describes the server as a peer with all streams up: everything runs over one connection, both ways. */
 function servedBy(server: string, secondsSinceHeard: number): SourcePeer {
   return {
     id: server,
@@ -250,7 +250,7 @@ function servedBy(server: string, secondsSinceHeard: number): SourcePeer {
   };
 }
 
-/** At once, unless a session has so many nodes that to read them would hold up the event loop. */
+/** Decides a step synchronously, unless a session has so many nodes that reading them would hold up the event loop. */
 function decide(step: ZooKeeperStep, state: State): Applied | Promise<Applied> {
   try {
     return step.changes(state);

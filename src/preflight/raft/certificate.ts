@@ -14,7 +14,7 @@ const CHECK = 'peer certificate';
 /** A port has to be named to learn by which address we would come; nothing is sent there. */
 const ANY_PORT = 9;
 
-/** Whether members will take our certificate, as far as its file tells: nobody is dialed. Errors: TLS_FILES. */
+/** Checks that members will accept our certificate, judging by its file alone: nobody is dialed. Errors: TLS_FILES. */
 export async function lookAtPeerCertificate(
   config: SourceConfig & SeatConfig,
   tls: TlsSource,
@@ -66,8 +66,8 @@ async function addressTowards({
 }
 
 /**
- * Certificates serve no peer port that is plain. That is no error: something before us may end TLS, and they are shown
- * to the members that we dial, too.
+ * Warns when certificates are given but the peer port has no TLS. That is no error: a proxy in front of us may terminate
+ * TLS, and the certificates are also shown to the members that we dial.
  */
 export function lookAtPeerPort(config: SeatConfig): readonly Finding[] {
   const { peerCertFile, peerTrustedCaFile, listenPeerUrls } = config;

@@ -4,15 +4,15 @@ import type { ErrorCode } from '../../ops/error-codes.ts';
 import { errorText, systemCode } from '../../ops/errors.ts';
 import { type Finding, ok, unknown, warning } from '../../ops/finding.ts';
 
-/** What is asked, and what it means when nobody comes. */
+/** The name of the check, and the code to report when nobody dials. */
 const OF_SOURCE = { check: 'source reaches us', code: 'PEER_NOT_DIALED' } as const;
 /** Members dial a learner that does not answer ten times a second; the prober every five. */
 const WAIT_MS = 5_000;
 const POLL_MS = 50;
 
 /**
- * Whether members of the source, or of a standby that we lead, reach our peer port: opens it for a moment and counts who dials. Each connection is
- * closed at once, which to a member is a peer that is down, as it was before.
+ * Checks that members of the source, or of a standby that we lead, reach our peer port: opens it for a moment and notes
+ * who dials. Each connection is closed at once, so to a member the peer is down, as it was before.
  */
 export async function lookAtInbound(
   listenUrls: readonly string[],

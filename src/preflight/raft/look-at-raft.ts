@@ -20,7 +20,7 @@ import {
   lookAtSourceRights,
 } from './source.ts';
 
-/** Whether a seat can be had in the source, and kept. Errors: those of openSource; all others are findings. */
+/** Checks that a seat in the source can be taken and kept. Errors: those of openSource; all others are findings. */
 export async function* lookAtRaft(
   options: LookAtSourceOptions,
 ): AsyncGenerator<Finding, SourceIdentity | undefined> {
@@ -28,7 +28,7 @@ export async function* lookAtRaft(
   yield* lookAtPeerPort(config);
   const source = await openSource(config, environment, logger);
   const close = (): void => source.close();
-  // What is under way fails at once then.
+  // Closing the source makes requests under way fail at once.
   signal.addEventListener('abort', close);
   try {
     yield* await look('peer certificate', () => lookAtPeerCertificate(config, source.peerTls));
@@ -39,7 +39,7 @@ export async function* lookAtRaft(
   }
 }
 
-/** Returns who the source is, when it tells. */
+/** Returns the source's identity; undefined when it does not answer. */
 async function* lookAtSource(
   { config, logger, signal, withInbound }: LookAtSourceOptions,
   source: SourceAccess,

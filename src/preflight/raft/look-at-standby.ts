@@ -22,7 +22,7 @@ import { lookAtMembers } from '../members.ts';
 import { lookAtInbound } from './inbound.ts';
 import { askSource } from './source.ts';
 
-/** What --mode=replica needs of the standby. Errors: those of openSource; all others are findings. */
+/** Checks the standby for --mode=replica. Errors: those of openSource; all others are findings. */
 export async function* lookAtStandby(
   options: LookAtSourceOptions,
   identity: SourceIdentity | undefined,
@@ -30,7 +30,7 @@ export async function* lookAtStandby(
   const { config, environment, logger, signal, withInbound } = options;
   const source = await openSource(config, environment, logger);
   const close = (): void => source.close();
-  // What is under way fails at once then.
+  // Closing the source makes requests under way fail at once.
   signal.addEventListener('abort', close);
   try {
     const { standbyPeers: urls } = config;
@@ -92,14 +92,17 @@ async function lookAtReleases(
   return ok(check, text);
 }
 
-/** One of each. */
+/** Returns the distinct versions that the members run. */
 async function versionsOf(http: PeerHttp, members: readonly Member[]): Promise<readonly string[]> {
   const cache = new VersionCache(http, () => members, { onVersions: () => undefined });
   await cache.poll();
   return [...new Set(members.flatMap(({ id }) => cache.versionOf(id) ?? []))];
 }
 
-/** Members above their quota follow all the same, and take no writes from the moment on that they are promoted. */
+/**
+ * Compares the standby's quota with the source's. Members above their quota still follow, but refuse writes once
+ * promoted.
+ */
 async function lookAtQuota(
   { sizes }: SourceAccess,
   { real }: StandbyCluster,

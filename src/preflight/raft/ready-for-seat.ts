@@ -38,7 +38,8 @@ interface ReadinessOptions {
  * the disk can be written, the peer port is free and reached, the destination takes what we write. A destination that is
  * away or full is waited for.
  *
- * Errors: DATA_DIR, those of proveOwnUrls, and what a writer would end with at its start: DEST_NOT_EMPTY, DEST_PROMOTED,
+ * Errors: DATA_DIR, those of proveOwnUrls, and those that a writer fails with at its start: DEST_NOT_EMPTY,
+ * DEST_PROMOTED,
  * DEST_LIMITS, SAME_CLUSTER ...
  */
 export async function readyForSeat(options: ReadinessOptions): Promise<void> {
@@ -57,7 +58,10 @@ export async function readyForSeat(options: ReadinessOptions): Promise<void> {
   });
 }
 
-/** Leaves nothing behind. Without a checkpoint nothing was ever written there: then rights and limits are tried, too. */
+/**
+ * Checks the destination without changing it. Without a checkpoint we never wrote there, so rights and limits are tried
+ * too.
+ */
 async function meetDestination(
   client: EtcdClient,
   { config, clusterId, source, storage }: ReadinessOptions,

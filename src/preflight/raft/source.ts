@@ -16,7 +16,7 @@ import type { SourceAccess } from '../../seat/source-access.ts';
 import { addCommand, ownMember } from '../../seat/source-members.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 
-/** What the source says of itself. Errors: those of findCluster and refuseElsewhere. */
+/** Asks the source for its cluster ID and members. Errors: those of findCluster and refuseElsewhere. */
 export async function askSource(
   config: SourceConfig & SeatConfig,
   source: SourceAccess,
@@ -29,7 +29,7 @@ export async function askSource(
   return view;
 }
 
-/** Whether something makes a voter of every learner there. Errors: those of the client. */
+/** Warns when the source has a manager that promotes every learner to a voter. Errors: those of the client. */
 export async function lookAtManager(client: EtcdClient | undefined): Promise<readonly Finding[]> {
   const manager = client && (await managerOf(client));
   if (manager === undefined) return [];
@@ -37,7 +37,7 @@ export async function lookAtManager(client: EtcdClient | undefined): Promise<rea
   return [warning('source managed by', 'SEAT_PROMOTED', text)];
 }
 
-/** Whether there is a seat for us, or room for one. Errors: those of refuseServer. */
+/** Checks that the source has a seat for us, or room for one. Errors: those of refuseServer. */
 export function lookAtSeat(
   config: SourceConfig & SeatConfig & HaConfig,
   { members }: ClusterView,
@@ -56,7 +56,7 @@ export function lookAtSeat(
   if (learners.length >= config.sourceMaxLearners) {
     const [other] = learners;
     const text = `the source has its learner: ${other?.id.toString(16)} at ${other?.peerUrls.join(', ')}; --source=watch needs no seat`;
-    // The one that writes has the seat, at a URL of its own.
+    // With --ha the writing replica may hold the seat, under its own URL.
     if (config.ha) return unknown(check, `${text}: the seat of the replicas, or somebody else's`);
     return failed(check, 'SEAT_SLOT_TAKEN', text);
   }
@@ -65,7 +65,7 @@ export function lookAtSeat(
   return failed(check, 'SEAT_MISSING', `nobody has our peer URL; run: ${command}`);
 }
 
-/** Whether the data directory, where there is one, is of this source. Errors: DATA_DIR, LOG_FORMAT, SEAT_LEFT. */
+/** Checks that the data directory, if it exists, belongs to this source. Errors: DATA_DIR, LOG_FORMAT, SEAT_LEFT. */
 export async function lookAtIdentity(
   config: SeatConfig & ProgramConfig,
   view: ClusterView,
@@ -83,7 +83,7 @@ export async function lookAtIdentity(
   return ok(check, 'belongs to this source');
 }
 
-/** What our user may do at the source. Errors: those of the client. */
+/** Checks our user's rights at the source. Errors: those of the client. */
 export async function lookAtSourceRights(client: EtcdClient | undefined): Promise<Finding> {
   const check = 'source rights';
   if (client === undefined) return unknown(check, 'no --source-endpoints: none are needed');
@@ -95,7 +95,7 @@ export async function lookAtSourceRights(client: EtcdClient | undefined): Promis
   return warning(check, 'SOURCE_PERMISSION', text);
 }
 
-/** The seat itself needs no user when it is there: who follows the log may do without. */
+/** Checks a source for which no user is given. Auth is only a warning then: an existing seat needs no user. */
 async function withoutUser(client: EtcdClient): Promise<Finding> {
   const check = 'source rights';
   try {

@@ -13,7 +13,7 @@ import { faultsOf } from '../../watch/release-faults.ts';
 import { lookAtServerEnds } from '../certificate-ends.ts';
 import { lookAtV2Keys } from '../members.ts';
 
-/** Whether the source answers at its client URLs, and what a watch there will lack. Errors: none, all are findings. */
+/** Checks that the source answers at its client URLs, and reports what a watch will lack. Errors: none, all are findings. */
 export async function* lookAtWatch(
   options: LookAtSourceOptions,
 ): AsyncGenerator<Finding, SourceIdentity | undefined> {
@@ -94,7 +94,7 @@ async function lookAtRelease(client: EtcdClient): Promise<Finding> {
   return notice(check, 'SOURCE_EVENTS_LOST', text);
 }
 
-/** Errors: those of the call, but for a refusal. */
+/** Returns false when the call is refused for lack of permission. Errors: all others of the call. */
 async function isPermitted(call: () => Promise<unknown>): Promise<boolean> {
   try {
     await call();

@@ -22,7 +22,7 @@ import { type CheckReport, Findings, reportOf } from '../report.ts';
 import { isSampled } from '../sampling.ts';
 import type { Difference } from '../types.ts';
 
-/** How often what differs is looked at again while it changes. */
+/** How often a differing key is looked at again while it keeps changing. */
 const LOOKS = 5;
 const LOOK_MS = 200;
 const WIDTH = 16;
@@ -31,14 +31,14 @@ const NO_VALUE = '' as ByteString;
 export interface EnsembleCheckOptions
   extends CompareOptions,
     Pick<CheckOptions, 'share' | 'seed' | 'waitMs' | 'confirmedIndex'> {
-  /** Stands for the ensemble. */
+  /** The ID that stands for the ensemble. */
   readonly clusterId: bigint;
   /** The nodes that are replicated. */
   readonly scope: Scope;
   readonly connect: () => Promise<ZooKeeperClient>;
 }
 
-/** What a node is to be at the destination. */
+/** The expected lease and content of a node's key at the destination. */
 interface Wanted {
   readonly lease: bigint;
   /** See contentText; '' = it is not compared. */
@@ -54,8 +54,8 @@ interface Held extends HeldKey {
  * One comparison of the destination with a ZooKeeper ensemble, as clients of both read them: nothing is believed that the
  * replicator says of itself. It writes nothing to either.
  *
- * A client can't read an ensemble as it was at one moment. So all is read while it changes, and what differs then is looked at
- * again: between two looks at a node that has not changed the destination is read, when it has all that came before the first.
+ * A client can't read an ensemble at one point in time. So everything is read while it changes, and each difference is
+ * checked again: the node is read twice, and in between the destination, once it has caught up with the first read.
  */
 export class EnsembleCheck {
   readonly #options: EnsembleCheckOptions;
@@ -236,7 +236,7 @@ export class EnsembleCheck {
     return [...suspects, ...nodes.keys()];
   }
 
-  /** Tells what differs from what was on its way. Returns the last transaction that the ensemble has named. */
+  /** Separates real differences from changes that were on their way. Returns the last zxid that the ensemble has named. */
   async #settle(suspects: readonly ByteString[], goesOn: boolean): Promise<number> {
     let left = suspects;
     let zxid = 0;
@@ -252,7 +252,7 @@ export class EnsembleCheck {
         const [was, there, is] = [before.nodes.get(key), held.get(key), after.nodes.get(key)];
         const differences = this.#differencesOf(key, was, there);
         if (differences.length === 0 || this.#differencesOf(key, is, there).length === 0) continue;
-        // A key that was there before we asked ZooKeeper, and has not been written since, is what came of all before.
+        // A key that was not rewritten since the previous look already reflects all transactions before that look.
         const isSettled =
           isSame(was, is) || (there !== undefined && there.revision === seen.get(key));
         if (!hasArrived) this.#unsettled.add(differences);
@@ -327,7 +327,7 @@ export class EnsembleCheck {
     ];
   }
 
-  /** What somebody else has written with a lease of his own is his, and stays. */
+  /** Records the differences, unless the key is foreign: a key that another writer has bound to its own lease stays. */
   async #judge(
     differences: readonly Difference[],
     node: ClientNode | undefined,
@@ -341,7 +341,10 @@ export class EnsembleCheck {
     } else this.#findings.add(differences);
   }
 
-  /** Whether the replicator has written a key: it writes its checkpoint along. undefined = that is compacted by now. */
+  /**
+   * Returns true when the replicator wrote the key, that is, in the same revision as its checkpoint. undefined = that
+   * revision is compacted.
+   */
   async #isOurs({ revision }: Held): Promise<boolean | undefined> {
     const { destination } = this.#options;
     const request = {
@@ -359,7 +362,7 @@ export class EnsembleCheck {
     }
   }
 
-  /** Asks ZooKeeper, and anew when a connection has broken off on the way: no half of an answer counts. */
+  /** Asks ZooKeeper, and starts over when the connection breaks, so that no partial answer counts. */
   async #ask<T>(what: string, question: (client: ZooKeeperClient) => Promise<T>): Promise<T> {
     return await this.#patience.with(what, async () => {
       this.#client ??= await this.#options.connect();
@@ -375,7 +378,7 @@ export class EnsembleCheck {
   }
 }
 
-/** Whether two looks have met the node as it was all the time between them. */
+/** Returns true when the node existed unchanged between two reads. */
 function isSame(before: ClientNode | undefined, after: ClientNode | undefined): boolean {
   return (
     before !== undefined && before.created === after?.created && before.modified === after.modified
