@@ -12,8 +12,8 @@ import type { Questions } from './questions.ts';
 import { RangeReader } from './range-reader.ts';
 import type { StepLog } from './step-log.ts';
 
-/** Pause between two checks for a new write at the source. */
-const NEXT_WRITE_MS = 500;
+/** Pause between two looks at something that a comparison waits for. */
+const LOOK_MS = 500;
 
 export interface ComparisonOptions {
   readonly client: EtcdClient;
@@ -55,15 +55,22 @@ export class Comparison {
     signal: AbortSignal,
   ): Promise<Comparison | undefined> {
     const comparison = new Comparison(options, signal);
+    await comparison.#untilLoaded();
     if (!(comparison.#isBlank || (await comparison.#untilNewer()))) return undefined;
     await comparison.#begin();
     return comparison;
   }
 
+  /** Waits while the first copy is on its way into the state: keys are compared with it, and its users are kept. */
+  async #untilLoaded(): Promise<void> {
+    const { state } = this.#options;
+    while (state.confirmed.index === 0 && !this.#isBlank) await pause(LOOK_MS, this.#signal);
+  }
+
   /** Waits until the source has a newer revision than we have. False = it is idle, and the state equals it. */
   async #untilNewer(): Promise<boolean> {
     const { client, log, state, reached, onDifferent } = this.#options;
-    for (let isCompared = false; ; await pause(NEXT_WRITE_MS, this.#signal)) {
+    for (let isCompared = false; ; await pause(LOOK_MS, this.#signal)) {
       const reader = new RangeReader(client.many);
       const revision = await this.#ask(reader);
       if (revision > Math.max(log.last, reached())) return true;
@@ -124,7 +131,7 @@ export class Comparison {
       reader: this.#reader,
       held: this.#isBlank ? undefined : state.confirmedReader,
       kept,
-      auth: state.auth,
+      auth: () => state.auth,
       onProgress: (done, total) => {
         this.#done = done;
         this.#total = total;

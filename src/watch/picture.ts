@@ -24,7 +24,8 @@ export interface PictureOptions
   /** Resolves when the log has all events up to a revision. */
   readonly kept: (revision: number) => Promise<void>;
   readonly leases: LeaseBook;
-  readonly auth: AuthState;
+  /** Users and roles, asked for last: they may change while keys are read, and the picture replaces them. */
+  readonly auth: () => AuthState;
   readonly snapshots: PendingSnapshots;
 }
 
@@ -34,7 +35,7 @@ export interface MadePicture {
   readonly keys: number;
   /** Number of keys whose values had to be fetched. */
   readonly fetched: number;
-  /** undefined = there are no keys. */
+  /** undefined = no value was fetched. */
   readonly landmark: Landmark | undefined;
 }
 
@@ -56,7 +57,7 @@ export async function makePicture(options: PictureOptions): Promise<MadePicture>
       await addEvents(picture, log, reader.first + 1, revision);
     }
     await leases.ttls(copied.leases);
-    await picture.end(leases.all, { revision, compactRevision: -1, auth: options.auth });
+    await picture.end(leases.all, { revision, compactRevision: -1, auth: options.auth() });
     await snapshots.add(file, { index: revision, term: 0 }, undefined, picture.rows);
     const { newest, fetched } = copied;
     const landmark = newest && landmarkAt(fieldsOf(newest).modRevision, newest);

@@ -33,6 +33,7 @@ export class SourceAuth {
   readonly #options: SourceAuthOptions;
   /** The auth status, or without one the encoded users and roles, at the last change that was read. */
   #seen = '';
+  #last: AuthState | undefined;
   #isReadable = true;
   #tellsChanges = true;
   #fetchedMs = Number.NEGATIVE_INFINITY;
@@ -53,8 +54,8 @@ export class SourceAuth {
   }
 
   /**
-   * Returns users and roles when they may have changed since they were read last. Errors: those of the client and
-   * `saveDatabase`.
+   * Returns the users and roles of the source, changed or not, so that a state which has lost them is mended. undefined =
+   * they can't be had now. Errors: those of the client and `saveDatabase`.
    *
    * @param isUrgent true = fetch the database if needed, however recent the last fetch is
    */
@@ -63,17 +64,18 @@ export class SourceAuth {
     try {
       const status = await client.authStatus();
       this.#tellsChanges = status !== undefined;
-      if (status !== undefined && this.#seen === JSON.stringify(status)) return undefined;
+      if (status !== undefined && this.#seen === JSON.stringify(status)) return this.#last;
       const named = { ...(await readAuth(client)), ...status };
       this.#isReadable = true;
       const seen = status === undefined ? encodeAuth(named) : JSON.stringify(status);
-      if (seen === this.#seen && performance.now() < this.#fetchedMs + PASSWORDS_MS)
-        return undefined;
+      if (seen === this.#seen && performance.now() < this.#fetchedMs + PASSWORDS_MS) {
+        return this.#last;
+      }
       const known = named.users.size === 0 ? named : status && this.#heldAt(status);
       if (known === undefined && !(isUrgent || this.#mayFetch)) return undefined;
-      const auth = known ?? (await this.#fetch());
+      this.#last = known ?? (await this.#fetch());
       this.#seen = seen;
-      return auth;
+      return this.#last;
     } catch (error) {
       if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
       this.#isReadable = false;

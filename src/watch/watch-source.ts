@@ -92,6 +92,8 @@ export class WatchSource implements SourceStream {
   #lookedAt = 0;
   /** The revision after one at which the state is known to differ: until it has come, we are not caught up. */
   #needed = 0;
+  /** The newest revision with events that this process has received. */
+  #writtenAt = 0;
   #comparisons = 0;
   #receivedBytes = 0;
   #running: Promise<void> = Promise.resolve();
@@ -281,8 +283,9 @@ export class WatchSource implements SourceStream {
     return { text, missed: revision - end.revision };
   }
 
-  async writesAfter(_: number): Promise<number | undefined> {
-    return undefined;
+  async writesAfter(index: number): Promise<number | undefined> {
+    // The log may be trimmed, and a comparison does not count writes: only that there were none is known.
+    return Math.max(this.#writtenAt, this.#comparedAt) <= index ? 0 : undefined;
   }
 
   /** Follows the source until we stop. The watches begin anew whenever events are missing. */
@@ -363,6 +366,7 @@ export class WatchSource implements SourceStream {
       prove: () => worth.prove(client, signal),
       onKept: (revision: number, parts: readonly RevisionPart[]) => {
         worth.told(parts);
+        this.#writtenAt = parts.at(-1)?.revision ?? this.#writtenAt;
         if (worth.broken === undefined) this.#commit(revision);
       },
       onFull: () =>

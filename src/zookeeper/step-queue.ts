@@ -7,6 +7,8 @@ export class StepQueue {
   #ends: number[] = [];
   /** Array index of the first step that was not dropped. */
   #first = 0;
+  /** Index of the newest write that was dropped. */
+  #droppedWrite = 0;
 
   get bytes(): number {
     return this.#end(this.#steps.length) - this.#end(this.#first);
@@ -25,7 +27,10 @@ export class StepQueue {
 
   /** Drops the steps up to an index. */
   drop(index: number): void {
-    this.#first = this.#placeOf(index + 1);
+    const first = this.#placeOf(index + 1);
+    const write = this.#steps.slice(this.#first, first).findLast(({ isWrite }) => isWrite);
+    this.#droppedWrite = write?.index ?? this.#droppedWrite;
+    this.#first = first;
     // Compact only when half is dropped: doing it for each step would move all others each time.
     if (this.#first < this.#steps.length / 2) return;
     const gone = this.#end(this.#first);
@@ -49,7 +54,9 @@ export class StepQueue {
     return this.#end(this.#steps.length) - this.#end(this.#placeOf(index + 1));
   }
 
-  writesAfter(index: number): number {
+  /** Counts the writes after an index; undefined = some of them were dropped. */
+  writesAfter(index: number): number | undefined {
+    if (this.#droppedWrite > index) return undefined;
     return this.#steps.slice(this.#placeOf(index + 1)).filter(({ isWrite }) => isWrite).length;
   }
 

@@ -7,6 +7,7 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 import { differences, readContents } from '../kit/compare.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { Pair } from '../kit/pair.ts';
+import { until } from '../kit/until.ts';
 
 const releases = await availableReleases();
 const release = await binariesFor('3.5');
@@ -60,8 +61,9 @@ test.each([
   { way: 'in pages', args: ['--prefix=bulk/', '--prefix=settled'], step: 'reading' },
 ])('a compaction in the middle of a first copy $way', async ({ args, step }) => {
   await using pair = await Pair.start(watched);
-  const { source, syncer } = pair;
+  const { source, destination, syncer } = pair;
   await fill({ endpoints: source.endpoints, from: 0, to: 3_000 }, () => 'v'.repeat(1_000));
+  await source.etcdctl(['user', 'add', 'reader:a-password']);
   await using slow = await FaultLink.start(source.endpoints[0]);
   slow.set({ bytesPerSecond: SLOW_BYTES });
   syncer.start([`--source-endpoints=${slow.url}`, ...args]);
@@ -70,6 +72,10 @@ test.each([
   await changeAndCompact(source);
   slow.set({});
   expect(await pair.settledDifferences()).toEqual([]);
+  await until(async () => (await destination.etcdctl(['user', 'list'])) === 'reader\n', 'the user');
+  // What was compacted is made up by a difference, not by a second copy.
+  const fetched = [...syncer.output.matchAll(/"fetched":(\d+)/g)].map(([, count]) => Number(count));
+  expect(fetched.reduce((sum, count) => sum + count)).toBeLessThan(3_100);
 });
 
 test('a database that breaks off is no copy: the keys are read in pages', async () => {

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
@@ -6,6 +7,8 @@ const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
 const watched = { source: release, destination: release, isWatched: true };
+/** Longer than an answer of the source counts as fresh. */
+const STALE_MS = 13_000;
 
 test('planned: all is here, and what is written after it is none of our business', async () => {
   await using setup = await PromotePair.start(watched);
@@ -28,6 +31,20 @@ test('planned: all is here, and what is written after it is none of our business
   syncer.start();
   expect(await syncer.exited()).toBe(3);
   expect(syncer.output).toContain('DEST_PROMOTED');
+});
+
+test('a promotion that takes long, as with --check, finds a source at rest still at rest', async () => {
+  await using setup = await PromotePair.start(watched);
+  const { source, destination, syncer } = setup.pair;
+  await source.etcdctl(['put', 'key', 'x']);
+  syncer.start();
+  await syncer.caughtUp();
+  const promoting = setup.promote(['--source=watch']);
+  await syncer.until(({ promotion }) => promotion !== undefined);
+  destination.members[0]?.signal('SIGSTOP');
+  await sleep(STALE_MS);
+  destination.members[0]?.signal('SIGCONT');
+  expect(await promoting).toMatchObject({ code: 0, status: { step: 'done', complete: true } });
 });
 
 test.each([

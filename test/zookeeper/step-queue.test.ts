@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest';
+import { StepQueue } from '../../src/zookeeper/step-queue.ts';
+import type { ZooKeeperStep } from '../../src/zookeeper/steps.ts';
+
+test('writes that are at the destination already do not pass for none', () => {
+  const queue = new StepQueue();
+  for (const index of [1, 2, 3, 4]) {
+    queue.push({ index, bytes: 1, isWrite: index % 2 === 0 } as ZooKeeperStep);
+  }
+  expect(queue.writesAfter(1)).toBe(2);
+  queue.drop(3);
+  expect(queue.writesAfter(1)).toBeUndefined();
+  expect(queue.writesAfter(2)).toBe(1);
+  queue.drop(4);
+  expect(queue.writesAfter(3)).toBeUndefined();
+  expect(queue.writesAfter(4)).toBe(0);
+});
