@@ -33,12 +33,13 @@ interface ReturningKeysOptions {
 export class ReturningKeys {
   readonly #options: ReturningKeysOptions;
   readonly #gone = new Set<ByteString>();
-  #revision: number;
+  /** By prefix, the revision up to which its watch has told all deletes. */
+  readonly #told: Map<ByteString, number>;
 
   /** @param revision the destination's revision up to which no key is missing */
   constructor(options: ReturningKeysOptions, revision: number) {
     this.#options = options;
-    this.#revision = revision;
+    this.#told = new Map(options.filter.destinationPrefixes.map(prefix => [prefix, revision]));
   }
 
   /** Watches for deleted keys and restores them until the signal is aborted. */
@@ -83,7 +84,8 @@ export class ReturningKeys {
     const { endpoint } = client;
     const stream = await client.watch({
       ...keysUnder(prefix),
-      start_revision: toLong(BigInt(this.#revision + 1)),
+      start_revision: toLong(BigInt((this.#told.get(prefix) ?? 0) + 1)),
+      progress_notify: true,
       filters: [pb.WatchCreateRequest.FilterType.NOPUT],
     });
     const end = (): void => stream.cancel();
@@ -92,8 +94,8 @@ export class ReturningKeys {
     try {
       return await new Promise<never>((_, reject) => {
         stream.on('data', (response: pb.WatchResponse) => {
-          if (response.canceled) reject(this.#canceled(response));
-          else this.#take(response);
+          if (response.canceled) reject(this.#canceled(prefix, response));
+          else this.#take(prefix, response);
         });
         stream.on('error', (error: ServiceError) => {
           reject(fromGrpcError(error, 'Watch/Watch', endpoint, 'destination'));
@@ -106,19 +108,28 @@ export class ReturningKeys {
     }
   }
 
-  #take({ events, header }: pb.WatchResponse): void {
+  #take(prefix: ByteString, { created, events, header }: pb.WatchResponse): void {
     const { filter, isThere } = this.#options;
     for (const { kv } of events ?? []) {
       const key = toByteString(kv?.key ?? EMPTY_BYTES);
       // Our own deletes are passed over: their keys have gone at the source first.
       if (filter.isTarget(key) && isThere(filter.unmap(key))) this.#gone.add(key);
     }
-    this.#revision = Math.max(this.#revision, toNumber(header?.revision));
+    // Only a progress notification vouches for the revision in its header: others may come before older events.
+    if (!created)
+      this.#advance(prefix, toNumber(events?.at(-1)?.kv?.mod_revision ?? header?.revision));
+  }
+
+  #advance(prefix: ByteString, revision: number): void {
+    this.#told.set(prefix, Math.max(this.#told.get(prefix) ?? 0, revision));
   }
 
   /** Skips compacted revisions: keys deleted in them are found at the next start, which compares all keys. */
-  #canceled({ compact_revision, cancel_reason }: pb.WatchResponse): SyncerError {
-    this.#revision = Math.max(this.#revision, toNumber(compact_revision));
+  #canceled(
+    prefix: ByteString,
+    { compact_revision, cancel_reason }: pb.WatchResponse,
+  ): SyncerError {
+    this.#advance(prefix, toNumber(compact_revision) - 1);
     return toSyncerError(new Error(`the watch was cancelled: ${cancel_reason ?? ''}`));
   }
 }
