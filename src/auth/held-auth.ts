@@ -9,7 +9,7 @@ import {
   renameSync,
   rmSync,
   statSync,
-  writeSync,
+  writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../ops/errors.ts';
@@ -88,7 +88,7 @@ export class HeldAuthFiles implements HeldAuthStore {
       const path = this.#path(item);
       const file = openSync(`${path}.tmp`, 'w', 0o600);
       try {
-        writeSync(file, `${JSON.stringify(kept)}\n`);
+        writeFileSync(file, `${JSON.stringify(kept)}\n`);
         fsyncSync(file);
       } finally {
         closeSync(file);

@@ -25,6 +25,7 @@ const READS: ReadonlySet<string> = new Set([
   'Cluster/MemberList',
   'Maintenance/Status',
   'Auth/Authenticate',
+  'Auth/AuthStatus',
   'Auth/UserGet',
   'Auth/UserList',
   'Auth/RoleGet',

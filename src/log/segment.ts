@@ -27,27 +27,3 @@ export async function createSegmentFile(path: string): Promise<FileHandle> {
   await syncDirectory(dirname(path));
   return file;
 }
-
-/** Writes all buffers at `offset`. */
-export async function writeAll(
-  file: FileHandle,
-  buffers: readonly Buffer[],
-  offset: number,
-): Promise<void> {
-  let at = offset;
-  let rest = [...buffers];
-  while (rest.length > 0) {
-    let { bytesWritten } = await file.writev(rest.slice(0, 512), at);
-    at += bytesWritten;
-    while (bytesWritten > 0 && rest[0] !== undefined) {
-      const first = rest[0];
-      if (bytesWritten >= first.length) {
-        bytesWritten -= first.length;
-        rest.shift();
-      } else {
-        rest = [first.subarray(bytesWritten), ...rest.slice(1)];
-        bytesWritten = 0;
-      }
-    }
-  }
-}

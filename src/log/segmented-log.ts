@@ -1,6 +1,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import type { Position } from '../model/position.ts';
 import { errorText, SyncerError } from '../ops/errors.ts';
+import { writeAll } from '../ops/files.ts';
 import type { Entry } from '../wire/types.ts';
 import { EntryCache } from './entry-cache.ts';
 import type { EntryMarks, Mark } from './entry-marks.ts';
@@ -9,7 +10,7 @@ import { LogTerms } from './log-terms.ts';
 import type { HardState } from './records.ts';
 import * as records from './records.ts';
 import { type LogContents, recoverLog } from './recover.ts';
-import { createSegmentFile, type Segment, segmentPath, writeAll } from './segment.ts';
+import { createSegmentFile, type Segment, segmentPath } from './segment.ts';
 import { scanSegment } from './segment-scan.ts';
 import { WriteBuffer } from './write-buffer.ts';
 

@@ -1,4 +1,13 @@
-import { lchown, open, readdir, readFile, rename, stat, statfs } from 'node:fs/promises';
+import {
+  type FileHandle,
+  lchown,
+  open,
+  readdir,
+  readFile,
+  rename,
+  stat,
+  statfs,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { systemCode } from './errors.ts';
 import { formatBytes } from './units.ts';
@@ -68,5 +77,29 @@ export async function giveToOwner(dir: string): Promise<void> {
       await lchown(join(dir, name), uid, gid);
   } catch {
     // The next process to start fails on the file, and names it.
+  }
+}
+
+/** Writes all buffers at `offset`: on a disk that fills up, one write may take a part of them and report no error. */
+export async function writeAll(
+  file: FileHandle,
+  buffers: readonly Uint8Array[],
+  offset: number,
+): Promise<void> {
+  let at = offset;
+  let rest = [...buffers];
+  while (rest.length > 0) {
+    let { bytesWritten } = await file.writev(rest.slice(0, 512), at);
+    at += bytesWritten;
+    while (bytesWritten > 0 && rest[0] !== undefined) {
+      const first = rest[0];
+      if (bytesWritten >= first.length) {
+        bytesWritten -= first.length;
+        rest.shift();
+      } else {
+        rest = [first.subarray(bytesWritten), ...rest.slice(1)];
+        bytesWritten = 0;
+      }
+    }
   }
 }

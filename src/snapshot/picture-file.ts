@@ -4,6 +4,7 @@ import { NEW_AUTH_STATE } from '../model/auth.ts';
 import { sliceToByteString } from '../model/bytes.ts';
 import type { AuthState, LeaseRecord } from '../model/changes.ts';
 import { NEW_MEMBERSHIP } from '../model/membership.ts';
+import { writeAll } from '../ops/files.ts';
 import { decodeAuth, encodeAuth } from '../state/meta-codec.ts';
 import { decodeLease, KeyValueFields } from '../wire/backend.ts';
 import { encodeLease } from '../wire/backend-encode.ts';
@@ -86,7 +87,7 @@ export class PictureWriter {
     await this.#flush(Type.End);
     const last = Buffer.alloc(PLACE_BYTES);
     last.writeUIntBE(place, 0, PLACE_BYTES);
-    await this.#handle.writeFile(last);
+    await writeAll(this.#handle, [last], this.#bytes);
     await this.#handle.sync();
   }
 
@@ -94,7 +95,7 @@ export class PictureWriter {
     const payload = this.#writer.finish();
     this.#writer.reset();
     if (this.#bytes === 0) {
-      await this.#handle.writeFile(PICTURE_MAGIC);
+      await writeAll(this.#handle, [PICTURE_MAGIC], 0);
       this.#bytes = PICTURE_MAGIC.length;
     }
     if (payload.length === 0) return;
@@ -102,7 +103,7 @@ export class PictureWriter {
     header.writeUInt32BE(payload.length, 4);
     header.writeUInt8(type, 8);
     header.writeUInt32BE(crc32(payload, crc32(header.subarray(4))), 0);
-    await this.#handle.writev([header, payload]);
+    await writeAll(this.#handle, [header, payload], this.#bytes);
     this.#bytes += HEADER_BYTES + payload.length;
   }
 }

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
 import { SyncerError } from '../ops/errors.ts';
+import { writeAll } from '../ops/files.ts';
 import { damaged, readFailed } from './faults.ts';
 
 /** SHA-256 of the database, which `etcdctl snapshot save` and the snapshot API append to it. */
@@ -63,7 +64,7 @@ export async function appendTrailer(
   bytes: number,
 ): Promise<void> {
   const digest = await hashOf(path, handle, bytes);
-  await handle.write(digest, 0, digest.length, bytes);
+  await writeAll(handle, [digest], bytes);
 }
 
 async function hashOf(path: string, handle: FileHandle, bytes: number): Promise<Buffer> {

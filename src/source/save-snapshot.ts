@@ -9,6 +9,7 @@ import { fromGrpcError } from '../etcd/grpc-errors.ts';
 import { toId } from '../etcd/int64.ts';
 import { EMPTY_BYTES } from '../model/bytes.ts';
 import { errorText, SyncerError } from '../ops/errors.ts';
+import { lackOfRoom } from '../ops/files.ts';
 import { pause } from '../ops/pause.ts';
 import { RECEIVING } from '../snapshot/pending-snapshots.ts';
 import { Reader } from '../wire/cursor.ts';
@@ -42,13 +43,16 @@ export async function saveSnapshot(options: SaveOptions): Promise<string> {
   const noRoom = new AbortController();
   const either = AbortSignal.any([signal, noRoom.signal]);
   const received = { bytes: 0 };
-  const memberId = toId((await client.status()).header?.member_id);
+  const { header, dbSize } = await client.status();
+  const memberId = toId(header?.member_id);
   const watching = watchRoom(options, memberId, received, either)
     .then(reason => noRoom.abort(reason))
     // Ended by the signal.
     .catch(() => undefined);
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
+    const lack = await lackOfRoom(dir, Number(dbSize ?? 0));
+    if (lack !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${lack}`);
     const out = createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BYTES });
     await pipeline(partsOf(options, received, either), out);
     // A stream that is cancelled may end as if it were whole.

@@ -67,11 +67,10 @@ export class MessageReceiver {
         chunks.push(chunk);
       }
       if (!request.complete) throw new Error('the body was broken off');
-      const body = Buffer.concat(chunks);
-      // Wipe the chunks: passwords are later overwritten only in the copy.
-      for (const chunk of chunks) chunk.fill(0);
-      return { body, bytes };
+      return { body: Buffer.concat(chunks), bytes };
     } finally {
+      // Wipe the chunks: passwords are later overwritten only in the copy, and a body that broke off has none.
+      for (const chunk of chunks) chunk.fill(0);
       this.#inFlightBytes -= kept;
       clearTimeout(timer);
       socket.setTimeout(0);
