@@ -158,7 +158,8 @@ export class Pipeline {
   get phase(): Phase {
     if (this.progress !== undefined) return 'bootstrapping';
     if (this.#isDraining) return 'draining';
-    return this.#catchUp.isDone ? 'replicating' : 'catching-up';
+    const isToCompare = this.destination.writer.checkpoint?.seeding !== undefined;
+    return this.#catchUp.isDone && !isToCompare ? 'replicating' : 'catching-up';
   }
 
   /** The last attempt to write to the destination has failed, or the checkpoint is not claimed yet. */

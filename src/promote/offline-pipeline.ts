@@ -125,11 +125,12 @@ export class OfflinePipeline implements CutOverPipeline {
 
   async #start(): Promise<void> {
     const { storage, destination } = this;
-    const { clusterId, logger } = this.#options;
+    const { clusterId, config, logger } = this.#options;
     const { state, snapshots } = storage;
     const { writer } = destination;
     const checkpoint = await writer.open({
       clusterId,
+      source: config.source,
       isGone: true,
       confirmed: state.confirmed,
       checkpointIndex: state.checkpointIndex,
@@ -146,7 +147,8 @@ export class OfflinePipeline implements CutOverPipeline {
     });
     const apply = new ApplyLoop({
       install,
-      sourceIndex: () => this.committed,
+      // A destination without a position is not compared with a log that may be a part only: its keys would be deleted.
+      sourceIndex: () => (checkpoint.index > 0 ? this.committed : undefined),
       steps: this.#leftOver.steps,
       state,
       writer,

@@ -233,7 +233,7 @@ export class MirrorMode {
   async #inEachHistory(): Promise<void> {
     const { ha, dataDir } = this.#config;
     const kind = kindOf(this.#config);
-    if ((await kind.canGoOn?.(this.#config)) === false) await this.#putAside();
+    if ((await kind.canGoOn?.(this.#config)) === false) await this.#emptyUnfitData();
     for (;;) {
       try {
         if (ha) await this.#asReplicaWithData(kind);
@@ -257,7 +257,7 @@ export class MirrorMode {
    * Empties a data directory of another kind of source, or of other keys. Errors: DATA_DIR for a promotion, which needs
    * the data.
    */
-  async #putAside(): Promise<void> {
+  async #emptyUnfitData(): Promise<void> {
     const { dataDir, source } = this.#config;
     const text = `${dataDir} is of another --source or --prefix than --source=${source} with these prefixes`;
     if (!this.#cutOvers.mayBeginAnew) {

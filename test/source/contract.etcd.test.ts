@@ -2,6 +2,7 @@ import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
+import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../zookeeper/kit/jars.ts';
@@ -60,6 +61,22 @@ class Followed implements AsyncDisposable {
   /** What the destination holds, but for our own keys. */
   async keys(): Promise<Record<string, string>> {
     return await this.client.getAll().prefix('/').strings();
+  }
+
+  /** Runs `promote --accept-loss` with the options of `run`, while that is not running. */
+  async promote(): Promise<{ code: number | null; output: string }> {
+    const { dataDir, peerUrl, httpAddress } = this.syncer;
+    await using program = new Program([
+      'promote',
+      '--accept-loss',
+      ...this.registry.flags,
+      `--dest-endpoints=${this.#destination.endpoints.join(',')}`,
+      `--data-dir=${dataDir}`,
+      `--listen-peer-urls=${peerUrl}`,
+      `--http-listen=${httpAddress}`,
+    ]);
+    const code = await program.exited();
+    return { code, output: program.stdout + program.stderr };
   }
 
   async holds(keys: Readonly<Record<string, string>>): Promise<void> {
@@ -175,6 +192,10 @@ function contract(open: () => Promise<Registry>): void {
     for (let i = 0; i < 30; i += 1) await registry.set('/other', String(i));
     expect(await syncer.exited()).toBe(3);
     expect(syncer.output).toContain('SOURCE_HISTORY_DIVERGED');
+    expect(await followed.keys()).toEqual({ '/before': '1', '/lost': '19' });
+    // The standby may be the better of the two.
+    const { code, output } = await followed.promote();
+    expect(code, output).toBe(0);
     expect(await followed.keys()).toEqual({ '/before': '1', '/lost': '19' });
   });
 }
