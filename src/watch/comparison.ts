@@ -1,6 +1,9 @@
+import type { FormerState } from '../data/former-state.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import type { ByteString } from '../model/bytes.ts';
+import type { AuthState } from '../model/changes.ts';
 import type { KeyRange } from '../model/ranges.ts';
+import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
 import type { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import type { PictureProgress } from '../source/source.ts';
@@ -22,6 +25,8 @@ export interface ComparisonOptions {
   readonly log: StepLog;
   readonly state: State;
   readonly snapshots: PendingSnapshots;
+  readonly former: FormerState;
+  readonly logger: Logger;
   readonly leases: LeaseBook;
   readonly questions: Questions;
   /** The revision that the destination has reached; 0 = none is known. */
@@ -131,7 +136,7 @@ export class Comparison {
       reader: this.#reader,
       held: this.#isBlank ? undefined : state.confirmedReader,
       kept,
-      auth: () => state.auth,
+      auth: () => this.#auth(),
       onProgress: (done, total) => {
         this.#done = done;
         this.#total = total;
@@ -139,6 +144,17 @@ export class Comparison {
       retry: this.#retry,
       signal: this.#signal,
     });
+  }
+
+  /**
+   * Returns the users and roles that we have brought to the destination. Pages tell nothing of them, and a picture without
+   * them would have them deleted there.
+   */
+  async #auth(): Promise<AuthState> {
+    const { state, former, logger } = this.#options;
+    const before = this.#isBlank ? await former.read(logger) : undefined;
+    // The auth revision of another history must not pass for that of the source.
+    return before === undefined ? state.auth : { ...before.auth, revision: 0 };
   }
 
   /** True when there is neither a state nor a pending snapshot yet. */

@@ -25,7 +25,7 @@ export interface PictureOptions
   readonly kept: (revision: number) => Promise<void>;
   readonly leases: LeaseBook;
   /** Users and roles, asked for last: they may change while keys are read, and the picture replaces them. */
-  readonly auth: () => AuthState;
+  readonly auth: () => Promise<AuthState>;
   readonly snapshots: PendingSnapshots;
 }
 
@@ -57,7 +57,8 @@ export async function makePicture(options: PictureOptions): Promise<MadePicture>
       await addEvents(picture, log, reader.first + 1, revision);
     }
     await leases.ttls(copied.leases);
-    await picture.end(leases.all, { revision, compactRevision: -1, auth: options.auth() });
+    const auth = await options.auth();
+    await picture.end(leases.all, { revision, compactRevision: -1, auth });
     await snapshots.add(file, { index: revision, term: 0 }, undefined, picture.rows);
     const { newest, fetched } = copied;
     const landmark = newest && landmarkAt(fieldsOf(newest).modRevision, newest);

@@ -9,7 +9,7 @@ import { authAnew, authChanges, type SourceAuth } from './source-auth.ts';
 /** Shortest pause between two listings of all leases; with many it is 1 ms for every LEASES_A_MS leases. */
 const LEASES_MS = 5_000;
 const LEASES_A_MS = 2;
-/** Pause between two checks of `isAuthDue`. */
+/** Pause between two looks whether users and roles are due. */
 const DUE_MS = 500;
 /** Wait before asking about leases that may have ended, so that those that end together are asked for together. */
 const DOUBTS_MS = 100;
@@ -22,8 +22,8 @@ export interface UnwatchedOptions {
   };
   readonly leases: LeaseBook;
   readonly auth: SourceAuth;
-  /** False while another replica writes and sees to users and roles, and until the first copy is there, which may bring them. */
-  readonly isAuthDue: () => boolean;
+  /** True while another replica writes: users and roles then go into our state alone. */
+  readonly isStandingBy: () => boolean;
   /** True when other replicas may have written to the destination since it matched our state. */
   readonly isShared: boolean;
   /** Asks the source for its current revision. */
@@ -78,6 +78,11 @@ export class Unwatched {
     await Promise.all([this.#compareLeases(), this.#readAuth(true)]);
   }
 
+  /** Notes that the destination may have other users and roles than our state: all are written once more. */
+  doubtAuth(): void {
+    this.#knowsAuth = false;
+  }
+
   /** Takes leases that have lost a key, and asks the source whether they have ended. */
   left(ids: readonly bigint[]): void {
     if (ids.length === 0) return;
@@ -114,9 +119,10 @@ export class Unwatched {
     const auth = this.#auth;
     if (auth === undefined) return;
     this.#auth = undefined;
-    const held = this.#options.state.auth;
-    yield* this.#knowsAuth ? authChanges(held, auth) : authAnew(held, auth);
-    this.#knowsAuth = true;
+    const { state, isStandingBy } = this.#options;
+    const isAnew = !this.#knowsAuth && !isStandingBy();
+    yield* isAnew ? authAnew(state.auth, auth) : authChanges(state.auth, auth);
+    if (isAnew) this.#knowsAuth = true;
   }
 
   async #lookAtLeases(): Promise<void> {
@@ -184,14 +190,18 @@ export class Unwatched {
   }
 
   async #lookAtAuth(): Promise<void> {
-    const { auth, isAuthDue, signal } = this.#options;
+    const { auth, state, isStandingBy, signal } = this.#options;
+    let dueMs = 0;
+    let wasStandingBy = isStandingBy();
     while (!signal.aborted) {
-      if (!isAuthDue()) {
-        await pause(DUE_MS, signal).catch(() => undefined);
-        continue;
+      const isDue = performance.now() >= dueMs || wasStandingBy !== isStandingBy();
+      // The first copy may bring them, which saves a second database.
+      if (isDue && state.resolved.index > 0) {
+        wasStandingBy = isStandingBy();
+        await this.#readAuth(false);
+        dueMs = performance.now() + auth.pauseMs;
       }
-      await this.#readAuth(false);
-      await pause(auth.pauseMs, signal).catch(() => undefined);
+      await pause(DUE_MS, signal).catch(() => undefined);
     }
   }
 

@@ -1,3 +1,4 @@
+import type { FormerState } from '../data/former-state.ts';
 import { historyLost } from '../data/one-history.ts';
 import type { Checkpoint } from '../destination/types.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
@@ -52,6 +53,7 @@ export interface OpenWatch {
   readonly worth: Worth;
   readonly state: State;
   readonly snapshots: PendingSnapshots;
+  readonly former: FormerState;
   readonly saveDatabase: SaveDatabase;
   /** True when there are several replicas: another may have written to the destination since we did. */
   readonly isShared: boolean;
@@ -125,7 +127,7 @@ export class WatchSource implements SourceStream {
         saveDatabase: () => options.saveDatabase({ onProgress: () => undefined, signal }),
       }),
       askRevision: () => questions.revision(),
-      isAuthDue: () => !context.isStandingBy() && options.state.confirmed.index > 0,
+      isStandingBy: context.isStandingBy,
       onNews: context.onStand,
       onTrouble: error => options.errors.note(error),
       signal,
@@ -237,6 +239,8 @@ export class WatchSource implements SourceStream {
   }
 
   async meet({ index }: Checkpoint): Promise<void> {
+    // Users change without a revision: a first copy at the checkpoint's own may have others than the destination.
+    if (index > 0 && this.#options.state.confirmed.index === 0) this.#unwatched.doubtAuth();
     // Not waited for: the source may be dead.
     void this.#expectRevision(index);
   }
@@ -464,8 +468,10 @@ export class WatchSource implements SourceStream {
     const { signal } = this.#context;
     try {
       await this.#questions.learnVersion();
+      // Events that come while the question is under way may be newer than its answer.
+      const before = this.#committed;
       const revision = await this.#questions.revision();
-      if (revision < this.#committed) throw wentBack(revision, this.#committed);
+      if (revision < before) throw wentBack(revision, before);
       if (await this.#hasLost()) return revision;
       this.#lookedAt = revision;
       this.#feed?.askForProgress(revision);

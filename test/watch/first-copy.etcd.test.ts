@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { availableReleases, binariesFor } from '../kit/binaries.ts';
@@ -92,4 +92,22 @@ test('a database that breaks off is no copy: the keys are read in pages', async 
   expect(syncer.output).toContain(IN_PAGES);
   const files = readdirSync(syncer.dataDir, { recursive: true, encoding: 'utf8' });
   expect(files.filter(name => name.includes('receiving'))).toEqual([]);
+});
+
+test('the data directory is lost, and only a role has changed since: that comes, too', async () => {
+  await using pair = await Pair.start(watched);
+  const { source, destination, syncer } = pair;
+  await source.etcdctl(['put', 'key', 'x']);
+  await source.etcdctl(['role', 'add', 'readers']);
+  await source.etcdctl(['role', 'grant-permission', 'readers', 'read', 'key']);
+  const isGranted = async (): Promise<boolean> =>
+    (await destination.etcdctl(['role', 'get', 'readers'])).includes('key');
+  syncer.start();
+  await until(isGranted, 'the right');
+  await syncer.caughtUp();
+  await syncer.kill();
+  rmSync(syncer.dataDir, { recursive: true });
+  await source.etcdctl(['role', 'revoke-permission', 'readers', 'key']);
+  syncer.start();
+  await until(async () => !(await isGranted()), 'the end of the right');
 });

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
+import { until } from '../kit/until.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
@@ -37,8 +38,11 @@ test('other prefixes: what is new comes, what is there stays as it is', async ()
   await using pair = await Pair.start({ ...both, isWatched: true, syncerArgs: ['--prefix=/a/'] });
   const { source, destination, syncer } = pair;
   for (const key of ['/a/1', '/b/1', '/c/1']) await source.etcdctl(['put', key, 'x']);
+  await source.etcdctl(['role', 'add', 'readers']);
   syncer.start();
   await syncer.caughtUp();
+  await until(async () => (await destination.etcdctl(['role', 'list'])) !== '', 'the role');
+  const authStatus = await destination.etcdctl(['auth', 'status']);
   await syncer.kill();
   syncer.start(['--prefix=/a/,/b/', '--on-nonempty=merge']);
   await syncer.caughtUp();
@@ -47,4 +51,6 @@ test('other prefixes: what is new comes, what is there stays as it is', async ()
     await destination.etcdctl(['get', '/', '--prefix', '--keys-only']);
   await syncer.until(({ lag, positions }) => lag.entries === 0 && positions.confirmed >= 5);
   expect((await keys()).split('\n').filter(line => line !== '')).toEqual(['/a/1', '/b/1', '/b/2']);
+  // Its revision would tell of a role that was deleted and added again.
+  expect(await destination.etcdctl(['auth', 'status'])).toBe(authStatus);
 });
