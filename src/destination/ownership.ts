@@ -1,5 +1,5 @@
 import type { ByteString } from '../model/bytes.ts';
-import type { AuthState } from '../model/changes.ts';
+import type { AuthState, StateReader } from '../model/changes.ts';
 import type { KeyFilter } from './planner/filter.ts';
 import type { Checkpoint } from './types.ts';
 
@@ -24,6 +24,15 @@ export function ownershipOf(
   const keys = checkpoint?.keepsForeign !== true;
   // Whoever has keys that are not replicated may have leases for them.
   return { keys, leases: keys && filter.isIdentity && !filter.sharesKeys };
+}
+
+/** Returns true for the lease of a registry's session: nobody but us binds keys to that, whoever else writes there. */
+export function isOfSession(
+  lease: bigint,
+  filter: KeyFilter,
+  state: Pick<StateReader, 'getLease'>,
+): boolean {
+  return filter.sharesKeys && state.getLease(lease) !== undefined;
 }
 
 /**

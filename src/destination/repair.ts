@@ -9,7 +9,7 @@ import type { AuthState } from '../model/changes.ts';
 import { inParallel } from '../ops/in-parallel.ts';
 import type { WritingParts } from './guarded-commits.ts';
 import { type ConfirmedState, type LeaseRecovery, leasedKeys } from './lease-recovery.ts';
-import { foreignAuth, type Ownership, ownershipOf } from './ownership.ts';
+import { foreignAuth, isOfSession, type Ownership, ownershipOf } from './ownership.ts';
 import { type KeyOp, OpBuffer, opOf, splitOps } from './planner/key-op.ts';
 import type { HeldKey } from './planner/page-cursor.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
@@ -175,9 +175,12 @@ export class Repair {
   }
 
   async #repairKey(key: ByteString, there: HeldKey | undefined): Promise<void> {
-    const op = this.#opOf(key);
+    const { filter, state } = this.#options;
+    const was = there?.lease ?? 0n;
+    const isOurs = isOfSession(was, filter, state);
+    const op = isOurs ? { ...this.#opOf(key), was } : this.#opOf(key);
     if (isAsWanted(op, there)) this.#report.right += 1;
-    else if (op.kind === 'delete' && !this.#ownership.keys) this.#report.kept += 1;
+    else if (op.kind === 'delete' && !isOurs && !this.#ownership.keys) this.#report.kept += 1;
     else {
       if (op.kind === 'put') this.#report.puts += 1;
       else this.#report.deletes += 1;

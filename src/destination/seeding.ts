@@ -10,7 +10,7 @@ import { BatchesAhead } from './batches-ahead.ts';
 import type { WritingParts } from './guarded-commits.ts';
 import { targetPages } from './key-pages.ts';
 import { type ConfirmedState, leasedKeys } from './lease-recovery.ts';
-import { foreignAuth, type Ownership, ownershipOf } from './ownership.ts';
+import { foreignAuth, isOfSession, type Ownership, ownershipOf } from './ownership.ts';
 import { type DifferencePiece, difference } from './planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, splitOps } from './planner/key-op.ts';
 import type { KeyPage } from './planner/page-cursor.ts';
@@ -213,8 +213,9 @@ export class Seeding {
     return seeding.index < this.#target.position.index ? seeding.index : undefined;
   }
 
-  #mayDelete(key: ByteString): boolean {
+  #mayDelete(key: ByteString, lease: bigint): boolean {
     if (this.#before !== undefined || this.#ownership.keys) return true;
+    if (isOfSession(lease, this.#options.filter, this.#target.state)) return true;
     return this.#ours?.getKey(this.#options.filter.unmap(key)) !== undefined;
   }
 
@@ -278,7 +279,7 @@ export class Seeding {
           })
         : statePages(this.#before, filter, reached);
     const wanted = this.#withoutChangedLeases(statePages(state, filter, reached));
-    const mayDelete = (key: ByteString): boolean => this.#mayDelete(key);
+    const mayDelete = (key: ByteString, lease: bigint): boolean => this.#mayDelete(key, lease);
     for await (const piece of difference(held, wanted, mayDelete, filter.sharesKeys)) {
       for (const [key, op] of piece.ops) {
         if (this.#isForeign(op)) continue;

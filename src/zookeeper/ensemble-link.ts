@@ -187,7 +187,8 @@ export class EnsembleLink {
     this.#receivedBefore += visit?.connection.received ?? 0;
     this.#heardMs = visit?.connection.heardMs ?? this.#heardMs;
     await visit?.leave();
-    if (!this.history.isSettled) this.history.forget();
+    // A picture that was held back goes with the connection, and only a new snapshot makes another.
+    if (!this.history.isSettled || this.#picture.isGathering) this.history.forget();
     await this.#picture.abandon();
   }
 }

@@ -1,4 +1,4 @@
-import type { ZooKeeperStep } from './steps.ts';
+import { ReadingStep, type ZooKeeperStep } from './steps.ts';
 
 /** Steps that have come and are not at the destination yet. */
 export class StepQueue {
@@ -22,7 +22,10 @@ export class StepQueue {
   /** Returns the steps with indexes from `from` up to `to`, at most `limit`. */
   read(from: number, to: number, limit: number): readonly ZooKeeperStep[] {
     const start = this.#placeOf(from);
-    return this.#steps.slice(start, Math.min(this.#placeOf(to + 1), start + limit));
+    const steps = this.#steps.slice(start, Math.min(this.#placeOf(to + 1), start + limit));
+    // The zxid at which an epoch begins is no transaction, but another replica's snapshot may stand there.
+    const isEpochStart = steps.length === 0 && to % 2 ** 32 === 0;
+    return isEpochStart ? [new ReadingStep({ zxid: to, nodes: new Map() })] : steps;
   }
 
   /** Drops the steps up to an index. */

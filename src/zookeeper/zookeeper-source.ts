@@ -189,7 +189,8 @@ export class ZooKeeperSource implements SourceStream {
   }
 
   holds({ index }: Position): boolean {
-    return this.#queue.has(index);
+    // Steps behind a picture are of no use without it.
+    return !this.#link.isPictureComing && this.#queue.has(index);
   }
 
   async meet(checkpoint: Checkpoint): Promise<void> {

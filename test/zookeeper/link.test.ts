@@ -31,6 +31,7 @@ async function follow(
   work: (link: EnsembleLink, errors: ErrorLog) => Promise<void>,
   onPicture: (index: number) => void = () => undefined,
   others: readonly Address[] = [],
+  stateIndex = 0,
 ): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-link-'));
   const ending = new AbortController();
@@ -39,7 +40,7 @@ async function follow(
     port: new QuorumPort([...others, addressOf(leader)], 0x4000_0001n),
     scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
     waitingBytes,
-    known: { resolved: { index: 0 }, getKeyHead: () => undefined, scanKeys: () => [] },
+    known: { resolved: { index: stateIndex }, getKeyHead: () => undefined, scanKeys: () => [] },
     snapshots: await PendingSnapshots.open(join(dir, 'snapshot')),
     checkpoint: async () => NEW,
     findForeign: async () => undefined,
@@ -98,6 +99,16 @@ test('a snapshot that breaks off anywhere is none, and one that is whole is one'
   expect(pictures).toEqual([]);
   await begin(bytes.length);
   expect(pictures.length).toBe(1);
+});
+
+test('a snapshot that is behind our state, and whose connection ends, is not gone on from', async () => {
+  await using leader = await FakeLeader.start(recorded('3.9.6'));
+  const ended = async (link: EnsembleLink, errors: ErrorLog): Promise<void> => {
+    await until(() => errors.recent.length > 0, 'the end of the connection');
+    // From its zxid the next leader would send a difference, and nobody would ask whose history that is.
+    await until(() => link.history.zxid === 0, 'the tree to be forgotten', 5_000);
+  };
+  await follow(leader, () => 0, ended, undefined, [], 2 ** 40);
 });
 
 test('whatever else answers at an address does not keep us from the leader', async () => {

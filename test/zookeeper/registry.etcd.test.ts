@@ -1,3 +1,4 @@
+import { rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { until } from '../kit/until.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
@@ -9,7 +10,8 @@ const value = (text: string): string => Buffer.from(text).toString('base64');
 /** The ID of a lease that was granted, in hexadecimal. */
 async function grant({ destination }: RegistryPair, seconds: number): Promise<string> {
   const printed = await destination.etcdctl(['lease', 'grant', String(seconds)]);
-  return /lease ([0-9a-f]+) granted/.exec(printed)?.[1] ?? '';
+  // Without leading zeros, as RegistryPair.keys has it.
+  return /lease 0*([0-9a-f]+) granted/.exec(printed)?.[1] ?? '';
 }
 
 describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in ZooKeeper', () => {
@@ -106,6 +108,23 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
       '/zk/dubbo/last',
       '/zk/dubbo2/other',
     ]);
+  });
+
+  test('beside others, and without a data directory, a node that has gone takes its key along', async () => {
+    await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });
+    const { syncer } = pair;
+    await using shell = new Shell(pair.ensemble);
+    await shell.run('open a 30000');
+    for (const path of ['/stays', '/goes']) await shell.run(`create a EPHEMERAL ${path} ours`);
+    syncer.start();
+    await until(async () => (await pair.keys()).has('/goes'), 'the key');
+    await syncer.caughtUp();
+    await syncer.kill();
+    rmSync(syncer.dataDir, { recursive: true });
+    await shell.run('delete a /goes');
+    syncer.start();
+    await until(async () => !(await pair.keys()).has('/goes'), 'the key to go', 30_000);
+    expect([...(await pair.keys()).keys()]).toEqual(['/stays']);
   });
 
   test('who is registered in both keeps his keys', async () => {

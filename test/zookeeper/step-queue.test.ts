@@ -15,3 +15,10 @@ test('writes that are at the destination already do not pass for none', () => {
   expect(queue.writesAfter(3)).toBeUndefined();
   expect(queue.writesAfter(4)).toBe(0);
 });
+
+test('the beginning of an epoch is reached, though no transaction stands there', () => {
+  const queue = new StepQueue();
+  const epoch = 2 * 2 ** 32;
+  queue.push({ index: epoch + 1, bytes: 1 } as ZooKeeperStep);
+  expect(queue.read(2 ** 32 + 8, epoch, 10)).toMatchObject([{ index: epoch, isWrite: false }]);
+});

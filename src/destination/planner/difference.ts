@@ -21,7 +21,7 @@ export interface DifferencePiece {
 export async function* difference(
   held: AsyncIterable<KeyPage>,
   wanted: AsyncIterable<KeyPage>,
-  mayDelete: (key: ByteString) => boolean,
+  mayDelete: (key: ByteString, lease: bigint) => boolean,
   sharesKeys = false,
 ): AsyncGenerator<DifferencePiece> {
   const before = new PageCursor(held);
@@ -39,7 +39,7 @@ export async function* difference(
       if (left === undefined && right === undefined) break;
       if (right === undefined || (left !== undefined && left[0] < right[0])) {
         const [key, { lease }] = left as KeyPage[number];
-        if (mayDelete(key)) ops.push([key, deleteOf(sharesKeys ? lease : undefined)]);
+        if (mayDelete(key, lease)) ops.push([key, deleteOf(sharesKeys ? lease : undefined)]);
         reached = key;
         before.advance();
         continue;

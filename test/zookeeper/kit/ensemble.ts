@@ -18,7 +18,7 @@ import { endWithUs } from '../../kit/at-end.ts';
 import { watchOver } from '../../kit/fallen.ts';
 import { freePort } from '../../kit/ports.ts';
 import { until } from '../../kit/until.ts';
-import { JAVA, NEWEST_ZOOKEEPER, zooKeeperJars } from './jars.ts';
+import { clientClasses, JAVA, NEWEST_ZOOKEEPER, zooKeeperJars } from './jars.ts';
 
 export type Way = 'observer' | 'client';
 
@@ -129,10 +129,18 @@ export class Ensemble {
   readonly servers: readonly ZooKeeperServer[];
   readonly dir: string;
   readonly jars: string;
+  /** The folder with our compiled client. */
+  readonly classes: string;
 
-  private constructor(dir: string, jars: string, servers: readonly ZooKeeperServer[]) {
+  private constructor(
+    dir: string,
+    jars: string,
+    classes: string,
+    servers: readonly ZooKeeperServer[],
+  ) {
     this.dir = dir;
     this.jars = jars;
+    this.classes = classes;
     this.servers = servers;
   }
 
@@ -169,7 +177,7 @@ export class Ensemble {
       ].join('\n');
       return new ZooKeeperServer(own, [client, quorum, observer], args, configuration);
     });
-    const ensemble = new Ensemble(dir, jars, servers);
+    const ensemble = new Ensemble(dir, jars, await clientClasses(jars), servers);
     for (const server of servers) server.start();
     await ensemble.ready();
     return ensemble;

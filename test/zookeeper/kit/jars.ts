@@ -1,6 +1,8 @@
-import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { delimiter, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { cacheFolder } from '../../kit/binaries.ts';
 import { withBuildLock } from '../../kit/build-lock.ts';
 import { findProgram } from '../../kit/find-program.ts';
@@ -51,6 +53,25 @@ export async function zooKeeperJars(version: string): Promise<string> {
     ['org.apache.zookeeper', 'zookeeper', version],
     ...BESIDE,
   ]);
+}
+
+/** ZooKeeper's own client: our codecs must not prove our own output. */
+const CLIENT = fileURLToPath(new URL('Client.java', import.meta.url));
+
+/** A folder with the classes of Client.java for these jars. To compile it at each start would take longer than most tests do. */
+export async function clientClasses(jars: string): Promise<string> {
+  const hash = createHash('sha256').update(`${JAVA}\n`).update(readFileSync(CLIENT)).digest('hex');
+  const folder = `${jars}-client-${hash.slice(0, 16)}`;
+  if (existsSync(folder)) return folder;
+  return await withBuildLock(`${folder}.lock`, async () => {
+    if (existsSync(folder)) return folder;
+    const making = await mkdtemp(`${folder}-making-`);
+    const compiler = ['-m', 'jdk.compiler/com.sun.tools.javac.Main', '-proc:none'];
+    const path = (await readdir(jars)).map(name => join(jars, name)).join(delimiter);
+    await runCommand(JAVA ?? 'java', [...compiler, '-cp', path, '-d', making, CLIENT]);
+    await rename(making, folder);
+    return folder;
+  });
 }
 
 const DUBBO = '2.7.23';

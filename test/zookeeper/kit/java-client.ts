@@ -1,18 +1,14 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { endWithUs } from '../../kit/at-end.ts';
 import { runCommand } from '../../kit/run-command.ts';
 import { until } from '../../kit/until.ts';
 import type { Ensemble } from './ensemble.ts';
 import { JAVA } from './jars.ts';
 
-/** ZooKeeper's own client: our codecs must not prove our own output. */
-const SOURCE = fileURLToPath(new URL('Client.java', import.meta.url));
-
-function argsOf({ jars }: Ensemble, args: readonly string[]): string[] {
+function argsOf({ jars, classes }: Ensemble, args: readonly string[]): string[] {
   const quiet = '-Dorg.slf4j.simpleLogger.defaultLogLevel=off';
   return [
     '-Xmx256m',
@@ -20,8 +16,8 @@ function argsOf({ jars }: Ensemble, args: readonly string[]): string[] {
     '-XX:TieredStopAtLevel=1',
     quiet,
     '-cp',
-    join(jars, '*'),
-    SOURCE,
+    [join(jars, '*'), classes].join(delimiter),
+    'Client',
     ...args,
   ];
 }
