@@ -29,6 +29,8 @@ const FULL_ANSWER_MS = 800;
 interface RaftNodeEvents {
   /** Entries up to `commit` are committed and held in the log. */
   onCommit(commit: number): void;
+  /** More entries are durable. An owner that waits for this gets its fsyncs without a pause between them. */
+  readonly onDurable?: (() => void) | undefined;
   /** A committed membership entry, in order; the transport follows it even when the destination is down. */
   onConfChange(entry: Entry): void;
   onEvent(event: RaftEvent): void;
@@ -58,7 +60,7 @@ export interface RaftNodeOptions {
 
 /**
  * The shell around the pure learner: feeds it messages and time, writes what it wants written,
- * and sends acknowledgements only for what the disk has (design invariant 1).
+ * and sends acknowledgements only for what the disk has (invariant 1 of docs/internals/way-of-the-data.md).
  */
 export class RaftNode {
   readonly #options: RaftNodeOptions;
@@ -256,7 +258,7 @@ export class RaftNode {
   }
 
   async #syncLoop(): Promise<void> {
-    const { log, learner, send } = this.#options;
+    const { log, learner, send, events } = this.#options;
     try {
       while (this.#dirty && !this.#failed) {
         this.#dirty = false;
@@ -264,7 +266,8 @@ export class RaftNode {
         const durable = await log.sync();
         const messages = learner.synced(token, durable);
         if (messages.length > 0) send(messages);
-        await sleep(SYNC_MS);
+        if (events.onDurable === undefined) await sleep(SYNC_MS);
+        else events.onDurable();
       }
     } catch (error) {
       this.#fail(error);

@@ -23,7 +23,7 @@ interface SeatWatchOptions {
 
 /**
  * Acts on committed membership entries that concern our seat. A seat that somebody promotes counts for the source's
- * quorum, so it removes itself at once (design invariant 7).
+ * quorum, so it removes itself at once (invariant 7 of docs/internals/way-of-the-data.md).
  */
 export class SeatWatch {
   readonly #options: SeatWatchOptions;

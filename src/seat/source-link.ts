@@ -52,6 +52,8 @@ export interface SourceLinkOptions {
   /** True when all that was committed before we started is at the destination. */
   readonly isCaughtUp: () => boolean;
   readonly onCommitted: (commit: number) => void;
+  /** See RaftNodeEvents. */
+  readonly onDurable?: () => void;
   /** The leader has said how far it has committed: see `leaderCommit`. */
   readonly onLeaderCommit: () => void;
   /** The destination's checkpoint; undefined until it is claimed. */
@@ -140,6 +142,7 @@ export class SourceLink {
       checkpoint: options.checkpoint,
       events: {
         onCommit: options.onCommitted,
+        onDurable: options.onDurable,
         onConfChange: entry => this.#watch.committed(entry),
         onEvent: event => this.#events.handle(event),
         onLogFull: options.onLogFull,

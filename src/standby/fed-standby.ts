@@ -18,6 +18,7 @@ import { SourceLink } from '../seat/source-link.ts';
 import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
 import { listOf, refuseEqualIds, requireMajority, type StandbyCluster } from './cluster.ts';
 import type { LeaderRecord } from './core/leader.ts';
+import { withReadsRepeated } from './core/rewrite.ts';
 import type { LedStandby } from './cut-over.ts';
 import { noteDiverged, notePromoted } from './end-notes.ts';
 import { HashWatch } from './hash-watch.ts';
@@ -98,8 +99,9 @@ export class FedStandby implements LedStandby {
       isCaughtUp: () => true,
       onCommitted: commit => {
         this.#lag.committed(commit, performance.now());
-        this.node.committed(commit);
+        this.#pass();
       },
+      onDurable: () => this.#pass(),
       onLeaderCommit: () => undefined,
       checkpoint: () => undefined,
       onSnapshot: () => undefined,
@@ -164,7 +166,7 @@ export class FedStandby implements LedStandby {
       forward: config.forwardWrites ? data => this.#propose(data) : undefined,
       requestId: () => requestId(id),
       checksNestedRights: () => this.#checksNestedRights,
-      onCompaction: revision => this.hashes.compacted(revision),
+      onCompaction: (index, revision) => this.hashes.compacted(index, revision),
       log: storage.log,
       maxLogBytes: config.logMaxSize,
       source: this.link,
@@ -290,7 +292,8 @@ export class FedStandby implements LedStandby {
 
   async end(isSourceLost: boolean, signal: AbortSignal): Promise<void> {
     if (isSourceLost && !this.isLeading) await this.#cutOff();
-    await this.node.end(isSourceLost ? await this.#revisionsToSkip() : 0, signal);
+    const owed = isSourceLost ? await this.#revisionsToSkip() : 0;
+    await this.node.end(owed, AbortSignal.any([signal, this.#end.signal]));
   }
 
   /**
@@ -333,7 +336,9 @@ export class FedStandby implements LedStandby {
 
   async giveAway(signal: AbortSignal): Promise<void> {
     const removed = this.#removed.signal;
-    const until = AbortSignal.any([signal, removed]);
+    // After a failure nothing is sent any more: the next process goes on from the record.
+    const running = AbortSignal.any([signal, this.#end.signal]);
+    const until = AbortSignal.any([running, removed]);
     try {
       const { logger } = this.#options;
       const what = 'leave out revisions';
@@ -341,7 +346,7 @@ export class FedStandby implements LedStandby {
         retry(() => this.#skipRevisions(count), { logger, signal: until, what });
       await this.node.leaveOut(skip, until);
       await this.node.giveAway(until);
-      while (!removed.aborted) await pause(LOOK_MS, signal);
+      while (!removed.aborted) await pause(LOOK_MS, running);
     } catch (error) {
       // Our members were removed already by a former process, and no member that we asked knew it yet.
       if (!removed.aborted || signal.aborted) throw error;
@@ -377,7 +382,7 @@ export class FedStandby implements LedStandby {
       await retry(() => this.standby.start(), { logger, signal, what });
       if (!isAlone) await this.link.start(signal);
       this.#compareVersions();
-      this.node.committed(this.link.node.commit);
+      this.#pass();
       if (!signal.aborted && this.#failure === undefined) this.node.start();
       comparing = this.hashes.run();
       await this.#ended;
@@ -416,6 +421,14 @@ export class FedStandby implements LedStandby {
     return new Promise(resolve =>
       signal.addEventListener('abort', () => resolve(), { once: true }),
     );
+  }
+
+  /**
+   * Lets members have the committed entries that are on our disk. With more than that, they would not vote for us after a
+   * crash, and no revisions could be left out at a promotion.
+   */
+  #pass(): void {
+    this.node.committed(Math.min(this.link.node.commit, this.log.durableIndex));
   }
 
   #compareVersions(): void {
@@ -460,7 +473,8 @@ export class FedStandby implements LedStandby {
 
   #propose(data: Uint8Array): void {
     const { node, learner } = this.link;
-    node.propose(learner.proposals.propose(data));
+    // Nobody waits for it at the source, whose members would drop its reads.
+    node.propose(learner.proposals.propose(withReadsRepeated(data)));
   }
 
   /** The leases of the standby are those of the source, whose leader keeps them. */

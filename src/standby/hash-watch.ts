@@ -5,8 +5,12 @@ import { pause } from '../ops/pause.ts';
 import { formatId, type PeerHttp, peerUrl } from '../transport/peer-http.ts';
 
 /** Wait after a compaction: members compact in the background, and know the hash only when that is over. */
-const AFTER_COMPACTION_MS = 10_000;
+const AFTER_COMPACTION_MS = [10_000, 40_000, 160_000];
 const LOOK_MS = 1_000;
+/** Time that a member has for a hash, for which it may read all its keys. */
+const HASH_MS = 120_000;
+/** Time that the other members get when a majority has answered: one may hang. */
+const STRAGGLER_MS = 3_000;
 /** How long a member of the standby may be behind what is compared. */
 const BEHIND_MS = 30_000;
 
@@ -39,6 +43,15 @@ interface Hash {
   readonly compacted: number;
 }
 
+/** A compaction whose hashes are still to be compared. */
+interface Compaction {
+  readonly revision: number;
+  /** When it was sent to the members. */
+  readonly atMs: number;
+  /** The attempts that are left, each so long after `atMs`. */
+  readonly waitsMs: readonly number[];
+}
+
 /**
  * Compares the hashes of source and standby, which etcd's members tell each other at their peer ports. After a
  * compaction a member has the hash ready, at no cost; in between a member has to read all its keys.
@@ -46,8 +59,9 @@ interface Hash {
 export class HashWatch {
   readonly #options: HashWatchOptions;
   /** Revisions to compare, the newest last. */
-  #compactions: { readonly revision: number; readonly fromMs: number }[] = [];
-  #lastCompaction = 0;
+  #compactions: Compaction[] = [];
+  /** The newest compaction in the source's log. Each member is sent it, and it counts once. */
+  #lastCompaction = { index: 0, revision: 0 };
   #comparedMs = performance.now();
   #compared = 0;
   #lastSuccess: Date | undefined;
@@ -69,25 +83,35 @@ export class HashWatch {
     const { standby } = this.#options;
     const members = standby.members();
     const ask = async (member: Member): Promise<Hash> =>
-      await this.#ask(standby, member, this.#lastCompaction).catch(() =>
+      await this.#ask(standby, member, this.#lastCompaction.revision).catch(() =>
         this.#ask(standby, member, 0),
       );
-    const answers = await Promise.allSettled(members.map(ask));
-    const told = answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : []));
-    if (told.length > members.length / 2) return Math.max(...told.map(({ current }) => current));
-    const reasons = answers.map(answer => ('reason' in answer ? errorText(answer.reason) : ''));
+    const told: number[] = [];
+    const reasons: string[] = [];
+    const hasMajority = (): boolean => told.length > members.length / 2;
+    await new Promise<void>(resolve => {
+      const answers = members.map(async member => {
+        await ask(member).then(
+          ({ current }) => told.push(current),
+          (error: unknown) => reasons.push(errorText(error)),
+        );
+        if (hasMajority()) setTimeout(resolve, STRAGGLER_MS).unref();
+      });
+      void Promise.all(answers).then(() => resolve());
+    });
+    if (hasMajority()) return Math.max(...told);
     const text = `its members do not tell their revisions: ${reasons.join('; ')}`;
     throw new SyncerError('STANDBY_UNREACHABLE', text);
   }
 
   /** Notes a compaction in the source's log. It may have been refused: then no member has a hash of it. */
-  compacted(revision: number): void {
-    if (this.#lastCompaction >= revision) return;
-    this.#lastCompaction = revision;
+  compacted(index: number, revision: number): void {
+    if (this.#lastCompaction.index >= index) return;
+    this.#lastCompaction = { index, revision };
     // At most two compactions wait: the hash of the newest covers all before it.
     this.#compactions = [
       ...this.#compactions.slice(-1),
-      { revision, fromMs: performance.now() + AFTER_COMPACTION_MS },
+      { revision, atMs: performance.now(), waitsMs: AFTER_COMPACTION_MS },
     ];
   }
 
@@ -97,11 +121,7 @@ export class HashWatch {
     while (!signal.aborted) {
       try {
         await pause(LOOK_MS, signal);
-        const [compaction] = this.#compactions;
-        if (compaction !== undefined && performance.now() >= compaction.fromMs) {
-          this.#compactions.shift();
-          await this.#compareCompacted(compaction.revision);
-        }
+        await this.#lookAtCompaction();
         const sinceMs = performance.now() - this.#comparedMs;
         if (intervalSeconds > 0 && sinceMs >= intervalSeconds * 1_000) {
           this.#comparedMs = performance.now();
@@ -115,7 +135,19 @@ export class HashWatch {
     }
   }
 
-  async #compareCompacted(revision: number): Promise<void> {
+  /** Compares the oldest compaction that is due. The newest one is tried again while no member has its hash. */
+  async #lookAtCompaction(): Promise<void> {
+    const [compaction] = this.#compactions;
+    const [waitMs = 0, ...waitsMs] = compaction?.waitsMs ?? [];
+    if (compaction === undefined || performance.now() < compaction.atMs + waitMs) return;
+    this.#compactions.shift();
+    const isDone = await this.#compareCompacted(compaction.revision);
+    if (isDone || waitsMs.length === 0 || this.#compactions.length > 0) return;
+    this.#compactions.push({ ...compaction, waitsMs });
+  }
+
+  /** Returns false when no member of the standby has the hash. */
+  async #compareCompacted(revision: number): Promise<boolean> {
     const { source, standby } = this.#options;
     const isLeft = ({ compacted }: Hash): boolean => compacted < revision;
     const hashes: (readonly [Member, Hash])[] = [];
@@ -124,10 +156,11 @@ export class HashWatch {
       // A member without the stored hash was restarted since, or has not finished compacting.
       if (hash !== undefined && isLeft(hash)) hashes.push([member, hash]);
     }
-    if (hashes.length === 0) return;
+    if (hashes.length === 0) return false;
     // The source is asked only for a hash that standby members had ready: it has compacted before them.
     const expected = await this.#askAny(source, revision);
     if (isLeft(expected)) await this.#judge(hashes, expected);
+    return true;
   }
 
   async #compareAll(): Promise<void> {
@@ -202,7 +235,8 @@ export class HashWatch {
     const url = peerUrl(member.peerUrls[0] ?? '', '/members/hashkv');
     const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
     const question = Buffer.from(JSON.stringify({ revision }));
-    const { status, body } = await this.#options.http.get(url, headers, question);
+    const { http, signal } = this.#options;
+    const { status, body } = await http.get(url, headers, question, { limitMs: HASH_MS, signal });
     const text = body.toString('utf8');
     if (status !== 200) throw new Error(`${url} answers with status ${status}: ${text.trim()}`);
     const { hash, compact_revision = 0, header } = JSON.parse(text);

@@ -8,7 +8,7 @@ import { decodeCompaction } from '../wire/requests/kv.ts';
 import { type Entry, EntryType } from '../wire/types.ts';
 import type { Run } from './core/places.ts';
 import { publishedBy } from './core/proposal.ts';
-import { rewritten } from './core/rewrite.ts';
+import { readsForUser, rewritten } from './core/rewrite.ts';
 
 /** Bytes read for one append: as many as etcd's own leaders send at once. */
 const BATCH_BYTES = 1024 * 1024;
@@ -22,7 +22,7 @@ export interface RunReaderOptions {
   /** Returns true when all real members check rights within nested transactions. */
   readonly checksNestedRights: () => boolean;
   /** Called when a compaction of the source is read for a member. */
-  readonly onCompaction: (revision: number) => void;
+  readonly onCompaction: (index: number, revision: number) => void;
 }
 
 /** Reads entries of the standby's log as its members are to get them. */
@@ -56,7 +56,7 @@ export class RunReader {
       try {
         this.#lookForCompaction(entry);
         const data = rewritten(entry);
-        if (data.length > entry.data.length) this.#refuseUnchecked(entry);
+        if (data.length > 0) this.#refuseUnchecked(entry);
         return data;
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
@@ -76,21 +76,21 @@ export class RunReader {
   }
 
   /**
-   * Reads that were moved into a nested transaction are free of rights on older releases: members would apply what the source
+   * Reads that are repeated in a nested transaction are free of rights on older releases: members would apply what the source
    * may have refused. Errors: STANDBY_VERSION.
    */
   #refuseUnchecked({ index, data }: Entry): void {
-    if (this.#options.checksNestedRights()) return;
+    if (this.#options.checksNestedRights() || !readsForUser(data)) return;
     const payload = decodePayload(data, { v2Requests: true });
-    if (payload.kind !== 'v3' || ['', ROOT].includes(payload.header.username)) return;
+    if (payload.kind !== 'v3' || payload.header.username === ROOT) return;
     const text = `entry ${index} of the source is a user's transaction with a read, whose rights the standby would not check: upgrade both sides to 3.5.28, 3.6.9 or later`;
     throw new SyncerError('STANDBY_VERSION', text);
   }
 
   /** InternalRaftRequest: 7 compaction { 1 revision }. Members write the request first. */
-  #lookForCompaction({ data }: Entry): void {
+  #lookForCompaction({ index, data }: Entry): void {
     if (data[0] !== COMPACTION_TAG) return;
     const request = decodeCompaction(new Reader(data, 1).nested());
-    if (request.kind === 'compaction') this.#options.onCompaction(Number(request.revision));
+    if (request.kind === 'compaction') this.#options.onCompaction(index, Number(request.revision));
   }
 }

@@ -167,7 +167,8 @@ export class StandbyNode {
    */
   async giveAway(signal: AbortSignal): Promise<void> {
     const { requestId, others } = this.#options;
-    this.releaseWrites();
+    // With writes going on, members would never be level. They are passed on to the member that leads next.
+    this.holdWrites();
     let asked: number | undefined;
     while (this.#handOver === undefined) {
       await this.#untilLevel(signal);
@@ -189,11 +190,21 @@ export class StandbyNode {
   async #untilLevel(signal: AbortSignal): Promise<void> {
     for (let safeMs: number | undefined; this.#handOver === undefined; ) {
       if (this.leader.isEven) return;
+      this.#refuseBehind();
       const nowMs = performance.now();
       safeMs = this.leader.isSafe ? (safeMs ?? nowMs) : undefined;
       if (safeMs !== undefined && nowMs - safeMs >= STRAGGLER_MS) return;
       await pause(LOOK_MS, signal);
     }
+  }
+
+  /** Errors: PROMOTE_INCONSISTENT when most members need a database, which none is given after the end. */
+  #refuseBehind(): void {
+    const { members } = this.leader;
+    if (members.filter(({ state }) => state === 'behind').length <= members.length / 2) return;
+    const text =
+      'most members of the standby lack entries that our log no longer has: make one of them a cluster of its own, with `etcd --force-new-cluster`';
+    throw new SyncerError('PROMOTE_INCONSISTENT', text);
   }
 
   /** Begins the hand-over: real members lead, or are about to, and we only vote until our last member is removed. */

@@ -54,11 +54,17 @@ export class PeerHttp {
    * GET with the whole answer in memory, at most 4 MiB. Errors: PEER_UNREACHABLE.
    *
    * @param body some of etcd's GET requests have one
+   * @param patience for a question that takes a member longer than usual
    */
-  get(url: string, headers: Record<string, string> = {}, body?: Uint8Array): Promise<PeerAnswer> {
+  get(
+    url: string,
+    headers: Record<string, string> = {},
+    body?: Uint8Array,
+    patience?: Patience,
+  ): Promise<PeerAnswer> {
     // Node.js sets no Content-Length by itself for a GET.
     const length = body === undefined ? {} : { 'Content-Length': String(body.length) };
-    return this.#whole('GET', url, { ...headers, ...length }, body);
+    return this.#whole('GET', url, { ...headers, ...length }, body, patience);
   }
 
   /** POST of a bare raft message. Errors: PEER_UNREACHABLE. */
@@ -121,15 +127,16 @@ export class PeerHttp {
     url: string,
     headers: Record<string, string>,
     body?: Uint8Array,
+    patience?: Patience,
   ): Promise<PeerAnswer> {
     try {
-      return await this.#attempt(method, url, headers, body);
+      return await this.#attempt(method, url, headers, body, patience);
     } catch (error) {
       // The member closed the idle connection while we sent; a message that arrives twice does no harm.
       if (!(error instanceof StaleConnection)) throw await this.#explained(url, error);
     }
     try {
-      return await this.#attempt(method, url, headers, body);
+      return await this.#attempt(method, url, headers, body, patience);
     } catch (error) {
       throw await this.#explained(url, error);
     }
@@ -146,10 +153,11 @@ export class PeerHttp {
     url: string,
     headers: Record<string, string>,
     body?: Uint8Array,
+    patience?: Patience,
   ): Promise<PeerAnswer> {
     return new Promise((resolve, reject) => {
-      const request = this.#request(method, url, headers, { pooled: true });
-      const timer = deadline(request);
+      const request = this.#request(method, url, headers, { pooled: true, ...patience });
+      const timer = deadline(request, patience?.limitMs);
       let hasAnswer = false;
       request.on('error', error => {
         clearTimeout(timer);
@@ -189,11 +197,17 @@ export class PeerHttp {
   }
 }
 
+/** How long an answer is waited for, and what ends the wait before. */
+interface Patience {
+  readonly limitMs: number;
+  readonly signal: AbortSignal;
+}
+
 /** The kept connection was closed by the other side before it took the request. */
 class StaleConnection extends Error {}
 
-function deadline(request: ClientRequest): NodeJS.Timeout {
-  return setTimeout(() => request.destroy(new Error('no answer in time')), DIAL_TIMEOUT_MS);
+function deadline(request: ClientRequest, limitMs = DIAL_TIMEOUT_MS): NodeJS.Timeout {
+  return setTimeout(() => request.destroy(new Error('no answer in time')), limitMs);
 }
 
 /**

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { availableReleases, binariesFor } from '../kit/binaries.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
@@ -91,6 +92,28 @@ test('users log in at the standby as at the source', async () => {
     async () => (await pair.ctl(['get', 'a', '--print-value-only'])) === '1\n',
     'a login',
   );
+});
+
+test('a transaction through the standby has its answers in their places, and fails on both sides or on none', async () => {
+  await using pair = await ReplicaPair.start({ programs, syncerArgs: ['--forward-writes'] });
+  for (const value of ['1', '2', '3']) await pair.source.etcdctl(['put', 'a', value]);
+  await pair.source.etcdctl(['compact', '3']);
+  pair.syncer.start();
+  await pair.equal();
+  const client = new Etcd3({ hosts: pair.members.map(({ clientUrl }) => clientUrl) });
+  const readAndPut = (revision: number, value: string) =>
+    client.kv.txn({
+      success: [
+        { request_range: { key: Buffer.from('a'), revision } },
+        { request_put: { key: Buffer.from('b'), value: Buffer.from(value) } },
+      ],
+    });
+  const { responses } = await readAndPut(3, 'done');
+  expect(responses[0]?.response_range?.kvs[0]?.value.toString()).toBe('2');
+  await expect(readAndPut(2, 'refused')).rejects.toThrow('compacted');
+  client.close();
+  expect(await pair.source.etcdctl(['get', 'b', '--print-value-only'])).toBe('done\n');
+  await pair.equal();
 });
 
 test('without the source and without us a member can be made a cluster of its own', async () => {

@@ -45,6 +45,8 @@ test('hashes are compared at each compaction, without a question that makes the 
   pair.syncer.start();
   await pair.syncer.caughtUp();
   for (let i = 0; i < 5; i += 1) await pair.source.etcdctl(['put', 'a', String(i)]);
+  // One that is refused stands in the log all the same.
+  await expect(pair.source.etcdctl(['compact', '999999'])).rejects.toThrow('future revision');
   await pair.source.etcdctl(['compact', '4']);
   await pair.syncer.until(({ replica }) => replica?.compared === 1);
 });

@@ -71,13 +71,17 @@ describe('what of the source goes into the log of the standby', () => {
     expect(() => rewritten(entry(request(5000, new Uint8Array(0))))).toThrow(/no kind/);
   });
 
-  test('a read by which a transaction may fail goes one transaction deeper', () => {
+  test('a read by which a transaction may fail is repeated one transaction deeper, once', () => {
     const txn = new Writer().bytesField(2, putOp).bytesField(3, readOp(5)).finish();
-    const { success, failure } = txnOf(rewritten(entry(request(6, txn))));
+    const once = rewritten(entry(request(6, txn)));
+    const { success, failure } = txnOf(once);
     expect(success).toMatchObject([{ kind: 'put', key: utf8ToByteString('k') }]);
     expect(failure).toMatchObject([
+      { kind: 'range', revision: 5n },
       { kind: 'txn', compare: [], success: [{ kind: 'range', revision: 5n }], failure: [] },
     ]);
+    // A write that came through the standby was rewritten on its way to the source.
+    expect(rewritten(entry(once))).toBe(once);
   });
 
   test('any read may fail when it is a user who asks', () => {
@@ -85,7 +89,7 @@ describe('what of the source goes into the log of the standby', () => {
     const plain = request(6, txn);
     expect(rewritten(entry(plain))).toBe(plain);
     const { success } = txnOf(rewritten(entry(request(6, txn, 'jane'))));
-    expect(success).toMatchObject([{ kind: 'txn' }]);
+    expect(success).toMatchObject([{ kind: 'range' }, { kind: 'txn' }]);
   });
 });
 
