@@ -12,6 +12,23 @@ const firstFailures: Reporter = {
   },
 };
 
+const WITH_SERVERS = ['test/**/*.etcd.test.ts'];
+
+/** The files with servers that `npm test` runs: each part once along its main path, in what two cores do in minutes. */
+const QUICK = [
+  '{deploy,destination,etcd,faults,kit,ops,oracle,pipeline,promote,seat,snapshot,wal}/*',
+  'ha/{leadership,takeover}',
+  'replication/{auth-held,both-ways,grpc-proxy,matrix,place,put-back,snapshot,v2-keys}',
+  'standby/{follow,tls}',
+  'transport/source-safety-*',
+  'verify/{bindings,promotion-check}',
+  'watch/{first-copy,follow}',
+  'zookeeper/follow',
+].map(files => `test/${files}.etcd.test.ts`);
+
+/** `quick` for `npm test`, `rest` for `npm run test:rest`; without it both run. */
+const PART = process.env.TEST_PART;
+
 /** Files ending in .etcd.test.ts start real servers and mostly wait for them: more of them at a time than a machine has cores. */
 export default defineConfig({
   test: {
@@ -20,8 +37,8 @@ export default defineConfig({
       {
         test: {
           name: 'pure',
-          include: ['test/**/*.test.ts'],
-          exclude: ['test/**/*.etcd.test.ts'],
+          include: PART === 'rest' ? [] : ['test/**/*.test.ts'],
+          exclude: WITH_SERVERS,
           sequence: { groupOrder: 0 },
           // Vitest leaves one processor free unless told.
           maxWorkers: availableParallelism(),
@@ -37,7 +54,8 @@ export default defineConfig({
             'test/kit/lines.setup.ts',
             'test/kit/joined-program.ts',
           ],
-          include: ['test/**/*.etcd.test.ts'],
+          include: PART === 'quick' ? QUICK : WITH_SERVERS,
+          exclude: PART === 'rest' ? QUICK : [],
           sequence: { groupOrder: 1 },
           maxWorkers: 6,
           // Nothing is mocked there, and to load the modules anew for each file takes a second.

@@ -8,7 +8,7 @@ const FEW = ['3.7.1', '3.5.30', '3.4.23'];
 export const RUNS_ALL_LINES = process.env.ETCD_TEST_LINES === 'all';
 
 /**
- * The releases for suites that take minutes: some of them in `npm test`, all in `npm run test:all`. What
+ * The releases for suites that take minutes: some of them, but all in `npm run test:all`. What
  * is left out is named when the tests begin (lines.setup.ts).
  */
 export async function releasesForLongSuites(count = 2): Promise<readonly EtcdBinaries[]> {

@@ -150,7 +150,10 @@ describe('what a file can be', () => {
     writeFileSync(folder.file('short.db'), bytes.subarray(0, 8_192));
     // Without the hash behind it, so that the pages themselves are looked at.
     const pages = Buffer.from(bytes.subarray(0, -32));
-    pages.fill(0xff, pages.length >> 1, (pages.length >> 1) + 4_096);
+    // Each page that has this value: a free one may have it, too, and is never read.
+    for (let at = pages.indexOf('value 2500'); at >= 0; at = pages.indexOf('value 2500')) {
+      pages.fill(0xff, at - (at % 4_096), at - (at % 4_096) + 4_096);
+    }
     writeFileSync(folder.file('pages.db'), pages);
     await using watch = await DeleteWatch.start(pair.destination);
     for (const [name, code] of [
