@@ -14,6 +14,11 @@ const ANY_ADDRESS = JSON.stringify({
 });
 /** Largest answer; what is longer is given up before it takes memory. */
 const MAX_RECEIVE_BYTES = 128 * 1024 * 1024;
+/**
+ * Bytes that a member may send us before it has to wait a round trip. HTTP/2's own 64 KB would bound a snapshot, a watch or
+ * pages of keys to 2 MB/s at 30 ms; far more would keep the answers to pings waiting on a slow link.
+ */
+export const WINDOW_BYTES = 1024 * 1024;
 
 /** Least time between two new connections to one endpoint, when calls fail together or the cluster is slow. */
 const RECONNECT_MS = 5_000;
@@ -87,6 +92,7 @@ export class Endpoints {
       'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
       'grpc.max_receive_message_length': MAX_RECEIVE_BYTES,
       'grpc.max_send_message_length': -1,
+      'grpc-node.flow_control_window': WINDOW_BYTES,
       // The variables of a login shell would lead etcd's traffic through a web proxy.
       'grpc.enable_http_proxy': 0,
       'grpc.max_reconnect_backoff_ms': 1_000,

@@ -2,7 +2,7 @@ import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
 import type { TlsSource } from '../ops/tls.ts';
 import { checkServerIdentity } from '../ops/tls-names.ts';
-import { urlOf } from './endpoints.ts';
+import { urlOf, WINDOW_BYTES } from './endpoints.ts';
 import type { Answered } from './opened-call.ts';
 
 /** Compressed-flag and length, in front of a gRPC message. */
@@ -89,6 +89,11 @@ export class Http2Calls {
       checkServerIdentity,
       ...this.#tls?.material,
       maxSessionMemory: SESSION_MB,
+      settings: { initialWindowSize: WINDOW_BYTES },
+    });
+    // The setting is for each stream; the connection has a window of its own.
+    http2.once('connect', () => {
+      if (!http2.destroyed) http2.setLocalWindowSize(WINDOW_BYTES);
     });
     // A session's error also reaches each of its calls, which reports it.
     http2.on('error', () => undefined);
