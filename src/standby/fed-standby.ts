@@ -18,7 +18,7 @@ import { SourceLink } from '../seat/source-link.ts';
 import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
 import { listOf, refuseEqualIds, requireMajority, type StandbyCluster } from './cluster.ts';
 import type { LeaderRecord } from './core/leader.ts';
-import { withReadsRepeated } from './core/rewrite.ts';
+import { withReadsGuarded } from './core/rewrite.ts';
 import type { LedStandby } from './cut-over.ts';
 import { noteDiverged, notePromoted } from './end-notes.ts';
 import { HashWatch } from './hash-watch.ts';
@@ -29,7 +29,6 @@ import { readRecord, writeRecord } from './record-file.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { StandbyNode } from './standby-node.ts';
 import {
-  checkNestedRights,
   clusterVersionRequest,
   mayDiffer,
   newClusterVersion,
@@ -78,7 +77,6 @@ export class FedStandby implements LedStandby {
   #isLooking = false;
   #successor: StandbyCluster | undefined;
   #mayDiffer = false;
-  #checksNestedRights = false;
   /** True when our seat has no connection to the source, so nothing can be sent on it. */
   #isCutOff: boolean;
   /** The error that ended the feeding; undefined = we were told to stop. */
@@ -165,7 +163,6 @@ export class FedStandby implements LedStandby {
       },
       forward: config.forwardWrites ? data => this.#propose(data) : undefined,
       requestId: () => requestId(id),
-      checksNestedRights: () => this.#checksNestedRights,
       onCompaction: (index, revision) => this.hashes.compacted(index, revision),
       log: storage.log,
       maxLogBytes: config.logMaxSize,
@@ -446,7 +443,6 @@ export class FedStandby implements LedStandby {
       const text = `the source runs ${theirs.join(', ')}, the standby ${running.join(', ')}`;
       this.#options.errors.report(new SyncerError('STANDBY_RELEASE_DIFFERS', text));
     }
-    this.#checksNestedRights = checkNestedRights(running);
     this.#mayDiffer = mayDiffer(theirs, running);
     const isWhole = running.length === real.length;
     const current = versions.body === undefined ? undefined : versionsOf(versions.body).cluster;
@@ -474,7 +470,7 @@ export class FedStandby implements LedStandby {
   #propose(data: Uint8Array): void {
     const { node, learner } = this.link;
     // Nobody waits for it at the source, whose members would drop its reads.
-    node.propose(learner.proposals.propose(withReadsRepeated(data)));
+    node.propose(learner.proposals.propose(withReadsGuarded(data)));
   }
 
   /** The leases of the standby are those of the source, whose leader keeps them. */

@@ -28,10 +28,14 @@ export interface RecordHead {
   readonly hasEnded: boolean;
 }
 
-/** undefined = there is no record, or none that can be read. Errors: DATA_DIR when the file can't be read. */
+/** undefined = there is no record, or none that can be read. Errors: DATA_DIR when the file can't be read, or is of a promotion that we can't finish. */
 export async function readRecordHead(path: string): Promise<RecordHead | undefined> {
-  const { seat, members, record } = (await readJson(path)) ?? {};
+  const { rules, seat, members, record } = (await readJson(path)) ?? {};
   if (!isRecord(record)) return undefined;
+  if (record.ended !== undefined && rules !== RULES) {
+    const text = `${path}: another release of etcd-syncer has begun to promote the standby: start that one to finish it`;
+    throw new SyncerError('DATA_DIR', text);
+  }
   const listed = Array.isArray(members) ? members : [];
   return {
     seat: parseId(seat),

@@ -29,7 +29,7 @@ export interface MemberPath {
 
 export interface StandbyNodeOptions
   extends DatabaseSupplyOptions,
-    Pick<RunReaderOptions, 'onCompaction' | 'checksNestedRights'> {
+    Pick<RunReaderOptions, 'onCompaction'> {
   /** Our member that speaks. */
   readonly id: bigint;
   /** Our other members. */
@@ -198,12 +198,12 @@ export class StandbyNode {
     }
   }
 
-  /** Errors: PROMOTE_INCONSISTENT when most members need a database, which none is given after the end. */
+  /** Errors: PROMOTE_INCONSISTENT when half of the members or more need a database, which none is given after the end. */
   #refuseBehind(): void {
     const { members } = this.leader;
-    if (members.filter(({ state }) => state === 'behind').length <= members.length / 2) return;
+    if (members.filter(({ state }) => state === 'behind').length < members.length / 2) return;
     const text =
-      'most members of the standby lack entries that our log no longer has: make one of them a cluster of its own, with `etcd --force-new-cluster`';
+      'no majority of the standby can be given what it lacks: make the member with the highest revision (`etcdctl endpoint status`) a cluster of its own, with `etcd --force-new-cluster`';
     throw new SyncerError('PROMOTE_INCONSISTENT', text);
   }
 

@@ -84,12 +84,16 @@ describe('what of the source goes into the log of the standby', () => {
     expect(rewritten(entry(once))).toBe(once);
   });
 
-  test('any read may fail when it is a user who asks', () => {
+  test('the keys of any read are compared when it is a user who asks, which takes the same rights', () => {
     const txn = new Writer().bytesField(2, readOp()).finish();
     const plain = request(6, txn);
     expect(rewritten(entry(plain))).toBe(plain);
-    const { success } = txnOf(rewritten(entry(request(6, txn, 'jane'))));
-    expect(success).toMatchObject([{ kind: 'range' }, { kind: 'txn' }]);
+    const once = rewritten(entry(request(6, txn, 'jane')));
+    expect(txnOf(once)).toMatchObject({
+      compare: [{ key: utf8ToByteString('k') }],
+      success: [{ kind: 'range' }],
+    });
+    expect(rewritten(entry(once))).toBe(once);
   });
 });
 

@@ -15,7 +15,7 @@ export interface Span {
   readonly source: number;
 }
 
-/** The places as they are written down for the next process. */
+/** The places as they are written to disk. */
 export interface PlacesRecord {
   readonly base: Position;
   readonly spans: readonly Span[];

@@ -7,15 +7,24 @@ import { type Entry, EntryType } from '../../wire/types.ts';
  * The version of the rules below. Members may hold entries as older rules made them: when the versions differ, all
  * begin anew with a database, for one term and index may name one entry only.
  */
-export const RULES = 2;
+export const RULES = 1;
 
 /** InternalRaftRequest: 3 range, 6 txn, 11 lease_checkpoint, 100 header. */
 const FIRST_KV_TAG = 0x1a;
 const TXN_TAG = 0x32;
 const LAST_KV_TAG = 0x5a;
 const HEADER_TAG = 0x322;
-/** TxnRequest: 2 success, 3 failure, both lists of RequestOp. */
+/** RequestHeader: 2 username. */
+const USERNAME_TAG = 0x12;
+/** TxnRequest: 1 compare, 2 success, 3 failure. */
+const COMPARE_TAG = 0x0a;
 const BRANCH_TAGS = [0x12, 0x1a];
+/** RequestOp: 1 request_range. */
+const READ_TAG = 0x0a;
+/** RangeRequest: 1 key, 2 range_end, 4 revision. */
+const KEY_TAG = 0x0a;
+const RANGE_END_TAG = 0x12;
+const REVISION_TAG = 0x20;
 
 /**
  * Requests that the standby does not get: those about the source's members and their versions, and logins, since a
@@ -36,39 +45,66 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
 export function rewritten({ type, data }: Entry): Uint8Array {
   if (type !== EntryType.Normal || data.length === 0) return EMPTY_BYTES;
   const first = data[0] as number;
-  if (first === TXN_TAG) return withReadsRepeated(data);
+  if (first === TXN_TAG) return withReadsGuarded(data);
   // Nearly all others begin with the field of a request for keys or leases.
   if (first >= FIRST_KV_TAG && first <= LAST_KV_TAG && (first & 7) === WireType.Bytes) return data;
   const payload = decodePayload(data, { v2Requests: true });
   if (payload.kind !== 'v3' || LEFT_OUT.has(payload.request.kind)) return EMPTY_BYTES;
-  return payload.request.kind === 'txn' ? withReadsRepeated(data) : data;
+  return payload.request.kind === 'txn' ? withReadsGuarded(data) : data;
 }
 
 /**
  * Rewrites a transaction so that it fails on every member whenever it fails for the client. Up to 3.6 a member at which
  * nobody waits for the outcome drops the reads at its top level (server.go, removeNeedlessRangeReqs), and so never
- * meets the error of a read, by which the member that was asked refused the whole. Reads in a nested transaction are
- * kept, so each branch gets one at its end that repeats them. Answers keep their places, for a client may wait at the
- * standby. Any other request is returned as it is, as is a transaction that was rewritten before.
+ * meets the error of a read, by which the member that was asked refused the whole. Guards that all members keep stand in
+ * for them. The reads stay where they are, for a client may wait for their answers at the standby.
+ *
+ * Any other request is returned as it is, as is a transaction that has its guards already.
  */
-export function withReadsRepeated(data: Uint8Array): Uint8Array {
+export function withReadsGuarded(data: Uint8Array): Uint8Array {
   const txn = txnIn(data);
   if (txn === undefined) return data;
-  const added = guardsOf(txn.bytes, hasUser(data)).filter(({ isThere }) => !isThere);
-  if (added.length === 0) return data;
-  const longer = new Writer(2 * txn.bytes.length).raw(txn.bytes);
-  for (const { branch, op } of added) longer.bytesField(branch >>> 3, op);
-  return new Writer(2 * data.length)
+  const guards = new Writer(0);
+  if (hasUser(data)) guardRights(txn.bytes, guards);
+  for (const branch of BRANCH_TAGS) guardRevisions(txn.bytes, branch, guards);
+  if (guards.length === 0) return data;
+  return new Writer(data.length + guards.length + 8)
     .raw(data.subarray(0, txn.start))
-    .bytesField(TXN_TAG >>> 3, longer.finish())
+    .bytesField(TXN_TAG >>> 3, Buffer.concat([txn.bytes, guards.finish()]))
     .raw(data.subarray(txn.end))
     .finish();
 }
 
-/** Returns true for a transaction of a user that has a read at its top level, which may be refused for lack of rights. */
-export function readsForUser(data: Uint8Array): boolean {
-  const txn = hasUser(data) ? txnIn(data) : undefined;
-  return txn !== undefined && guardsOf(txn.bytes, true).length > 0;
+/** Adds a compare that always holds for the keys of each read: it takes the same rights, whichever branch is taken. */
+function guardRights(txn: Uint8Array, guards: Writer): void {
+  const compares = fieldsOf(txn, COMPARE_TAG);
+  for (const range of BRANCH_TAGS.flatMap(branch => readsOf(txn, branch))) {
+    // Compare { 1 result = GREATER, 3 key, 4 version, 64 range_end }; a key that is missing has version 0.
+    const compare = new Writer(range.length + 24)
+      .uintField(1, 1)
+      .bytesField(3, fieldsOf(range, KEY_TAG).at(-1) ?? EMPTY_BYTES)
+      .int64Field(4, -1n)
+      .bytesField(64, fieldsOf(range, RANGE_END_TAG).at(-1) ?? EMPTY_BYTES)
+      .finish();
+    if (compares.every(other => Buffer.compare(other, compare) !== 0))
+      guards.bytesField(1, compare);
+  }
+}
+
+/** Repeats the reads of a branch that name a revision, which may be compacted or yet to come, in a nested transaction at its end. */
+function guardRevisions(txn: Uint8Array, branch: number, guards: Writer): void {
+  const ranges = readsOf(txn, branch).filter(namesRevision);
+  if (ranges.length === 0) return;
+  const nested = new Writer(txn.length);
+  for (const range of ranges) {
+    // TxnRequest { 2 success { 1 request_range { 9 count_only } } }: no values are fetched twice.
+    const counting = new Writer(range.length + 2).raw(range).uintField(9, 1).finish();
+    nested.bytesField(2, new Writer(range.length + 8).bytesField(1, counting).finish());
+  }
+  // RequestOp { 4 request_txn }
+  const op = new Writer(txn.length).bytesField(4, nested.finish()).finish();
+  const last = fieldsOf(txn, branch).at(-1) ?? EMPTY_BYTES;
+  if (Buffer.compare(op, last) !== 0) guards.bytesField(branch >>> 3, op);
 }
 
 /** Finds the TxnRequest of an InternalRaftRequest, and where its field begins and ends. */
@@ -83,78 +119,34 @@ function txnIn(data: Uint8Array): { bytes: Uint8Array; start: number; end: numbe
   return undefined;
 }
 
-/** RequestHeader: 2 username. */
 function hasUser(data: Uint8Array): boolean {
-  const reader = new Reader(data);
+  const names = fieldsOf(data, HEADER_TAG).flatMap(header => fieldsOf(header, USERNAME_TAG));
+  return names.some(name => name.length > 0);
+}
+
+/** Returns the RangeRequests at the top level of a branch. */
+function readsOf(txn: Uint8Array, branch: number): readonly Uint8Array[] {
+  return fieldsOf(txn, branch).flatMap(op => fieldsOf(op, READ_TAG));
+}
+
+/** Returns the contents of all fields of a message that have this tag, which is one of bytes or of a message. */
+function fieldsOf(message: Uint8Array, wanted: number): readonly Uint8Array[] {
+  const reader = new Reader(message);
+  const found: Uint8Array[] = [];
   while (!reader.done) {
     const tag = reader.tag();
-    if (tag !== HEADER_TAG) {
-      reader.skip(tag);
-      continue;
-    }
-    const header = reader.nested();
-    while (!header.done) {
-      const field = header.tag();
-      if (field === 0x12 && header.slice().length > 0) return true;
-      if (field !== 0x12) header.skip(field);
-    }
-  }
-  return false;
-}
-
-/** The nested transaction that repeats the reads of one branch. */
-interface Guard {
-  /** The branch's tag. */
-  readonly branch: number;
-  /** A RequestOp. */
-  readonly op: Uint8Array;
-  /** The branch ends with it already. */
-  readonly isThere: boolean;
-}
-
-/** @param isForUser with auth on any read may fail; without it only a read at a given revision */
-function guardsOf(txn: Uint8Array, isForUser: boolean): readonly Guard[] {
-  return BRANCH_TAGS.flatMap(branch => {
-    const ops = opsOf(txn, branch);
-    const reads = ops.filter(op => mayFail(op, isForUser));
-    if (reads.length === 0) return [];
-    const nested = new Writer(txn.length);
-    for (const read of reads) nested.bytesField(2, countOnly(read));
-    // RequestOp { 4 request_txn { 2 success } }
-    const op = new Writer(txn.length).bytesField(4, nested.finish()).finish();
-    return [{ branch, op, isThere: Buffer.compare(op, ops.at(-1) ?? EMPTY_BYTES) === 0 }];
-  });
-}
-
-function opsOf(txn: Uint8Array, branch: number): readonly Uint8Array[] {
-  const reader = new Reader(txn);
-  const ops: Uint8Array[] = [];
-  while (!reader.done) {
-    const tag = reader.tag();
-    if (tag === branch) ops.push(reader.slice());
+    if (tag === wanted) found.push(reader.slice());
     else reader.skip(tag);
   }
-  return ops;
+  return found;
 }
 
-/** Makes a read that fails as the given one does, but fetches no values: RequestOp { 1 request_range { 9 count_only } }. */
-function countOnly(read: Uint8Array): Uint8Array {
-  const range = new Reader(read, 1).slice();
-  const counting = new Writer(range.length + 2).raw(range).uintField(9, 1).finish();
-  return new Writer(read.length + 4).bytesField(1, counting).finish();
-}
-
-/** RequestOp { 1 request_range { 4 revision } } */
-function mayFail(op: Uint8Array, isForUser: boolean): boolean {
-  if (op[0] !== 0x0a) return false;
-  if (isForUser) return true;
-  const outer = new Reader(op);
-  outer.tag();
-  const range = outer.nested();
-  while (!range.done) {
-    const field = range.tag();
-    if (field === 0x20) return true;
-    range.skip(field);
+function namesRevision(range: Uint8Array): boolean {
+  const reader = new Reader(range);
+  while (!reader.done) {
+    const tag = reader.tag();
+    if (tag === REVISION_TAG) return true;
+    reader.skip(tag);
   }
   return false;
 }
