@@ -104,6 +104,7 @@ function encodePromoted(promoted: Promoted): object {
     witness: promoted.witness?.toString(16),
     bump_to: promoted.bumpTo,
     lease_grace: promoted.leaseGrace,
+    lease_limit: promoted.leaseLimit,
     leases_settled: promoted.areLeasesSettled,
   };
 }
@@ -182,7 +183,7 @@ function clusterIds(values: readonly unknown[]): readonly bigint[] {
 
 function decodePromoted(json: unknown): Promoted {
   const fields = fieldsOf(json);
-  const { complete, leases_settled, open_ms, bump_to } = fields;
+  const { complete, leases_settled, open_ms, bump_to, lease_limit } = fields;
   if (typeof complete !== 'boolean' || typeof leases_settled !== 'boolean') {
     throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the checkpoint has no usable promotion');
   }
@@ -194,6 +195,8 @@ function decodePromoted(json: unknown): Promoted {
     witness: parseId(fields.witness),
     bumpTo: bump_to === undefined ? undefined : position(bump_to, 'promoted.bump_to'),
     leaseGrace: position(fields.lease_grace, 'promoted.lease_grace'),
+    leaseLimit:
+      lease_limit === undefined ? undefined : position(lease_limit, 'promoted.lease_limit'),
     areLeasesSettled: leases_settled,
   };
 }

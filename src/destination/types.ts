@@ -106,6 +106,8 @@ export interface Promoted {
   readonly bumpTo: number | undefined;
   /** Seconds that a lease is given beyond its TTL, for its owner to find the way here. */
   readonly leaseGrace: number;
+  /** Seconds in which leases may be made anew before clients come; undefined = not noted, the default holds. */
+  readonly leaseLimit?: number | undefined;
   /** Leases that nobody refreshed in time are revoked. */
   readonly areLeasesSettled: boolean;
 }

@@ -1,4 +1,5 @@
 import type { DestinationConfig } from '../config/options/destination.ts';
+import type { ReplicationConfig } from '../config/options/replication.ts';
 import type { LeaseKeeper } from '../destination/lease-keeper.ts';
 import { type ConfirmedState, leasedKeys } from '../destination/lease-recovery.ts';
 import type { KeyFilter } from '../destination/planner/filter.ts';
@@ -31,7 +32,7 @@ type IsDue = (id: bigint, ttl: number) => boolean;
 
 interface CutOverLeasesOptions {
   readonly replication: CutOverPipeline;
-  readonly config: DestinationConfig;
+  readonly config: DestinationConfig & ReplicationConfig;
   /** Key of the promoted checkpoint. */
   readonly checkpointKey: ByteString;
   /** --lease-grace. */
@@ -80,9 +81,15 @@ export class CutOverLeases {
 
   /** Renews the leases that nobody has kept alive since a crash. Call it before anything that takes long. */
   async renewUnseen(): Promise<void> {
-    const { leases } = this.#options.replication.destination;
+    const { replication, config } = this.#options;
+    const { leases } = replication.destination;
     await this.#lifetimes.finish();
     await this.#renew(id => leases.isUnseen(id));
+    // A process before this one has made them anew: they need the same care as those that we make.
+    for (const [id, { ttl }] of replication.storage.state.confirmedReader.leases()) {
+      const isOwn = ttl < config.leaseTtlFloor && leases.has(id) && leases.ttlOf(id, ttl) <= ttl;
+      if (isOwn) this.#lifetimes.own.set(id, ttl);
+    }
   }
 
   /** Gives leases that live longer here than at the source their own TTLs, as many as fit into the time. */

@@ -104,6 +104,7 @@ export class CutOverRevisions {
       maxTxnOps: config.maxTxnOps,
       sourceRevision: state.revision,
       sourceRevisionOf: key => (isLevel ? state.getKeyHead(key)?.modRevision : undefined),
+      bytesOf: key => key.length + (state.getKey(filter.unmap(key))?.value.length ?? 0),
       retry,
       signal,
     };

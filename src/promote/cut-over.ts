@@ -389,6 +389,7 @@ export class CutOver {
       bumpTo: isRaised ? revisionTarget(standing, request) : undefined,
       openMs: undefined,
       leaseGrace: request.leaseGrace,
+      leaseLimit: Math.ceil(request.leaseLimit),
       areLeasesSettled: false,
     };
     signal.throwIfAborted();
@@ -500,7 +501,8 @@ export class CutOver {
     // A source that does not answer is waited for, and leases would run out meanwhile.
     await seat;
     this.#enter('giving leases their own lifetimes');
-    await leases.giveOwnLifetimes(this.request.leaseLimit, this.#onProgress);
+    const leaseLimit = this.#mark?.promoted?.leaseLimit ?? this.request.leaseLimit;
+    await leases.giveOwnLifetimes(leaseLimit, this.#onProgress);
     this.#enter('ending our keepalives');
     await leases.fallSilent();
   }

@@ -10,8 +10,9 @@ import { writeTouchOp } from '../wire/txn-encode.ts';
 
 /** Transactions under way at once. */
 const IN_FLIGHT = 16;
-/** Keys written between two compactions: the destination keeps each value twice until then, and its space is limited. */
+/** Keys, and their bytes, written between two compactions: the destination keeps each value twice until then, and its space is limited. */
 const KEPT_KEYS = 100_000;
+const KEPT_BYTES = 64 * 1024 * 1024;
 
 export interface FreshRevisionsOptions {
   readonly client: Pick<EtcdClient, 'txn' | 'range'>;
@@ -21,6 +22,8 @@ export interface FreshRevisionsOptions {
   readonly sourceRevision: number;
   /** The revision that a key has at the source; undefined = not known. */
   readonly sourceRevisionOf: (key: ByteString) => number | undefined;
+  /** The bytes of a key of the destination with its value, as far as they are known. */
+  readonly bytesOf: (key: ByteString) => number;
   /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
   readonly signal: AbortSignal;
@@ -69,23 +72,37 @@ export async function refreshRevisions(
   onWritten: (keys: number) => void,
   compact: () => Promise<void>,
 ): Promise<void> {
-  const { client, maxTxnOps, retry, signal } = options;
-  let [done, kept] = [0, 0];
-  for await (const keys of staleKeys(limit, options)) {
-    signal.throwIfAborted();
-    const parts: ByteString[][] = [];
-    for (let from = 0; from < keys.length; from += maxTxnOps) {
-      parts.push(keys.slice(from, from + maxTxnOps));
+  const { bytesOf, signal } = options;
+  let [done, keptKeys, keptBytes] = [0, 0, 0];
+  for await (const page of staleKeys(limit, options)) {
+    let from = 0;
+    for (const [at, key] of page.entries()) {
+      keptKeys += 1;
+      keptBytes += bytesOf(key);
+      const isFull = keptKeys >= KEPT_KEYS || keptBytes >= KEPT_BYTES;
+      if (!isFull && at + 1 < page.length) continue;
+      signal.throwIfAborted();
+      await rewriteAll(page.slice(from, at + 1), options);
+      done += at + 1 - from;
+      from = at + 1;
+      onWritten(done);
+      if (!isFull) continue;
+      [keptKeys, keptBytes] = [0, 0];
+      await compact();
     }
-    await inParallel(parts, IN_FLIGHT, part => rewrite(part, client, retry));
-    done += keys.length;
-    kept += keys.length;
-    onWritten(done);
-    if (kept < KEPT_KEYS) continue;
-    kept = 0;
-    await compact();
   }
   await compact();
+}
+
+async function rewriteAll(
+  keys: readonly ByteString[],
+  { client, maxTxnOps, retry }: FreshRevisionsOptions,
+): Promise<void> {
+  const parts: ByteString[][] = [];
+  for (let from = 0; from < keys.length; from += maxTxnOps) {
+    parts.push(keys.slice(from, from + maxTxnOps));
+  }
+  await inParallel(parts, IN_FLIGHT, part => rewrite(part, client, retry));
 }
 
 /** A key whose lease has ended meanwhile is passed over: etcd refuses the whole transaction for it. */

@@ -18,10 +18,12 @@ const MOST_KEPT = 50_000;
 
 /**
  * The highest revision that the source may have given out, as far as is known: each entry that was received
- * and is not known committed may have made one. Pure.
+ * and is not applied may have made one, and so may each that it has committed and that never came. Pure.
  */
 export function highestRevision(standing: Standing): number {
-  return standing.revision + unapplied(standing);
+  const { revision, sourceCommitted, received, confirmed } = standing;
+  const neverCame = Math.max(0, sourceCommitted - Math.max(received, confirmed));
+  return revision + unapplied(standing) + neverCame;
 }
 
 /**

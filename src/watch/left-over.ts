@@ -1,19 +1,29 @@
+import { openSourceClient } from '../access/source-client.ts';
+import { keyFilterOf } from '../config/key-filter.ts';
 import { closeKeptState, openKeptState } from '../data/storage.ts';
-import type { OpenLeftOver } from '../source/source.ts';
+import { readHeader } from '../etcd/header.ts';
+import { toId, toNumber } from '../etcd/int64.ts';
+import { FROM_KEY } from '../model/ranges.ts';
+import type { End, GivenUp, LeftOverOptions, OpenLeftOver } from '../source/source.ts';
 import { readStanding } from './standing.ts';
 import { decide } from './step-data.ts';
 import { type RevisionStep, StepLog } from './step-log.ts';
 
 const READ_BYTES = 256 * 1024;
 
-/** The text that says what becomes of our place at a watched source. */
-export const NO_PLACE = 'there is none: a source keeps nothing for a watch';
+/** Says what the source has written after the end. @param revision where it stands; undefined = not known */
+export function givenUp(end: End, revision: number | undefined): GivenUp {
+  const isKnown = revision !== undefined && revision >= end.revision;
+  const text = 'there is none: a source keeps nothing for a watch';
+  return { text, missed: isKnown ? revision - end.revision : undefined };
+}
 
 /**
  * Opens what a watch has left on disk: revisions that had come, which the destination may lack. The source's last
  * revision is not known.
  */
-export const openLeftOver: OpenLeftOver = async ({ config, clusterId }) => {
+export const openLeftOver: OpenLeftOver = async options => {
+  const { config, clusterId } = options;
   const { dataDir, logMaxSize } = config;
   const kept = await openKeptState(dataDir, clusterId, 'watch');
   const { state, snapshots } = kept;
@@ -34,10 +44,19 @@ export const openLeftOver: OpenLeftOver = async ({ config, clusterId }) => {
     // A hole is one revision at least that never came.
     sourceCommitted: standing?.isBroken === true ? committed + 1 : committed,
     met: () => undefined,
-    giveUp: async () => ({ text: NO_PLACE, missed: undefined }),
+    // The source may be dead: then nobody knows what it has written since.
+    giveUp: async end => givenUp(end, await askRevision(options).catch(() => undefined)),
     close: async () => {
       await closeKeptState(kept);
       await log.close();
     },
   };
 };
+
+/** Returns where the source stands; undefined = another cluster answers. Errors: those of the client. */
+async function askRevision(options: LeftOverOptions): Promise<number | undefined> {
+  const { config, environment, logger, clusterId } = options;
+  using client = await openSourceClient(config, environment, logger);
+  const header = await readHeader(client, keyFilterOf(config).sourcePrefixes[0] || FROM_KEY);
+  return toId(header.cluster_id) === clusterId ? toNumber(header.revision) : undefined;
+}

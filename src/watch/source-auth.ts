@@ -131,3 +131,13 @@ export function authAnew(held: AuthState, wanted: AuthState): readonly Change[] 
   };
   return authChanges(gone, wanted);
 }
+
+/** Returns the users and roles that either has; auth is on if either has it on. */
+export function together(some: AuthState, others: AuthState): AuthState {
+  return {
+    ...others,
+    enabled: some.enabled || others.enabled,
+    users: new Map([...some.users, ...others.users]),
+    roles: new Map([...some.roles, ...others.roles]),
+  };
+}

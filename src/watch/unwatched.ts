@@ -1,10 +1,11 @@
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { leaseIds } from '../etcd/leases.ts';
+import { NEW_AUTH_STATE } from '../model/auth.ts';
 import type { Applied, AuthState, Change, StateReader } from '../model/changes.ts';
 import { type SyncerError, toSyncerError } from '../ops/errors.ts';
 import { pause } from '../ops/pause.ts';
 import type { LeaseBook } from './lease-book.ts';
-import { authAnew, authChanges, type SourceAuth } from './source-auth.ts';
+import { authAnew, authChanges, type SourceAuth, together } from './source-auth.ts';
 
 /** Shortest pause between two listings of all leases; with many it is 1 ms for every LEASES_A_MS leases. */
 const LEASES_MS = 5_000;
@@ -50,6 +51,8 @@ export class Unwatched {
   #auth: AuthState | undefined;
   /** True when the users and roles of our state are those of the destination. */
   #knowsAuth: boolean;
+  /** All users and roles that our state has had meanwhile: the writer before us may not have deleted those that went. */
+  #everHeld = NEW_AUTH_STATE;
   #mayListLeases = true;
 
   constructor(options: UnwatchedOptions) {
@@ -120,8 +123,9 @@ export class Unwatched {
     if (auth === undefined) return;
     this.#auth = undefined;
     const { state, isStandingBy } = this.#options;
+    if (!this.#knowsAuth) this.#everHeld = together(this.#everHeld, state.auth);
     const isAnew = !this.#knowsAuth && !isStandingBy();
-    yield* isAnew ? authAnew(state.auth, auth) : authChanges(state.auth, auth);
+    yield* isAnew ? authAnew(this.#everHeld, auth) : authChanges(state.auth, auth);
     if (isAnew) this.#knowsAuth = true;
   }
 

@@ -28,7 +28,7 @@ import type { State } from '../state/state.ts';
 import { Comparison } from './comparison.ts';
 import { DatabaseCopy, isEverything, type SaveDatabase } from './database-copy.ts';
 import { LeaseBook } from './lease-book.ts';
-import { NO_PLACE } from './left-over.ts';
+import { givenUp } from './left-over.ts';
 import type { RevisionPart } from './messages.ts';
 import type { MadePicture } from './picture.ts';
 import { Questions } from './questions.ts';
@@ -281,10 +281,7 @@ export class WatchSource implements SourceStream {
   }
 
   async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
-    const revision = await this.#revision(signal);
-    const text = NO_PLACE;
-    if (revision === undefined || revision < end.revision) return { text, missed: undefined };
-    return { text, missed: revision - end.revision };
+    return givenUp(end, await this.#revision(signal));
   }
 
   async writesAfter(index: number): Promise<number | undefined> {

@@ -256,6 +256,7 @@ test('leases that nobody has kept alive since a crash are renewed before the rev
   const leases = {
     has: (id: bigint) => held.has(id),
     isUnseen: () => true,
+    ttlOf: () => 600,
     adopt: (id: bigint) => held.add(id),
     renew: async (ids: readonly bigint[]) => void events.push(`renew ${ids}`),
   };

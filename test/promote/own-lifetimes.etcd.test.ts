@@ -136,6 +136,7 @@ test('keys are written once more where their revision is not above the limit, an
     maxTxnOps: 128,
     sourceRevision: limit,
     sourceRevisionOf: (key: string) => known.get(key),
+    bytesOf: () => 20,
     retry,
     signal,
   };
@@ -153,4 +154,10 @@ test('keys are written once more where their revision is not above the limit, an
   expect(toNumber(fresh?.version)).toBe(1);
   expect(await seen(41n)).toEqual({ ttl: 600, keys: 200 });
   expect(await cluster.etcdctl(['get', 'key/41/7', '--print-value-only'])).toBe('value 7\n');
+  // Large values are not all kept twice: 64 MiB at the most.
+  const large = { ...options, sourceRevisionOf: () => undefined, bytesOf: () => 1024 * 1024 };
+  compactions = 0;
+  await refreshRevisions(Number.MAX_SAFE_INTEGER, large, done => written.push(done), compact);
+  expect(written.at(-1)).toBe(all.kvs?.length);
+  expect(compactions).toBe(1 + Math.floor((all.kvs?.length ?? 0) / 64));
 });

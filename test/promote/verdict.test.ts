@@ -111,6 +111,11 @@ describe('the verdict', () => {
     expect(found?.text).toContain(words);
   });
 
+  test('entries that were committed and never came may have made a revision each', () => {
+    const dead = { ...fine, isSourceAnswering: false, received: 107, sourceCommitted: 500_100 };
+    expect(highestRevision(dead)).toBe(500_050);
+  });
+
   test('entries that are not known committed may have made a revision each, and are named', () => {
     const dead = { ...fine, isSourceAnswering: false, sinceLevelMs: 4_000, received: 107 };
     expect([unapplied(dead), highestRevision(dead)]).toEqual([7, 57]);

@@ -410,24 +410,30 @@ describe.concurrent('promote', () => {
     const dry = await setup.promote(['--dry-run']);
     expect(dry).toMatchObject({ code: 0, status: { step: 'done', dry_run: true, ready: true } });
     expect(await destination.etcdctl(mark)).toBe(before);
-    expect(await setup.promote()).toMatchObject({ code: 0, status: { complete: true } });
+    await using second = setup.begin();
+    expect(reportOf(second, await second.exited())).toMatchObject({ complete: true, step: 'done' });
+    // --lease-limit=0 holds for whoever goes on.
+    expect(second.stderr).not.toContain('leases have their own lifetimes');
   });
 
-  test('written to after a promotion was killed: the revision is above what the source has given out by then', async () => {
-    await using setup = await PromotePair.start(common);
-    const { source, syncer } = setup.pair;
-    await source.etcdctl(['lease', 'grant', '25']);
-    syncer.start();
-    await syncer.caughtUp();
-    const first = setup.begin(['--bump-revision', '--lease-limit=0']);
-    await syncer.until(({ promotion }) => promotion?.step === 'ending our keepalives');
-    await syncer.kill('SIGKILL');
-    await first.exited();
-    await fill({ endpoints: source.endpoints, from: 0, to: 30_000 }, String);
-    const { status } = await setup.promote();
-    expect(status).toMatchObject({ step: 'done', complete: false });
-    expect(status.destination_revision).toBeGreaterThan(status.revision + 300);
-  });
+  test.each(['raft', 'watch'])(
+    'written to after a promotion was killed: the revision is above what the source has given out by then (%s)',
+    async kind => {
+      await using setup = await PromotePair.start({ ...common, isWatched: kind === 'watch' });
+      const { source, syncer } = setup.pair;
+      await source.etcdctl(['lease', 'grant', '25']);
+      syncer.start();
+      await syncer.caughtUp();
+      const first = setup.begin([`--source=${kind}`, '--bump-revision', '--lease-limit=0']);
+      await syncer.until(({ promotion }) => promotion?.step === 'ending our keepalives');
+      await syncer.kill('SIGKILL');
+      await first.exited();
+      await fill({ endpoints: source.endpoints, from: 0, to: 30_000 }, String);
+      const { status } = await setup.promote([`--source=${kind}`]);
+      expect(status).toMatchObject({ step: 'done', complete: false });
+      expect(status.destination_revision).toBeGreaterThan(status.revision + 300);
+    },
+  );
 
   test('of several replicas the writer promotes; the others end, and take no seat', async () => {
     await using replicas = await Replicas.start(common);

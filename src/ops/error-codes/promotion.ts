@@ -20,7 +20,7 @@ export const PROMOTION_ERRORS = {
     what: 'The destination is not promoted, for it stands at no single revision of the source.',
     why: 'Nothing has come yet, or it is on its way to a snapshot, or holds only a part of a large transaction, and what is missing is not here.',
     action:
-      'Let `etcd-syncer run` finish while the source lives. When it is dead, restore the newest snapshot of the source instead, or use the destination as it is: "By hand" in docs/cut-over.md.',
+      'Let `etcd-syncer run` finish while the source lives. When it is dead and this was a dry run, promote all the same: that finishes what the data directory has whole, or else refuses. After that restore the newest snapshot of the source instead, or use the destination as it is: "By hand" in docs/cut-over.md.',
     effect: 'stops',
   },
   PROMOTE_DIFFERENT: {
