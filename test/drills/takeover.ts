@@ -45,6 +45,7 @@ export const takeover: Drill = {
     findings.none('writes after the next one wrote, or missed', watch.faults());
     findings.none('seats at the source beside the one of the writer', scene.seats);
     findings.none('takeovers that were not warm, or took a snapshot', scene.cold);
+    findings.figure('takeovers without a blow', scene.unasked);
     findings.figure('writes answered, failed', `${scene.load.done}, ${scene.load.failed}`);
     findings.figure('writes a second while it ran', scene.load.rate.toFixed(0));
     findings.figure('checkpoints watched', watch.seen.length);
@@ -70,6 +71,7 @@ class Scene {
   readonly #replicas: Replicas;
   readonly #watch: CheckpointWatch;
   #writer = 0;
+  unasked = 0;
 
   constructor(replicas: Replicas, watch: CheckpointWatch) {
     this.#replicas = replicas;
@@ -101,6 +103,13 @@ class Scene {
   }
 
   async #takeover(blow: (writer: Syncer) => Promise<() => void>): Promise<number> {
+    // On a machine that is overloaded a lease lapses, and the other replica takes over unasked.
+    if (!isWriting(await this.#replicas.at(this.#writer).status())) {
+      this.unasked += 1;
+      this.#writer = 1 - this.#writer;
+      await this.#replicas.at(this.#writer).until(isWriting);
+      await this.#replicas.at(1 - this.#writer).until(isWarm);
+    }
     const old = this.#replicas.at(this.#writer);
     const next = this.#replicas.at(1 - this.#writer);
     const logged = next.output.length;
@@ -108,7 +117,11 @@ class Scene {
     // SIGKILL takes effect before anything else can be sent: what was seen by now may still be its own.
     const hitMs = performance.now();
     const before = this.#watch.seen.at(-1);
-    const first = await this.#firstBatch(before?.writer);
+    const first = await this.#firstBatch(before?.writer).catch((cause: unknown) => {
+      throw new Error(`nobody has taken over; the next one said:\n${next.output.slice(logged)}`, {
+        cause,
+      });
+    });
     await next.until(isWriting, 60_000);
     restore();
     await old.until(status => isWarm(status) && status.ha?.role === 'standby', 60_000);

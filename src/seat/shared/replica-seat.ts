@@ -9,7 +9,7 @@ import {
   writeSeatRecord,
 } from '../../ha/seat-record.ts';
 import type { ByteString } from '../../model/bytes.ts';
-import { type SyncerError, toSyncerError } from '../../ops/errors.ts';
+import { SyncerError, toSyncerError } from '../../ops/errors.ts';
 import { discover } from '../../transport/discovery.ts';
 import {
   findSeat,
@@ -88,7 +88,7 @@ export async function takeReplicaSeat(options: ReplicaSeatOptions): Promise<Repl
     await note(options, { ...(record ?? { ...mine, memberId: 0n }), peerUrls });
   }
   for (const id of plan.remove) await remove(options, id);
-  const memberId = plan.keep ?? (await add(options));
+  const memberId = plan.keep ?? (await add(options, peerUrls));
   await note(options, { ...mine, memberId });
   logger.info(
     { member_id: memberId.toString(16), is_new: isNew },
@@ -176,7 +176,18 @@ async function remove({ source, leadership, logger }: ReplicaSeatOptions, id: bi
   logger.warn({ member_id: id.toString(16) }, 'removed the seat that another log was kept for');
 }
 
-async function add({ source, leadership, advertiseUrls }: ReplicaSeatOptions): Promise<bigint> {
+/** @param peerUrls those of all replicas: a learner with them is ours, added late by a writer that was deposed */
+async function add(options: ReplicaSeatOptions, peerUrls: readonly string[]): Promise<bigint> {
+  const { source, leadership, advertiseUrls } = options;
   leadership.check();
-  return await addLearner(source, advertiseUrls);
+  try {
+    return await addLearner(source, advertiseUrls);
+  } catch (error) {
+    if (toSyncerError(error).code !== 'SEAT_SLOT_TAKEN') throw error;
+    const learners = (await listedMembers(options)).filter(({ isLearner }) => isLearner);
+    if (!learners.some(learner => learner.peerUrls.every(url => peerUrls.includes(url))))
+      throw error;
+    const text = 'another replica has just added a learner, which is removed at the next attempt';
+    throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause: error });
+  }
 }

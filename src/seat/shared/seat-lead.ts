@@ -45,6 +45,8 @@ export class SeatLead {
   readonly signal: AbortSignal;
   readonly clusterId: bigint;
   readonly #options: SeatLeadOptions;
+  /** Aborted when the seat record is ours to write no longer. */
+  readonly #handedOver = new AbortController();
   #storage: Storage | undefined;
 
   constructor(options: SeatLeadOptions) {
@@ -128,14 +130,18 @@ export class SeatLead {
 
   /** Records that we have caught up, so that the next seat is not delayed. */
   caughtUp(): void {
-    noteCaughtUp(this.#record).catch((error: unknown) => {
-      this.#options.logger.info({ reason: errorText(error) }, 'could not note that we caught up');
+    const { logger } = this.#options;
+    const signal = AbortSignal.any([this.signal, this.#handedOver.signal]);
+    const what = 'note that we caught up';
+    retry(() => noteCaughtUp(this.#record), { logger, signal, what }).catch((error: unknown) => {
+      if (!signal.aborted) logger.info({ reason: errorText(error) }, `could not ${what}`);
     });
   }
 
   /** Hands the seat over; call when we acknowledge no more and all is durable. A failure only costs a new seat. */
   async handOver(seat: Seat, { log }: Storage): Promise<void> {
     const { logger } = this.#options;
+    this.#handedOver.abort();
     const { term, vote } = log.hardState;
     const left = { index: log.lastIndex, term: log.lastTerm, hardTerm: term, vote };
     try {
