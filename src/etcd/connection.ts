@@ -153,6 +153,11 @@ export class EtcdConnection {
     return true;
   }
 
+  /** Has the next call or stream log in anew. */
+  dropToken(): void {
+    this.#token = undefined;
+  }
+
   /** Returns true when the server checks credentials. Needs a user; errors: DEST_UNAUTHORISED when it refuses ours. */
   async authIsOn(): Promise<boolean> {
     this.#token = undefined;

@@ -1,5 +1,8 @@
 import type { RevisionPart } from './messages.ts';
 
+/** Time after which the events that a progress notification may have overtaken have come. */
+const OVERTAKEN_MS = 1_000;
+
 /** The progress of one watch, and its revisions that wait for the other watches. */
 interface Lane {
   /** Revision of the last event that came. */
@@ -7,6 +10,9 @@ interface Lane {
   /** All events of the watch up to this revision are here, as far as the source says. */
   shown: number;
   readonly waiting: RevisionPart[];
+  waitingBytes: number;
+  /** A progress notification that may have overtaken events, and when it came. */
+  claim: { readonly revision: number; readonly atMs: number } | undefined;
 }
 
 /** The revisions that `take` passes on. */
@@ -28,7 +34,13 @@ export class Lanes {
 
   /** @param from all watches begin after this revision */
   constructor(count: number, from: number) {
-    this.#lanes = Array.from({ length: count }, () => ({ seen: from, shown: from, waiting: [] }));
+    this.#lanes = Array.from({ length: count }, () => ({
+      seen: from,
+      shown: from,
+      waiting: [],
+      waitingBytes: 0,
+      claim: undefined,
+    }));
     this.#released = from;
   }
 
@@ -47,6 +59,11 @@ export class Lanes {
     return this.#laneAt(lane).shown;
   }
 
+  /** Returns the bytes of a watch's revisions that wait for other watches. */
+  waitingBytesOf(lane: number): number {
+    return this.#laneAt(lane).waitingBytes;
+  }
+
   /** Returns the watches that have not reached a revision. */
   behind(revision: number): readonly number[] {
     return this.#lanes.flatMap(({ shown }, i) => (shown < revision ? [i] : []));
@@ -62,24 +79,45 @@ export class Lanes {
     for (const part of parts) {
       if (part.revision <= to.seen) continue;
       to.waiting.push(part);
+      to.waitingBytes += part.bytes.length;
       to.seen = part.revision;
     }
     to.shown = Math.max(to.shown, to.seen, progress);
   }
 
   /**
+   * Takes a progress notification of a release that may send it before the events that it covers. It counts when another one
+   * follows OVERTAKEN_MS later with nothing in between: the stream was alive all that time, and had nothing to send.
+   */
+  claim(lane: number, revision: number, nowMs: number): void {
+    const to = this.#laneAt(lane);
+    if (to.claim !== undefined && nowMs - to.claim.atMs < OVERTAKEN_MS) return;
+    to.shown = Math.max(to.shown, to.claim?.revision ?? 0);
+    to.claim = revision > to.shown ? { revision, atMs: nowMs } : undefined;
+  }
+
+  /** Drops a watch's claim: events have come since, its stream is a new one, or it is not read. */
+  doubt(lane: number): void {
+    this.#laneAt(lane).claim = undefined;
+  }
+
+  /**
    * Releases the revisions that every watch has reached.
    *
-   * @param mayWait false = release all that is here; other parts of these revisions may then come late
+   * @param least release up to this revision in any case; other parts of these revisions may then come late
    */
-  take(mayWait = true): Released {
-    const upTo = mayWait ? Math.min(...this.#lanes.map(({ shown }) => shown)) : this.highest;
+  take(least = 0): Released {
+    const upTo = Math.max(least, Math.min(...this.#lanes.map(({ shown }) => shown)));
     const parts: RevisionPart[] = [];
-    for (const { waiting } of this.#lanes) {
+    for (const lane of this.#lanes) {
+      const { waiting } = lane;
       let count = 0;
       while (count < waiting.length && (waiting[count] as RevisionPart).revision <= upTo)
         count += 1;
-      for (const part of waiting.splice(0, count)) parts.push(part);
+      for (const part of waiting.splice(0, count)) {
+        parts.push(part);
+        lane.waitingBytes -= part.bytes.length;
+      }
     }
     const before = this.#released;
     this.#released = Math.max(before, upTo);

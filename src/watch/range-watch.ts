@@ -16,7 +16,10 @@ const CREATED_MS = 10_000;
 const MAX_DELAY_MS = 2_000;
 
 export interface RangeWatchOptions {
-  readonly client: Pick<EtcdClient, 'watchBytes' | 'failOver' | 'endpoint' | 'dropTokenAfter'>;
+  readonly client: Pick<
+    EtcdClient,
+    'watchBytes' | 'failOver' | 'endpoint' | 'dropToken' | 'dropTokenAfter'
+  >;
   readonly range: KeyRange;
   /** Returns the revision up to which all events are here: each new stream begins after it. */
   readonly shown: () => number;
@@ -42,6 +45,9 @@ export class RangeWatch {
   #stream: Stream | undefined;
   #isPaused = false;
   #isCreated = false;
+  #isProving = false;
+  /** True when the source has cancelled the last stream, and none was confirmed since. */
+  #wasRefused = false;
 
   constructor(options: RangeWatchOptions) {
     this.#options = options;
@@ -81,7 +87,7 @@ export class RangeWatch {
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    this.#stream?.resume();
+    if (!this.#isProving) this.#stream?.resume();
   }
 
   /** Follows one stream from its beginning to its end. True = there is no use in another stream. */
@@ -126,6 +132,7 @@ export class RangeWatch {
       clearTimeout(tooLate);
       signal.removeEventListener('abort', end);
       this.#isCreated = false;
+      this.#isProving = false;
       this.#stream = undefined;
       stream.on('error', () => undefined);
       stream.cancel();
@@ -135,7 +142,10 @@ export class RangeWatch {
   /** Holds back the stream's events until `prove` has passed. Errors: those of `prove`. */
   async #proveFirst(stream: Stream): Promise<void> {
     stream.pause();
+    this.#isProving = true;
     await this.#options.prove();
+    if (stream !== this.#stream) return;
+    this.#isProving = false;
     if (!this.#isPaused) stream.resume();
   }
 
@@ -144,12 +154,13 @@ export class RangeWatch {
     const { onRevisions, onCompacted } = this.#options;
     const message = readWatchMessage(bytes);
     if (message.isCanceled) {
-      if (message.compactRevision === 0) throw canceled(message.cancelReason);
+      if (message.compactRevision === 0) throw this.#refusalOf(message.cancelReason);
       onCompacted(message.compactRevision);
       return true;
     }
     if (message.isCreated) {
       this.#isCreated = true;
+      this.#wasRefused = false;
       // This header has the source's current revision, not the progress of the watch.
       onRevisions([], 0, message.header);
       return false;
@@ -165,12 +176,16 @@ export class RangeWatch {
     if (!client.dropTokenAfter(error)) client.failOver(endpoint);
     return fromGrpcError(error, 'Watch/Watch', endpoint, 'source');
   }
-}
 
-/** The error for a watch that the source cancels, mostly because we may not read the range. */
-function canceled(reason: string): SyncerError {
-  const code = reason.toLowerCase().includes('permission denied')
-    ? 'SOURCE_PERMISSION'
-    : 'SOURCE_UNREACHABLE';
-  return new SyncerError(code, `the source has ended the watch: ${reason || 'no reason given'}`);
+  /**
+   * Returns the error for a watch that the source cancels. Old releases say "permission denied" also of a token that they have
+   * forgotten, as after a restart: that we may not read the range is believed only with a new token.
+   */
+  #refusalOf(reason: string): SyncerError {
+    const isFinal = this.#wasRefused && reason.toLowerCase().includes('permission denied');
+    this.#wasRefused = true;
+    this.#options.client.dropToken();
+    const text = `the source has ended the watch: ${reason || 'no reason given'}`;
+    return new SyncerError(isFinal ? 'SOURCE_PERMISSION' : 'SOURCE_UNREACHABLE', text);
+  }
 }

@@ -13,10 +13,10 @@ import type { StepLog } from './step-log.ts';
 const SYNC_MS = 10;
 /** Most bytes that may wait in memory for our disk, or for the TTL of a lease. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
+/** Most bytes of one range that may wait for the watches of other ranges. */
+const MAX_AHEAD_BYTES = 16 * 1024 * 1024;
 /** Time that a revision waits for its parts in other ranges, when progress notifications can't be trusted. */
 const TOGETHER_MS = 1_000;
-/** Time after which the events that a progress notification may have overtaken have come. */
-const OVERTAKEN_MS = 1_000;
 /** Interval of repeating a progress request: a member drops it silently while the watch is behind. */
 const ASK_AGAIN_MS = 250;
 
@@ -32,6 +32,8 @@ export interface WatchFeedOptions
   readonly isProgressTrue: () => boolean;
   /** Returns the highest revision that a progress notification counts for: later events may have been lost. */
   readonly mostProgress: () => number;
+  /** Called while events wait for other ranges, whose progress does not count that far yet. */
+  readonly onHeldBack: () => void;
   /** Called for each message of the source. */
   readonly onHeard: () => void;
   /** Called when the log has all events up to this revision, with the parts just appended. */
@@ -58,9 +60,9 @@ export class WatchFeed {
   #header: Header | undefined;
   #wake: (() => void) | undefined;
   #together: NodeJS.Timeout | undefined;
-  readonly #timers = new Set<NodeJS.Timeout>();
   /** Callers of `kept` that wait: they are woken whenever the log grows, and at the end. */
   #awaitsKept: (() => void)[] = [];
+  #syncing: Promise<void> | undefined;
   #isPaused = false;
   #receivedBytes = 0;
 
@@ -99,13 +101,14 @@ export class WatchFeed {
       if (this.#isPaused) return;
       this.#asked.clear();
       this.askForProgress(this.#wanted);
+      const { released, highest } = this.#lanes;
+      if (highest > Math.max(released, this.#options.mostProgress())) this.#options.onHeldBack();
     }, ASK_AGAIN_MS);
     try {
       await Promise.all(this.#watches.map(watch => watch.run()));
     } finally {
       clearInterval(asking);
       clearTimeout(this.#together);
-      for (const timer of this.#timers) clearTimeout(timer);
     }
     await keeping;
   }
@@ -113,7 +116,7 @@ export class WatchFeed {
   /** Requests a progress notification from the watches that have not reached this revision. */
   askForProgress(revision: number): void {
     this.#wanted = Math.max(this.#wanted, revision);
-    for (const lane of this.#lanes.behind(revision)) {
+    for (const lane of this.#lanes.behind(Math.min(revision, this.#options.mostProgress()))) {
       if (this.#asked.has(lane)) continue;
       this.#asked.add(lane);
       this.#watches[lane]?.askForProgress();
@@ -134,7 +137,7 @@ export class WatchFeed {
   roomMade(): void {
     if (!this.#isPaused || this.#isFull) return;
     this.#isPaused = false;
-    for (const watch of this.#watches) watch.resume();
+    this.#throttle();
   }
 
   #watchOf(range: KeyRange, lane: number): RangeWatch {
@@ -147,32 +150,37 @@ export class WatchFeed {
   }
 
   #receive(lane: number, parts: readonly RevisionPart[], told: number, header: Header): void {
-    const progress = Math.min(told, this.#options.mostProgress());
+    const { mostProgress, isProgressTrue, onHeard } = this.#options;
+    const lanes = this.#lanes;
+    const progress = Math.min(told, mostProgress());
+    const [isTrue, before] = [isProgressTrue(), lanes.shownBy(lane)];
     this.#header = header;
-    this.#options.onHeard();
-    this.#asked.delete(lane);
-    const isTrue = this.#options.isProgressTrue();
-    this.#lanes.add(lane, parts, isTrue ? progress : 0);
-    this.#release(true);
-    if (progress > this.#lanes.shownBy(lane)) this.#progressed(lane, progress);
-    if (this.#lanes.released >= this.#lanes.highest) return;
-    if (isTrue) this.askForProgress(this.#lanes.highest);
-    else this.#together ??= setTimeout(() => this.#release(false), TOGETHER_MS);
+    onHeard();
+    lanes.add(lane, parts, isTrue ? progress : 0);
+    if (told === 0) lanes.doubt(lane);
+    else if (!isTrue) lanes.claim(lane, progress, performance.now());
+    // An answer that has brought nothing is not asked for again at once.
+    if (lanes.shownBy(lane) > before) this.#asked.delete(lane);
+    this.#release();
+    if (lanes.released >= lanes.highest) return;
+    if (isTrue) this.askForProgress(lanes.highest);
+    else this.#releaseSoon();
   }
 
-  /** Accepts a progress notification that may have overtaken events, once those have had time to come. */
-  #progressed(lane: number, progress: number): void {
-    const timer = setTimeout(() => {
-      this.#timers.delete(timer);
-      this.#lanes.add(lane, [], progress);
-      this.#release(true);
-    }, OVERTAKEN_MS);
-    this.#timers.add(timer);
+  /** Releases what has come so far when its parts in other ranges have had their time to come. */
+  #releaseSoon(): void {
+    const { highest } = this.#lanes;
+    this.#together ??= setTimeout(() => {
+      this.#together = undefined;
+      // The other parts can't come while the watches are not read.
+      if (!this.#isPaused) this.#release(highest);
+      if (this.#lanes.released < this.#lanes.highest) this.#releaseSoon();
+    }, TOGETHER_MS);
   }
 
-  #release(mayWait: boolean): void {
-    if (!mayWait) this.#together = undefined;
-    const { whole, late } = this.#lanes.take(mayWait);
+  /** @param least see Lanes.take */
+  #release(least = 0): void {
+    const { whole, late } = this.#lanes.take(least);
     if (late.length > 0) this.#options.onLate(late);
     for (const part of whole) {
       this.#waiting.push(part);
@@ -180,10 +188,21 @@ export class WatchFeed {
       this.#receivedBytes += part.bytes.length;
     }
     this.#wake?.();
-    if (!this.#isFull || this.#isPaused) return;
-    this.#isPaused = true;
-    if (this.#options.log.isFull) this.#options.onFull();
-    for (const watch of this.#watches) watch.pause();
+    if (!this.#isPaused && this.#isFull) {
+      this.#isPaused = true;
+      if (this.#options.log.isFull) this.#options.onFull();
+    }
+    this.#throttle();
+  }
+
+  /** Reads all watches while there is room, but those that are far ahead of the slowest. */
+  #throttle(): void {
+    for (const [lane, watch] of this.#watches.entries()) {
+      if (this.#isPaused || this.#lanes.waitingBytesOf(lane) >= MAX_AHEAD_BYTES) {
+        watch.pause();
+        this.#lanes.doubt(lane);
+      } else watch.resume();
+    }
   }
 
   get #isFull(): boolean {
@@ -198,10 +217,7 @@ export class WatchFeed {
       this.#wake?.();
       this.#tellKept();
     });
-    let syncing: Promise<void> | undefined;
-    let failure: unknown;
     while (!signal.aborted) {
-      if (failure !== undefined) throw failure;
       if (this.#waiting.length === 0 && this.released <= log.last) {
         await new Promise<void>(resolve => {
           this.#wake = resolve;
@@ -214,18 +230,11 @@ export class WatchFeed {
       log.append(parts, upTo);
       onKept(upTo, parts);
       this.#tellKept();
-      syncing ??= this.#sync()
-        .catch((error: unknown) => {
-          failure = error;
-        })
-        .finally(() => {
-          syncing = undefined;
-          this.roomMade();
-        });
+      this.#syncing ??= this.#sync();
       // Revisions that come meanwhile share the next entry of the log.
       await yieldTurn();
     }
-    await syncing;
+    await this.#syncing;
   }
 
   #tellKept(): void {
@@ -234,10 +243,19 @@ export class WatchFeed {
     for (const wake of waiting) wake();
   }
 
+  /** Syncs until the disk has all, also what is appended meanwhile. */
   async #sync(): Promise<void> {
-    const { log, signal } = this.#options;
-    await pause(SYNC_MS, signal).catch(() => undefined);
-    await log.sync();
+    const { log, signal, onFailed } = this.#options;
+    try {
+      do {
+        await pause(SYNC_MS, signal).catch(() => undefined);
+        await log.sync();
+        this.roomMade();
+      } while (log.durable < log.last && !signal.aborted);
+    } catch (error) {
+      onFailed(toSyncerError(error));
+    }
+    this.#syncing = undefined;
   }
 
   /** Takes all waiting revisions, and puts in front of each the TTLs of the leases that it is the first to name. */

@@ -98,6 +98,8 @@ export class WatchSource implements SourceStream {
   #writtenAt = 0;
   #comparisons = 0;
   #receivedBytes = 0;
+  /** A look ahead of its time, for events that wait for it. */
+  #looking: Promise<void> | undefined;
   #running: Promise<void> = Promise.resolve();
 
   constructor(options: OpenWatch, context: SourceContext) {
@@ -228,6 +230,7 @@ export class WatchSource implements SourceStream {
 
   async stop(): Promise<void> {
     await this.#running;
+    await this.#looking;
     await this.#options.worth.idle();
     await this.#options.log.close();
   }
@@ -363,6 +366,11 @@ export class WatchSource implements SourceStream {
       signal,
       isProgressTrue: () => this.#questions.faults?.progressOvertakes === false,
       mostProgress: () => this.#mostProgress,
+      onHeldBack: () => {
+        this.#looking ??= this.#look().then(() => {
+          this.#looking = undefined;
+        });
+      },
       onHeard: () => this.#questions.heard(),
       prove: () => worth.prove(client, signal),
       onKept: (revision: number, parts: readonly RevisionPart[]) => {

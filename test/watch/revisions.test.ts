@@ -71,9 +71,9 @@ test('a revision of several ranges waits until every watch has shown as much', (
 test('what comes after its revision went on without it is told apart', () => {
   const lanes = new Lanes(2, 4);
   lanes.add(0, partsOf(['p', 5]));
-  expect(describeParts(lanes.take(false).whole)).toBe('5: p');
+  expect(describeParts(lanes.take(lanes.highest).whole)).toBe('5: p');
   lanes.add(1, partsOf(['q', 5], ['q', 6]));
-  const { whole, late } = lanes.take(false);
+  const { whole, late } = lanes.take(lanes.highest);
   expect([describeParts(whole), describeParts(late)]).toEqual(['6: q', '5: q']);
 });
 
