@@ -20,3 +20,12 @@ export interface Step extends Position {
   /** The request as the source keeps it, which may have an ID: see entryId. Empty when a source reports only results. */
   readonly data: Uint8Array;
 }
+
+/** ZooKeeper counts the transactions of each leader from the next multiple of this. */
+const EPOCH = 2 ** 32;
+
+/** Counts the steps after `from` up to `to`; across a change of ZooKeeper's leader, those of the last one. */
+export function stepsBetween(from: number, to: number): number {
+  const isOtherEpoch = to - from > EPOCH / 2 && to >= EPOCH;
+  return isOtherEpoch ? to % EPOCH : Math.max(0, to - from);
+}

@@ -82,7 +82,6 @@ export class CutOver {
   #isMarking = false;
   /** When this process let clients in; undefined = another one did. */
   #openedMs: number | undefined;
-  #highest: number | undefined;
   #seat: string | undefined;
   #seconds: number | undefined;
   #leases: PromotionStatus['leases'];
@@ -143,7 +142,7 @@ export class CutOver {
       confirmed: standing.confirmed,
       unapplied: unapplied(standing),
       revision: standing.revision,
-      highest_revision: this.#highest ?? highestRevision(standing),
+      highest_revision: highestRevision(standing),
       destination_revision: standing.destinationRevision,
       promoted_at: promoted && new Date(promoted.atMs).toISOString(),
       complete: this.isOpen ? promoted?.isComplete : undefined,
@@ -215,8 +214,8 @@ export class CutOver {
     signal: AbortSignal,
   ): Promise<void> {
     this.#mark = found;
-    this.#highest = found.promoted?.highestRevision;
     this.#outlook.note({
+      markedHighest: found.promoted?.highestRevision,
       diverged: found.diverged,
       received: replication.received,
       committed: replication.committed,
@@ -397,8 +396,7 @@ export class CutOver {
     await writer.promote(position, revision, promoted);
     replication.promoted();
     this.#mark = writer.checkpoint;
-    this.#highest = highest;
-    this.#outlook.note({ isRaised });
+    this.#outlook.note({ isRaised, markedHighest: highest });
     this.#options.logger.warn(
       {
         ...position,

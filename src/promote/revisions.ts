@@ -1,3 +1,4 @@
+import { stepsBetween } from '../model/position.ts';
 import { formatCount } from '../ops/units.ts';
 import { judgeRevisions } from '../pair/revisions.ts';
 import type { PromotionRequest, Remark, RevisionWork, Standing } from './types.ts';
@@ -21,8 +22,12 @@ const MOST_KEPT = 50_000;
  * and is not applied may have made one, and so may each that it has committed and that never came. Pure.
  */
 export function highestRevision(standing: Standing): number {
-  const { revision, sourceCommitted, received, confirmed } = standing;
-  const neverCame = Math.max(0, sourceCommitted - Math.max(received, confirmed));
+  const { revision, isSourceAnswering, sourceCommitted, received, confirmed } = standing;
+  if (standing.markedHighest !== undefined) return standing.markedHighest;
+  // A source that answers is asked after the end how far it has gone: see `missed`.
+  const neverCame = isSourceAnswering
+    ? 0
+    : stepsBetween(Math.max(received, confirmed), sourceCommitted);
   return revision + unapplied(standing) + neverCame;
 }
 
@@ -31,7 +36,7 @@ export function highestRevision(standing: Standing): number {
  * them, and those of a source that was written to beyond the end.
  */
 export function unapplied({ received, committed, endedAt }: Standing): number {
-  return Math.max(0, received - (endedAt ?? committed));
+  return stepsBetween(endedAt ?? committed, received);
 }
 
 /**

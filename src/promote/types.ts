@@ -113,6 +113,8 @@ export interface Standing {
   readonly received: number;
   readonly committed: number;
   readonly confirmed: number;
+  /** The highest revision as the mark has it; undefined = there is no mark yet. */
+  readonly markedHighest?: number | undefined;
   /** The index at which replication has ended; undefined = it has not. */
   readonly endedAt: number | undefined;
   /** Writes that the source took after that and before the seat was given up; undefined = not known. */

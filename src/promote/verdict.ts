@@ -1,3 +1,4 @@
+import { stepsBetween } from '../model/position.ts';
 import { formatCount } from '../ops/units.ts';
 import { quote } from '../wire/describe.ts';
 import { revisionRemarks, unapplied } from './revisions.ts';
@@ -13,7 +14,7 @@ const KEY_CHARACTERS = 80;
  * destination has may have come by another replica.
  */
 function missing({ sourceCommitted, committed, confirmed }: Standing): number {
-  return Math.max(0, sourceCommitted - Math.max(committed, confirmed));
+  return stepsBetween(Math.max(committed, confirmed), sourceCommitted);
 }
 
 /** Decides whether the destination can be cut over to, and lists hindrances and warnings. Pure. */

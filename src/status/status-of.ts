@@ -1,3 +1,4 @@
+import { stepsBetween } from '../model/position.ts';
 import type { NotedError } from '../ops/error-log.ts';
 import { VERSION } from '../ops/version.ts';
 import { revisionsOf } from '../pair/revisions.ts';
@@ -47,7 +48,7 @@ function statusOfParts(pipeline: Pipeline): PartStatus {
       source_revision: state.revision,
     },
     lag: {
-      entries: Math.max(0, pipeline.sourceCommitted - confirmed),
+      entries: stepsBetween(confirmed, pipeline.sourceCommitted),
       bytes: committed > confirmed ? backlog.bytesAfter(confirmed) : 0,
       seconds: lag.lagMs(performance.now()) / 1000,
     },

@@ -114,6 +114,8 @@ describe('the verdict', () => {
   test('entries that were committed and never came may have made a revision each', () => {
     const dead = { ...fine, isSourceAnswering: false, received: 107, sourceCommitted: 500_100 };
     expect(highestRevision(dead)).toBe(500_050);
+    // The third transaction of ZooKeeper's next leader.
+    expect(highestRevision({ ...dead, sourceCommitted: 2 ** 32 + 3 })).toBe(60);
   });
 
   test('entries that are not known committed may have made a revision each, and are named', () => {

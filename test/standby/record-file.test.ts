@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { RULES } from '../../src/standby/core/rewrite.ts';
 import { readRecord, readRecordHead, writeRecord } from '../../src/standby/record-file.ts';
 import { Writer } from '../../src/wire/cursor.ts';
 
@@ -36,7 +37,7 @@ test('the token of a login is not', async () => {
 });
 
 test('a record of before seats were written down opens', async () => {
-  const before = { format: 1, rules: 1, source: '1', standby: '2', record: recordWith() };
+  const before = { format: 1, rules: RULES, source: '1', standby: '2', record: recordWith() };
   writeFileSync(path, JSON.stringify(before));
   expect(await readRecord(path, of)).toEqual(before.record);
   expect(await readRecordHead(path)).toEqual({ seat: undefined, members: [], hasEnded: false });

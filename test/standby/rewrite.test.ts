@@ -93,6 +93,8 @@ describe('what of the source goes into the log of the standby', () => {
       compare: [{ key: utf8ToByteString('k') }],
       success: [{ kind: 'range' }],
     });
+    // Field 64, range_end: members take an empty one for all keys.
+    expect(Buffer.from(once).includes(Buffer.of(0x82, 0x04))).toBe(false);
     expect(rewritten(entry(once))).toBe(once);
   });
 });

@@ -7,7 +7,7 @@ import { type Entry, EntryType } from '../../wire/types.ts';
  * The version of the rules below. Members may hold entries as older rules made them: when the versions differ, all
  * begin anew with a database, for one term and index may name one entry only.
  */
-export const RULES = 1;
+export const RULES = 2;
 
 /** InternalRaftRequest: 3 range, 6 txn, 11 lease_checkpoint, 100 header. */
 const FIRST_KV_TAG = 0x1a;
@@ -80,12 +80,14 @@ function guardRights(txn: Uint8Array, guards: Writer): void {
   const compares = fieldsOf(txn, COMPARE_TAG);
   for (const range of BRANCH_TAGS.flatMap(branch => readsOf(txn, branch))) {
     // Compare { 1 result = GREATER, 3 key, 4 version, 64 range_end }; a key that is missing has version 0.
-    const compare = new Writer(range.length + 24)
+    const writer = new Writer(range.length + 24)
       .uintField(1, 1)
       .bytesField(3, fieldsOf(range, KEY_TAG).at(-1) ?? EMPTY_BYTES)
-      .int64Field(4, -1n)
-      .bytesField(64, fieldsOf(range, RANGE_END_TAG).at(-1) ?? EMPTY_BYTES)
-      .finish();
+      .int64Field(4, -1n);
+    const end = fieldsOf(range, RANGE_END_TAG).at(-1) ?? EMPTY_BYTES;
+    // An end that is there, and empty, would have members read all keys from this one on.
+    if (end.length > 0) writer.bytesField(64, end);
+    const compare = writer.finish();
     if (compares.every(other => Buffer.compare(other, compare) !== 0))
       guards.bytesField(1, compare);
   }
