@@ -10,7 +10,8 @@ import { refuseExisting } from '../snapshot/new-file.ts';
 import { MirrorMode } from '../syncer/mirror-mode.ts';
 import { kindOf } from '../syncer/source-kinds.ts';
 import { answer, sideLogger, stopOnSignal } from './answering.ts';
-import { addOptions, configOf, parseClusterId, parseCount } from './command-options.ts';
+import { addOptions, parseClusterId, parseCount } from './command-options.ts';
+import { loadKeyConfig, requireMirror } from './load-config.ts';
 import { newStandby, type StandbyFlags } from './new-standby.ts';
 import { parseMembers } from './next-commands.ts';
 import { ProgressBar } from './progress-bar.ts';
@@ -77,7 +78,8 @@ export function bootstrapCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & BootstrapFlags) => {
-      const config = configOf(options);
+      const config = await loadKeyConfig(options);
+      requireMirror('bootstrap', config);
       checkFlags(options);
       if (options.standbyOut === undefined) requireEndpoints('dest', config);
       else if (options.snapshot === undefined) requireEndpoints('source', config);

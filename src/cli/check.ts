@@ -16,7 +16,7 @@ import { checkJson, checkText, exitCodeOf, type RepairOutcome } from './check-re
 import { type Common, checkSource } from './check-run.ts';
 import { withSnapshot } from './check-snapshot.ts';
 import { addOptions, parseClusterId, parseCount } from './command-options.ts';
-import { loadKeyConfig } from './load-config.ts';
+import { loadKeyConfig, requireMirror } from './load-config.ts';
 
 /** The most differences that --repair mends in one run; more call for a bootstrap. */
 const MAX_REPAIRED = 100_000;
@@ -72,6 +72,7 @@ export function checkCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & CheckFlags) => {
       const config = await loadKeyConfig(options);
+      requireMirror('check', config);
       const { report, repair } = await check(config, options);
       const print = options.json === true ? checkJson : checkText;
       process.stdout.write(print(report, options.limit, repair));

@@ -1,4 +1,5 @@
 import type { Config } from '../config/options.ts';
+import { SyncerError } from '../ops/errors.ts';
 import { kindOf } from '../syncer/source-kinds.ts';
 import { sideLogger } from './answering.ts';
 import { configOf } from './command-options.ts';
@@ -7,4 +8,11 @@ import { configOf } from './command-options.ts';
 export async function loadKeyConfig(options: Record<string, unknown>): Promise<Config> {
   const config = configOf(options);
   return (await kindOf(config).complete?.(config, process.env, sideLogger(config))) ?? config;
+}
+
+/** Refuses a command that works on a destination's checkpoint, which replica mode has not. Errors: CONFIG_INVALID. */
+export function requireMirror(command: string, { mode }: Config): void {
+  if (mode === 'mirror') return;
+  const text = `${command} is for --mode=mirror: with --mode=replica \`run\` fills the standby and compares its hashes, and another history of the source takes a new standby`;
+  throw new SyncerError('CONFIG_INVALID', text);
 }

@@ -3,7 +3,8 @@ import { requireEndpoints } from '../config/required.ts';
 import { kindOf } from '../syncer/source-kinds.ts';
 import { type ResyncReport, resync } from '../verify/resync.ts';
 import { answer, sideLogger } from './answering.ts';
-import { addOptions, configOf } from './command-options.ts';
+import { addOptions } from './command-options.ts';
+import { loadKeyConfig, requireMirror } from './load-config.ts';
 
 const EXAMPLES = `
 Examples:
@@ -28,7 +29,8 @@ export function resyncCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & ResyncFlags) => {
-      const config = configOf(options);
+      const config = await loadKeyConfig(options);
+      requireMirror('resync', config);
       requireEndpoints('dest', config);
       const dryRun = options.dryRun === true;
       const report = await resync({

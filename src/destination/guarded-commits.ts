@@ -155,7 +155,8 @@ export class GuardedCommits {
     return await this.retry('meet the destination', async () => {
       const { client, checkpointKey, clusterId, writerName } = this.#options;
       const found = await readCheckpoint(client, checkpointKey);
-      const there = checkpointFor(found.checkpoint, local.source);
+      // Only who follows a source may give up another kind's position: a backup would take the destination back.
+      const there = local.source ? checkpointFor(found.checkpoint, local.source) : found.checkpoint;
       const isFirst = there === undefined;
       await refuseSource(client, found.answeredBy, local);
       judgeCheckpoint(there, local);

@@ -53,10 +53,14 @@ export function judgeCheckpoint(found: Checkpoint | undefined, local: LocalPosit
   }
 }
 
-function refuseOtherKind({ source = 'raft', index }: Checkpoint, ours: SourceKind = 'raft'): void {
+function refuseOtherKind(
+  { source = 'raft', index }: Checkpoint,
+  ours: SourceKind | undefined,
+): void {
   // At the beginning there is no position yet.
-  if (source === ours || index === 0) return;
-  const text = `the destination was written with --source=${source}, this is --source=${ours}: its position says nothing here`;
+  if (source === (ours ?? 'raft') || index === 0) return;
+  const other = ours === undefined ? 'and a backup counts entries' : `this is --source=${ours}`;
+  const text = `the destination was written with --source=${source}, ${other}: its position says nothing here`;
   throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
 }
 

@@ -100,6 +100,8 @@ export class Check {
   readonly #unsettled: Findings;
   readonly #startedMs = performance.now();
   #ownership: Ownership = { keys: true, leases: true };
+  /** True when the destination follows a watch, whose positions are revisions. */
+  #isWatched = false;
   #keys: KeyCheck | undefined;
   /** The mark once all keys are compared; a resumed check looks at leases, users and roles anew. */
   #keysDone: CheckMark | undefined;
@@ -149,12 +151,14 @@ export class Check {
     const { withLeases, withAuth, logins } = this.#options;
     const begin = await this.#sourceHeader();
     const clusterId = toId(begin.cluster_id);
-    const index = await this.#committedIndex();
+    const committed = await this.#committedIndex();
     const key = checkpointKey(checkpointPrefix, clusterId);
     const { checkpoint: found, answeredBy } = await this.#refuseSource(clusterId, key);
     if (found?.diverged !== undefined) {
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
     }
+    this.#isWatched = found?.source === 'watch';
+    const index = this.#isWatched ? toNumber(begin.revision) : committed;
     this.#ownership = ownershipOf(filter, {
       keepsForeign: keepsForeign(found, this.#options.onNonempty),
     });
@@ -208,6 +212,7 @@ export class Check {
   /** Returns the source's committed index; undefined = the source tells it only to the role root. */
   async #committedIndex(): Promise<number | undefined> {
     const { source } = this.#options;
+    if (this.#isWatched) return toNumber((await this.#sourceHeader()).revision);
     try {
       const { raftIndex } = await this.#patience.with('ask the source', () => source.status());
       return toNumber(raftIndex);
@@ -285,11 +290,19 @@ export class Check {
         this.#leases = { done, total, sinceMs };
       },
     };
-    await this.#settle(pairs, async () => {
-      const { differences, compared, foreign } = await lookAtLeases(options);
-      this.#beside = { ...this.#beside, leases: compared, foreignLeases: foreign };
-      return differences;
-    });
+    try {
+      await this.#settle(pairs, async () => {
+        const { differences, compared, foreign } = await lookAtLeases(options);
+        this.#beside = { ...this.#beside, leases: compared, foreignLeases: foreign };
+        return differences;
+      });
+    } catch (error) {
+      const isRefused = error instanceof SyncerError && error.code === 'SOURCE_PERMISSION';
+      if (!isRefused || !this.#isWatched) throw error;
+      const text =
+        'our user may not see all leases of the source: only the bindings of keys were compared';
+      this.#options.logger.warn(text);
+    }
   }
 
   async #checkAuth(pairs: AlignedPairs): Promise<void> {
@@ -329,6 +342,7 @@ export class Check {
     const { differences, isCertain } = await settledDifferences({
       look,
       committedIndex: () => this.#committedIndex(),
+      isPolled: this.#isWatched,
       pairs,
       patience: this.#patience,
     });

@@ -8,6 +8,8 @@ import type { Difference } from './types.ts';
  * its keys.
  */
 const LOOKS = 3;
+/** How often to look where leases and users are polled, every 10 s at the most. */
+const POLLED_LOOKS = 13;
 const LOOK_MS = 1_000;
 
 interface SettleOptions {
@@ -15,6 +17,8 @@ interface SettleOptions {
   readonly look: () => Promise<readonly Difference[]>;
   /** Index up to which the source has committed; undefined = it does not tell. */
   readonly committedIndex: () => Promise<number | undefined>;
+  /** True when leases and users have no position, as with a watch: they come some seconds after it. */
+  readonly isPolled?: boolean;
   readonly pairs: Pick<AlignedPairs, 'reaches'>;
   readonly patience: Pick<Patience, 'signal'>;
 }
@@ -38,7 +42,8 @@ export async function settledDifferences(options: SettleOptions): Promise<Settle
   if (left.length === 0) return { differences: [], isCertain: true };
   const committed = await committedIndex();
   const isCertain = committed !== undefined && (await pairs.reaches(committed));
-  for (let i = 0; i < LOOKS && left.length > 0; i += 1) {
+  const looks = options.isPolled === true ? POLLED_LOOKS : LOOKS;
+  for (let i = 0; i < looks && left.length > 0; i += 1) {
     if (i > 0) await sleep(LOOK_MS, undefined, { signal: patience.signal });
     const again = new Set((await look()).map(identity));
     left = left.filter(difference => again.has(identity(difference)));

@@ -3,6 +3,8 @@ import { availableReleases } from '../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
+import { Folder } from '../snapshot/file.ts';
+import { checkPair, endpointsOf } from '../verify/run-check.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
@@ -34,4 +36,37 @@ test('copies what there is, then follows', async () => {
   const ofSource = findings.filter(({ check }) => check.startsWith('source'));
   expect(ofSource.filter(({ state }) => state !== 'ok')).toEqual([]);
   expect(ofSource.length).toBeGreaterThan(4);
+});
+
+test('check counts revisions as the watch does, and finds a lease that is missing for certain', async () => {
+  await using pair = await Pair.start(both);
+  await pair.source.etcdctl(['put', 'key', 'x']);
+  const lease = /lease (\w+) granted/.exec(
+    await pair.source.etcdctl(['lease', 'grant', '900']),
+  )?.[1];
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  await pair.destination.etcdctl(['lease', 'revoke', lease ?? '']);
+  const { code, report } = await checkPair(pair);
+  expect([code, report.first]).toMatchObject([1, [{ kind: 'lease-missing' }]]);
+});
+
+test('an old backup does not take back what a watch has written', async () => {
+  using folder = new Folder();
+  await using pair = await Pair.start(both);
+  const { source, destination, syncer } = pair;
+  await source.etcdctl(['snapshot', 'save', folder.path('old.db')]);
+  await source.etcdctl(['put', 'newer', 'x']);
+  syncer.start();
+  await syncer.caughtUp();
+  await syncer.kill('SIGTERM');
+  await using bootstrap = new Program([
+    'bootstrap',
+    `--snapshot=${folder.path('old.db')}`,
+    `--data-dir=${folder.path('data')}`,
+    ...endpointsOf(pair),
+  ]);
+  expect(await bootstrap.exited()).toBe(3);
+  expect(bootstrap.stderr).toContain('DEST_CHECKPOINT_FOREIGN');
+  expect(await destination.etcdctl(['get', 'newer', '--print-value-only'])).toBe('x\n');
 });

@@ -64,7 +64,8 @@ test.each(releases)(
     const root = new Etcd3({ hosts: source.endpoints, auth });
     const lease = root.lease(600);
     await root.put('/a/1').value('before');
-    await root.put('/c/1').value('not ours');
+    const unseen = root.lease(600);
+    await unseen.put('/c/1').value('not ours');
     syncer.start();
     await syncer.caughtUp();
     await lease.put('/b/1').value('leased');
@@ -84,7 +85,7 @@ test.each(releases)(
       `/b/1: ${Buffer.from('leased').toString('hex')} lease ${await lease.grant()}`,
       `/b/2: ${hex} lease 0`,
     ]);
-    expect((await syncer.status()).watch?.auth).toBe(false);
+    await syncer.until(({ watch }) => watch?.auth === false);
     await using check = new Program([
       'check',
       '--json',
@@ -100,6 +101,7 @@ test.each(releases)(
     expect([code, code === 0 ? '' : check.stderr]).toEqual([0, '']);
     expect(JSON.parse(check.stdout)).toMatchObject({ differences: 0, compared: { keys: 3 } });
     await lease.revoke();
+    await unseen.revoke();
     root.close();
     await until(async () => (await keys()).length === 2, 'the end of the lease');
     await until(
