@@ -57,7 +57,7 @@ export interface SeedingTarget {
    */
   readonly rows?: Rows;
   /** Gives back the memory that the file of `state` is mapped into; called when it is not being read. */
-  readonly relieve?: () => Promise<void>;
+  readonly releaseMapped?: () => Promise<void>;
   /** Told how many rows are sent, or keys compared, and how many writes they took. */
   readonly onProgress: (done: number, writes: number) => void;
   /** Called when the rows were not enough, and all keys are compared after them. */
@@ -288,19 +288,19 @@ export class Seeding {
       }
       this.#pieceDone(piece);
       onProgress(this.#compared, this.#puts + this.#deletes);
-      await this.#relieve();
+      await this.#releaseMapped();
       signal.throwIfAborted();
     }
     await this.#flush(this.#mark.reached);
     await this.#ahead.settle();
   }
 
-  async #relieve(): Promise<void> {
+  async #releaseMapped(): Promise<void> {
     this.#pieces += 1;
     if (this.#pieces % PIECES_MAPPED !== 0) return;
     // A batch under way may fail for a lost lease, whose keys are then read from the state.
     await this.#ahead.settle();
-    await this.#target.relieve?.();
+    await this.#target.releaseMapped?.();
   }
 
   #pieceDone({ reached, compared }: DifferencePiece): void {

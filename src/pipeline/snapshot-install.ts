@@ -179,7 +179,7 @@ export class SnapshotInstall {
       before: () => (this.#isStateThere() ? state.confirmedReader : undefined),
       ours: () => state.confirmedReader,
       former: await former?.read(logger),
-      relieve: () => store.relieve(),
+      releaseMapped: () => store.releaseMapped(),
       onProgress: (compared, writes) => this.#progress.report(compared, writes),
     });
     await former?.drop();

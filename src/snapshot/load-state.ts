@@ -56,7 +56,7 @@ export async function loadState(
     rows += batch.length;
     onProgress(rows);
     taken += 1;
-    if (taken % STEPS_MAPPED === 0) await store.relieve();
+    if (taken % STEPS_MAPPED === 0) await store.releaseMapped();
   }
   await finishLoad(snapshot, store, options);
 }

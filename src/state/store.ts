@@ -304,7 +304,7 @@ export class Store {
    * a caller that alone uses the store and reads through all of it: the tables must not be used meanwhile.
    * Errors: STATE_WRITE, STATE_DAMAGED, after which the store takes no more.
    */
-  async relieve(): Promise<void> {
+  async releaseMapped(): Promise<void> {
     await this.#writing;
     await this.flushed();
     try {

@@ -24,7 +24,7 @@ test('a store whose memory is given back holds what it held, and takes more', as
       store.lease.put(key, Buffer.from('l'));
       store.attachment.put(key, Buffer.from('a'));
     });
-    await Promise.all([writing, store.relieve()]);
+    await Promise.all([writing, store.releaseMapped()]);
     expect([...store.key.scan('' as ByteString, undefined)].map(([, value]) => `${value}`)).toEqual(
       Array.from({ length: round + 1 }, (_, i) => `v${i}`),
     );
@@ -35,7 +35,7 @@ test('a store whose memory is given back holds what it held, and takes more', as
     ]);
   }
   await store.commit({ ...store.meta, position: { index: 7, term: 2 } }, () => undefined);
-  await store.relieve();
+  await store.releaseMapped();
   expect(store.meta.position.index).toBe(7);
   await store.close();
   const again = await Store.open(dir, 5n);
@@ -51,7 +51,7 @@ test('the directory of a store can go before it is closed: an error, and no more
   rmSync(dir, { recursive: true });
   // lmdb makes a new file where it can: the name is taken by something else.
   writeFileSync(dir, 'no folder');
-  await expect(store.relieve()).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
+  await expect(store.releaseMapped()).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
   await expect(store.load(() => undefined)).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
 });
 
