@@ -97,6 +97,8 @@ export class Unwatched {
 
   /** Returns the changes that are due, judged by the current state; undefined = none. */
   take(): Applied | undefined {
+    // The first copy takes the destination for empty: a lease granted before it, and missing in it, would stay there.
+    if (this.#options.state.resolved.index === 0) return undefined;
     if (this.#granted.size + this.#ended.size === 0 && this.#auth === undefined) return undefined;
     const changes = [...this.#leaseChanges(), ...this.#authChanges()];
     return changes.length === 0 ? undefined : { outcome: { kind: 'applied' }, changes };

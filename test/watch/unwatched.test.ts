@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest';
+import { LeaseBook } from '../../src/watch/lease-book.ts';
+import { Unwatched } from '../../src/watch/unwatched.ts';
+
+test('no lease is granted before the first copy, which would not revoke one that has ended meanwhile', async () => {
+  const client = {
+    leases: async () => ({ leases: [{ ID: 7 }] }),
+    leaseTimeToLive: async () => ({ grantedTTL: 60 }),
+  };
+  const state = { resolved: { index: 0 }, leases: () => [], getLease: () => undefined };
+  const unwatched = new Unwatched({
+    client,
+    state,
+    leases: new LeaseBook({ client, retry: (_what, attempt) => attempt() }),
+    auth: { read: async () => undefined },
+    onNews: () => undefined,
+    signal: new AbortController().signal,
+  });
+  await unwatched.lookNow();
+  expect(unwatched.take()).toBeUndefined();
+  state.resolved.index = 1;
+  expect(unwatched.take()?.changes).toEqual([{ kind: 'lease-grant', id: 7n, ttl: 60 }]);
+});
