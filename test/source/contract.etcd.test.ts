@@ -95,10 +95,12 @@ class Followed implements AsyncDisposable {
 }
 
 for (const [kind, [open, missing]] of Object.entries(KINDS)) {
-  describe.skipIf(missing !== undefined)(`a source of the kind ${kind}`, () => contract(open));
+  describe.skipIf(missing !== undefined)(`a source of the kind ${kind}`, () =>
+    contract(open, kind),
+  );
 }
 
-function contract(open: () => Promise<Registry>): void {
+function contract(open: () => Promise<Registry>, kind: string): void {
   test('is there whole, with what was written before and what went while we were away', async () => {
     await using followed = await Followed.start(open);
     const { registry, syncer } = followed;
@@ -136,6 +138,10 @@ function contract(open: () => Promise<Registry>): void {
     for (let i = 1; i <= 200; i += 1) {
       await registry.set('/first', String(i));
       await registry.set('/second', String(i));
+      // A client of ZooKeeper reads a past moment only of nodes that come to rest within eight round trips.
+      if (kind === 'zookeeper, as a client' && i % 3 === 0) {
+        await until(() => seen['/second'] === i, 'the writes so far');
+      }
     }
     await until(() => seen['/second'] === 200, 'the last write');
     await watcher.cancel();
