@@ -225,7 +225,10 @@ export interface SourceStream {
    * found out later is told by `onFailed`.
    */
   meet(checkpoint: Checkpoint): Promise<void>;
-  /** Called when the destination has confirmed more and the state holds it durably: older steps may be dropped. */
+  /**
+   * Called when the destination has confirmed more: steps up to the state's `durable` may be dropped. That position
+   * follows a moment later, without a call, so a source that waits for room has to look again by itself.
+   */
   confirmed(): Promise<void>;
   /** A step that changes what is never replicated was passed over. */
   leftOut(): void;

@@ -40,6 +40,8 @@ export interface WatchFeedOptions
   readonly onKept: (revision: number, parts: readonly RevisionPart[]) => void;
   /** Called when the log is full: events stay at the source until there is room. */
   readonly onFull: () => void;
+  /** Called again and again while the watches wait for room, which `roomMade` announces. */
+  readonly onWaiting: () => void;
   /** Called with parts of revisions that were already released without them. */
   readonly onLate: (parts: readonly RevisionPart[]) => void;
   /** Called with an error after which nothing more goes into the log. */
@@ -98,7 +100,7 @@ export class WatchFeed {
       if (!this.#options.signal.aborted) this.#options.onFailed(toSyncerError(error));
     });
     const asking = setInterval(() => {
-      if (this.#isPaused) return;
+      if (this.#isPaused) return this.#options.onWaiting();
       this.#asked.clear();
       this.askForProgress(this.#wanted);
       const { released, highest } = this.#lanes;

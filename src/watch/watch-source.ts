@@ -382,6 +382,9 @@ export class WatchSource implements SourceStream {
         errors.report(
           new SyncerError('LOG_FULL', 'the local log is full: events stay at the source'),
         ),
+      onWaiting: () => {
+        this.confirmed().catch((error: unknown) => this.#context.onFailed(toSyncerError(error)));
+      },
       onLate: () => this.#late(),
       onCompacted: (revision: number) => {
         logger.warn({ revision }, 'the source has compacted what it was to tell next');

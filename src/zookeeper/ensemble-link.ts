@@ -20,6 +20,8 @@ export interface EnsembleLinkOptions extends Omit<PictureIntakeOptions, 'history
   readonly port: Port;
   /** Bytes that wait for the destination. */
   readonly waitingBytes: () => number;
+  /** Drops the steps that no longer wait; called again and again while too many do. */
+  readonly makeRoom: () => void;
   readonly errors: ErrorLog;
   readonly logger: Logger;
   /** Called with the next step. While `isPictureComing`, the step comes after that picture. */
@@ -110,8 +112,11 @@ export class EnsembleLink {
    * one is up to it.
    */
   async #mayJoin(): Promise<void> {
-    const { signal, waitingBytes } = this.#options;
-    while (waitingBytes() > MAX_WAITING_BYTES / 2) await pause(LOOK_MS, signal);
+    const { signal, waitingBytes, makeRoom } = this.#options;
+    while (waitingBytes() > MAX_WAITING_BYTES / 2) {
+      await pause(LOOK_MS, signal);
+      makeRoom();
+    }
     await pause(this.#snapshotMs + BETWEEN_SNAPSHOTS_MS - performance.now(), signal);
   }
 

@@ -82,6 +82,7 @@ export class ZooKeeperSource implements SourceStream {
       checkpoint: () => this.#met,
       signal: context.signal,
       waitingBytes: () => this.#queue.bytes,
+      makeRoom: () => this.#queue.drop(state.durable.index),
       onStep: step => {
         this.#queue.push(step);
         this.#commit();

@@ -78,7 +78,7 @@ async function start(
       isProgressTrue: () => true,
       mostProgress: () => Number.POSITIVE_INFINITY,
       prove: async () => undefined,
-      ...{ onHeard: ignore, onKept: ignore, onFull: ignore, onLate: ignore },
+      ...{ onHeard: ignore, onKept: ignore, onFull: ignore, onWaiting: ignore, onLate: ignore },
       ...{ onHeldBack: ignore, onCompacted: ignore, onTrouble: ignore, onFailed: ignore },
       logger: createLogger({ level: 'silent', format: 'json' }),
       signal: ending.signal,

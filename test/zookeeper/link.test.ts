@@ -40,6 +40,7 @@ async function follow(
     port: new QuorumPort([...others, addressOf(leader)], 0x4000_0001n),
     scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
     waitingBytes,
+    makeRoom: () => undefined,
     known: { resolved: { index: stateIndex }, getKeyHead: () => undefined, scanKeys: () => [] },
     snapshots: await PendingSnapshots.open(join(dir, 'snapshot')),
     checkpoint: async () => NEW,
