@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { LeaseBook } from '../../src/watch/lease-book.ts';
-import { Unwatched } from '../../src/watch/unwatched.ts';
+import { Unwatched, type UnwatchedOptions } from '../../src/watch/unwatched.ts';
 
 test('no lease is granted before the first copy, which would not revoke one that has ended meanwhile', async () => {
   const client = {
     leases: async () => ({ leases: [{ ID: 7 }] }),
     leaseTimeToLive: async () => ({ grantedTTL: 60 }),
-  };
+  } as unknown as UnwatchedOptions['client'];
   const state = { resolved: { index: 0 }, leases: () => [], getLease: () => undefined };
   const unwatched = new Unwatched({
     client,
@@ -15,7 +15,7 @@ test('no lease is granted before the first copy, which would not revoke one that
     auth: { read: async () => undefined },
     onNews: () => undefined,
     signal: new AbortController().signal,
-  });
+  } as unknown as UnwatchedOptions);
   await unwatched.lookNow();
   expect(unwatched.take()).toBeUndefined();
   state.resolved.index = 1;

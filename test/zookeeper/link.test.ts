@@ -32,6 +32,7 @@ async function follow(
   onPicture: (index: number) => void = () => undefined,
   others: readonly Address[] = [],
   stateIndex = 0,
+  makeRoom: () => void = () => undefined,
 ): Promise<void> {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-link-'));
   const ending = new AbortController();
@@ -40,7 +41,7 @@ async function follow(
     port: new QuorumPort([...others, addressOf(leader)], 0x4000_0001n),
     scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
     waitingBytes,
-    makeRoom: () => undefined,
+    makeRoom,
     known: { resolved: { index: stateIndex }, getKeyHead: () => undefined, scanKeys: () => [] },
     snapshots: await PendingSnapshots.open(join(dir, 'snapshot')),
     checkpoint: async () => NEW,
@@ -126,16 +127,18 @@ test('whatever else answers at an address does not keep us from the leader', asy
 test('it is left while too much waits for the destination, and followed again when there is room', async () => {
   await using leader = await FakeLeader.start(recorded('3.9.6').subarray(0, 100));
   let waiting = 1_000_000_000;
-  await follow(
-    leader,
-    () => waiting,
-    async () => {
-      await sleep(LONG_ENOUGH_MS);
-      expect(leader.connections).toBe(0);
-      waiting = 0;
-      await until(() => leader.connections > 0, 'a connection');
-    },
-  );
+  let isDurable = false;
+  // The state becomes durable without a word: the link has to look.
+  const makeRoom = (): void => {
+    if (isDurable) waiting = 0;
+  };
+  const work = async (): Promise<void> => {
+    await sleep(LONG_ENOUGH_MS);
+    expect(leader.connections).toBe(0);
+    isDurable = true;
+    await until(() => leader.connections > 0, 'a connection');
+  };
+  await follow(leader, () => waiting, work, undefined, [], 0, makeRoom);
 });
 
 test('it is left when too much has come that waits for the destination', async () => {
