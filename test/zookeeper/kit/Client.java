@@ -45,10 +45,14 @@ public class Client {
     while (!open.isEmpty()) {
       String path = open.pop();
       Stat stat = new Stat();
-      byte[] data = client.getData(path, false, stat);
-      String value = data == null ? "" : Base64.getEncoder().encodeToString(data);
-      nodes.put(path, value + " " + Long.toHexString(stat.getEphemeralOwner()));
-      for (String child : client.getChildren(path, false)) open.push(path.equals("/") ? "/" + child : path + "/" + child);
+      try {
+        byte[] data = client.getData(path, false, stat);
+        for (String child : client.getChildren(path, false)) open.push(path.equals("/") ? "/" + child : path + "/" + child);
+        String value = data == null ? "" : Base64.getEncoder().encodeToString(data);
+        nodes.put(path, value + " " + Long.toHexString(stat.getEphemeralOwner()));
+      } catch (KeeperException.NoNodeException gone) {
+        // The server deletes empty containers and nodes with a TTL by itself, also during this walk.
+      }
     }
     nodes.forEach((path, rest) -> out.print(path + " " + rest + "\n"));
     out.flush();
