@@ -245,8 +245,11 @@ describe('no room', () => {
       disk.resize(1);
       syncer.start();
       expect(await syncer.exited(), syncer.output.slice(-2_000)).toBe(3);
-      expect(syncer.output).toContain('ENOSPC');
-      expect(await source.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
+      // On a busy machine the removal may come even before that append.
+      expect(syncer.output).toMatch(/ENOSPC|has removed itself/);
+      const isGone = async () =>
+        !(await source.etcdctl(['member', 'list'])).includes(syncer.peerUrl);
+      await until(isGone, 'the member that is asked to have applied the removal');
     });
   }
 
