@@ -41,7 +41,7 @@ test.skipIf(isMissing)(
     }
     await churn.end();
     await writer.caughtUp();
-    expect(await pair.differences()).toEqual([]);
+    await pair.equal();
     await watch.complete();
     expect(watch.faults()).toEqual([]);
     expect(watch.writers).toBe(4);

@@ -68,7 +68,7 @@ describe.each(CASES)('ZooKeeper %s under hostile load, as its %s', (version, way
       }
       const written = await churn.end();
       await syncer.caughtUp();
-      expect(await pair.differences()).toEqual([]);
+      await pair.equal();
       // What the clients were told last of a node is what is there, unless its session has ended.
       const keys = await pair.keys();
       const last = new Map<string, string>();

@@ -1,6 +1,7 @@
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { Syncer, type SyncerOptions } from '../../kit/syncer.ts';
+import { until } from '../../kit/until.ts';
 import { Ensemble, type EnsembleOptions, type Way } from './ensemble.ts';
 import { type ClientNode, readNodes } from './java-client.ts';
 
@@ -100,6 +101,15 @@ export class RegistryPair {
       found.delete(key);
     }
     return [...differences, ...[...found.keys()].map(key => `${key} is too much`)];
+  }
+
+  /** Waits until nothing differs: a server deletes empty containers by itself, also between the reads of both sides. */
+  async equal(): Promise<void> {
+    await until(async () => {
+      const found = await this.differences();
+      if (found.length > 0) throw new Error(found.join('\n'));
+      return true;
+    }, 'both sides to be equal');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
