@@ -29,6 +29,7 @@ import { readRecord, writeRecord } from './record-file.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { StandbyNode } from './standby-node.ts';
 import {
+  checkNestedRights,
   clusterVersionRequest,
   mayDiffer,
   newClusterVersion,
@@ -77,6 +78,7 @@ export class FedStandby implements LedStandby {
   #isLooking = false;
   #successor: StandbyCluster | undefined;
   #mayDiffer = false;
+  #checksNestedRights = false;
   /** True when our seat has no connection to the source, so nothing can be sent on it. */
   #isCutOff: boolean;
   /** The error that ended the feeding; undefined = we were told to stop. */
@@ -163,6 +165,7 @@ export class FedStandby implements LedStandby {
       },
       forward: config.forwardWrites ? data => this.#propose(data) : undefined,
       requestId: () => requestId(id),
+      checksNestedRights: () => this.#checksNestedRights,
       onCompaction: (index, revision) => this.hashes.compacted(index, revision),
       log: storage.log,
       maxLogBytes: config.logMaxSize,
@@ -443,6 +446,7 @@ export class FedStandby implements LedStandby {
       const text = `the source runs ${theirs.join(', ')}, the standby ${running.join(', ')}`;
       this.#options.errors.report(new SyncerError('STANDBY_RELEASE_DIFFERS', text));
     }
+    this.#checksNestedRights = checkNestedRights(running);
     this.#mayDiffer = mayDiffer(theirs, running);
     const isWhole = running.length === real.length;
     const current = versions.body === undefined ? undefined : versionsOf(versions.body).cluster;

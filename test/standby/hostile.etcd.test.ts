@@ -1,12 +1,15 @@
 import { expect, test } from 'vitest';
+import { checkNestedRights } from '../../src/standby/versions.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 import { runHostile } from './hostile-run.ts';
 
-const releases = (await releasesForLongSuites()).filter(({ line }) => line !== '3.4');
-/** It checks no rights within nested transactions. */
+/** The load has transactions of users, which are refused with older releases: see the last test. */
+const releases = (await releasesForLongSuites()).filter(
+  ({ line, version }) => line !== '3.4' && checkNestedRights([version]),
+);
 const older = (await availableReleases()).filter(({ version }) => version === '3.5.16');
 
 test.each(releases)(
@@ -19,7 +22,7 @@ test.each(releases)(
 );
 
 test.each(older)(
-  '$version: a transaction that was refused for its read is not applied',
+  '$version: a transaction that was refused for its read stops us, and is not applied',
   async programs => {
     await using pair = await ReplicaPair.start({ programs });
     const { source, syncer } = pair;
@@ -38,9 +41,9 @@ test.each(older)(
     }
     const refused = source.etcdctl(['--user=u:p', 'txn'], '\nget secret\nput a 1\n\n\n');
     await expect(refused).rejects.toThrow('permission denied');
-    source.ctlFlags = ['--user=root:p'];
-    await source.etcdctl(['put', 'b', '1']);
-    await pair.equal();
-    expect(await pair.ctl(['get', 'a'])).toBe('');
+    expect(await syncer.exited()).toBe(3);
+    expect(syncer.output).toContain('STANDBY_VERSION');
+    const metrics = await (await fetch(`${pair.members[0]?.clientUrl}/metrics`)).text();
+    expect(metrics).toContain('etcd_debugging_mvcc_current_revision 1\n');
   },
 );

@@ -66,6 +66,7 @@ function newStandby({ next, logEnd, committed }: Snapshots) {
     logger: pino({ enabled: false }),
     forward: undefined,
     requestId: () => 1n,
+    checksNestedRights: () => true,
     onCompaction: () => undefined,
     note: error => void notes.push(error),
     report: error => void notes.push(error),

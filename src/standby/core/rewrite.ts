@@ -75,6 +75,12 @@ export function withReadsGuarded(data: Uint8Array): Uint8Array {
     .finish();
 }
 
+/** Returns true for a transaction of a user that has a read at its top level, which may be refused for lack of rights. */
+export function readsForUser(data: Uint8Array): boolean {
+  const txn = hasUser(data) ? txnIn(data) : undefined;
+  return txn !== undefined && BRANCH_TAGS.some(branch => readsOf(txn.bytes, branch).length > 0);
+}
+
 /** Adds a compare that always holds for the keys of each read: it takes the same rights, whichever branch is taken. */
 function guardRights(txn: Uint8Array, guards: Writer): void {
   const compares = fieldsOf(txn, COMPARE_TAG);
