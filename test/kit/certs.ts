@@ -87,9 +87,14 @@ export class Authority {
       extensions: [
         new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
         new x509.ExtendedKeyUsageExtension(uses.map(use => x509.ExtendedKeyUsage[use])),
-        new x509.SubjectAlternativeNameExtension(
-          hosts.map(value => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value })),
-        ),
+        // An empty list of names is not valid (RFC 5280, 4.2.1.6), and Node.js 24 refuses to read it.
+        ...(hosts.length === 0
+          ? []
+          : [
+              new x509.SubjectAlternativeNameExtension(
+                hosts.map(value => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value })),
+              ),
+            ]),
       ],
     });
     const key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
