@@ -73,7 +73,7 @@ test.each([
   slow.set({});
   expect(await pair.settledDifferences()).toEqual([]);
   await until(async () => (await destination.etcdctl(['user', 'list'])) === 'reader\n', 'the user');
-  // What was compacted is made up by a difference, not by a second copy.
+  // The keys whose events were compacted come by a comparison, without a second copy.
   const fetched = [...syncer.output.matchAll(/"fetched":(\d+)/g)].map(([, count]) => Number(count));
   expect(fetched.reduce((sum, count) => sum + count)).toBeLessThan(3_100);
 });
