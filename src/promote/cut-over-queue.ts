@@ -39,7 +39,7 @@ interface CutOverQueueOptions {
 const NO_CLUSTER = 0n;
 
 /** The request that finishes a marked promotion; the options of the original request are stored in the mark. */
-const FINISH: PromotionRequest = {
+export const FINISH: PromotionRequest = {
   dryRun: false,
   acceptLoss: true,
   check: false,

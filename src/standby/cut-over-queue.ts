@@ -1,11 +1,7 @@
 import { SyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
-import {
-  commandOf,
-  LEASE_LIMIT_SECONDS,
-  type PromotionRequest,
-  type PromotionStatus,
-} from '../promote/types.ts';
+import { FINISH } from '../promote/cut-over-queue.ts';
+import { commandOf, type PromotionRequest, type PromotionStatus } from '../promote/types.ts';
 import { type LedStandby, StandbyCutOver } from './cut-over.ts';
 
 /** Refuses options that have no meaning with --mode=replica. Errors: CONFIG_INVALID. */
@@ -19,17 +15,6 @@ function refuseForeign({ check, bumpMargin, leaseGrace }: PromotionRequest): voi
   const text = `${flags.join(', ')}: a standby of --mode=replica has the revisions and leases of the source`;
   throw new SyncerError('CONFIG_INVALID', text);
 }
-
-/** The request that finishes a promotion that a former process has begun: there is no way back. */
-const FINISH: PromotionRequest = {
-  dryRun: false,
-  acceptLoss: true,
-  check: false,
-  bumpMargin: undefined,
-  bumpLimit: 0,
-  leaseGrace: 0,
-  leaseLimit: LEASE_LIMIT_SECONDS,
-};
 
 export interface StandbyCutOverQueueOptions {
   /** undefined until there is a seat. */
