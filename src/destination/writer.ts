@@ -238,6 +238,19 @@ export class DestinationWriter {
     return await this.#exclusively('next', () => this.#repairNow(request));
   }
 
+  /**
+   * Makes those leases anew that are shorter at the destination than their new TTLs (in seconds) ask, once all that was
+   * submitted is confirmed. Errors: those of Repair; the abort's reason when the writer is stopped.
+   */
+  async lengthenLeases(ttls: readonly { id: bigint; ttl: number }[]): Promise<void> {
+    const { leases } = this.#options;
+    if (!(await this.drain(Number.POSITIVE_INFINITY))) return;
+    const short = ttls.filter(({ id, ttl }) => !leases.isLongEnough(leases.ttlOf(id, ttl), ttl));
+    if (short.length === 0 || !this.consistent || this.checkpoint?.promoted !== undefined) return;
+    const request = { keys: [], leases: short.map(({ id }) => id), users: [], roles: [] };
+    await this.#exclusively('next', () => this.#repairNow(request));
+  }
+
   /** After `stop`: leaves no checkpoint behind, since nobody is to go on here. */
   async withdraw(): Promise<void> {
     await this.#commits.withdraw();

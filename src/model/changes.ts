@@ -132,6 +132,8 @@ export type Change =
   | { readonly kind: 'compact'; readonly revision: number }
   | { readonly kind: 'lease-grant'; readonly id: bigint; readonly ttl: number }
   | { readonly kind: 'lease-revoke'; readonly id: bigint }
+  /** The lease was revoked and granted anew under its ID, and the source could tell only the new TTL, in seconds. */
+  | { readonly kind: 'lease-ttl'; readonly id: bigint; readonly ttl: number }
   | { readonly kind: 'lease-checkpoint'; readonly id: bigint; readonly remainingTtl: number }
   | { readonly kind: 'auth'; readonly auth: AuthState; readonly mutation: AuthMutation }
   | { readonly kind: 'alarms'; readonly alarms: AlarmState }

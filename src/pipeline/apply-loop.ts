@@ -232,6 +232,8 @@ export class ApplyLoop {
     }
     if (this.#abort.signal.aborted) return;
     this.#take({ ...state.resolved, type: 0, data: EMPTY_BYTES }, beside);
+    const ttls = beside.changes.filter(change => change.kind === 'lease-ttl');
+    if (ttls.length > 0) await writer.lengthenLeases(ttls);
   }
 
   async #overlayRoom(): Promise<void> {

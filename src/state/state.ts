@@ -336,6 +336,7 @@ export class State extends TableReader {
         return;
       }
       case 'lease-grant':
+      case 'lease-ttl':
         this.#setLease(change.id, { ttl: change.ttl, remainingTtl: 0 }, index);
         return;
       case 'lease-revoke':

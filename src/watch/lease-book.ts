@@ -12,8 +12,8 @@ export interface LeaseBookOptions {
 }
 
 /**
- * The known leases of the source. A watch gives only the ID of a key's lease, so the TTL is asked for once. Errors of
- * all methods: those of `retry`.
+ * The known leases of the source. A watch gives only the ID of a key's lease, so the TTL is asked for and remembered.
+ * Errors of all methods: those of `retry`.
  */
 export class LeaseBook {
   readonly #options: LeaseBookOptions;
@@ -59,14 +59,17 @@ export class LeaseBook {
     });
   }
 
-  /** Asks the source about these leases, and returns and forgets those that have ended. */
-  async ended(ids: readonly bigint[]): Promise<readonly bigint[]> {
-    const over = (await this.#ask(ids)).filter(([, ttl]) => ttl === 0).map(([id]) => id);
-    for (const id of over) {
-      this.#ttls.delete(id);
-      this.#told.delete(id);
+  /** Asks the source for the TTLs of these leases again; 0 = the lease has ended, and is forgotten. */
+  async refresh(ids: readonly bigint[]): Promise<readonly LeaseNews[]> {
+    const answers = await this.#ask(ids);
+    for (const [id, ttl] of answers) {
+      if (ttl > 0) this.#ttls.set(id, ttl);
+      else {
+        this.#ttls.delete(id);
+        this.#told.delete(id);
+      }
     }
-    return over;
+    return answers;
   }
 
   /** Asks the source for the granted TTLs; 0 = the lease has ended. */

@@ -69,8 +69,8 @@ export interface Decided {
    * this revision are right all the same.
    */
   readonly isAfterGap: boolean;
-  /** Leases that lost a key, and may have ended. */
-  readonly leasesLeft: readonly bigint[];
+  /** Leases that may have ended, or have been granted anew: they have lost a key, or are told with another TTL. */
+  readonly leasesInDoubt: readonly bigint[];
 }
 
 /** Used again for each event. */
@@ -84,6 +84,7 @@ export function decide(revision: number, data: Uint8Array, before: StateReader):
   const written = new Map<ByteString, Written>();
   const leases: Change[] = [];
   const granted = new Set<bigint>();
+  const inDoubt = new Set<bigint>();
   let isAfterGap = false;
   const reader = new Reader(data);
   while (!reader.done) {
@@ -91,7 +92,9 @@ export function decide(revision: number, data: Uint8Array, before: StateReader):
     const part = reader.nested();
     if (tag === LEASE_TAG) {
       const { id, ttl } = decodeLease(part);
-      if (before.getLease(id) === undefined) leases.push({ kind: 'lease-grant', id, ttl });
+      const held = before.getLease(id);
+      if (held === undefined) leases.push({ kind: 'lease-grant', id, ttl });
+      else if (held.ttl !== ttl) inDoubt.add(id);
       granted.add(id);
       continue;
     }
@@ -103,10 +106,11 @@ export function decide(revision: number, data: Uint8Array, before: StateReader):
     if (isPut ? version !== versionBefore + 1 : versionBefore === 0) isAfterGap = true;
     written.set(key, { version, record: isPut ? recordOf(data, granted, before) : undefined });
   }
-  const { changes, leasesLeft } = changesOf(written, before);
+  const changes = changesOf(written, before, inDoubt);
   const all: Change[] = [...leases, ...changes, { kind: 'revision', revision }];
   const outcome = changes.length + leases.length === 0 ? 'none' : 'applied';
-  return { applied: { outcome: { kind: outcome }, changes: all }, isAfterGap, leasesLeft };
+  const applied: Applied = { outcome: { kind: outcome }, changes: all };
+  return { applied, isAfterGap, leasesInDoubt: [...inDoubt] };
 }
 
 /** A key as it is at the end of a revision. */
@@ -128,13 +132,14 @@ function recordOf(
   return { createRevision, modRevision, version, lease: isLive ? lease : 0n, value };
 }
 
+/** @param left gets the leases that lose a key */
 function changesOf(
   written: ReadonlyMap<ByteString, Written>,
   before: StateReader,
-): { readonly changes: readonly Change[]; readonly leasesLeft: readonly bigint[] } {
+  left: Set<bigint>,
+): readonly Change[] {
   const changes: Change[] = [];
   const deleted: ByteString[] = [];
-  const left = new Set<bigint>();
   for (const [key, { record }] of written) {
     const head = before.getKeyHead(key);
     // The state has this put already when a comparison has fetched the key.
@@ -147,12 +152,9 @@ function changesOf(
       changes.push({ kind: 'delete', key, previousLease });
     }
   }
-  if (deleted.length < MANY_KEYS) return { changes, leasesLeft: [...left] };
+  if (deleted.length < MANY_KEYS) return changes;
   const puts = changes.filter(({ kind }) => kind === 'put');
-  return {
-    changes: [{ kind: 'delete-keys', keys: deleted.sort() }, ...puts],
-    leasesLeft: [...left],
-  };
+  return [{ kind: 'delete-keys', keys: deleted.sort() }, ...puts];
 }
 
 /** Reads an event into `fields`; false = its key was deleted. */

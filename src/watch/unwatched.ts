@@ -10,6 +10,8 @@ import { authAnew, authChanges, type SourceAuth, together } from './source-auth.
 /** Shortest pause between two listings of all leases; with many it is 1 ms for every LEASES_A_MS leases. */
 const LEASES_MS = 5_000;
 const LEASES_A_MS = 2;
+/** Leases whose TTL is asked for again at each listing, all in turn: one without keys is granted anew without any event. */
+const REFRESHED_LEASES = 100;
 /** Pause between two looks whether users and roles are due. */
 const DUE_MS = 500;
 /** Wait before asking about leases that may have ended, so that those that end together are asked for together. */
@@ -41,10 +43,11 @@ export interface UnwatchedOptions {
  */
 export class Unwatched {
   readonly #options: UnwatchedOptions;
+  /** TTLs in seconds of leases that the source has, and the state may lack or have with another TTL. */
   readonly #granted = new Map<bigint, number>();
   /** Leases that have ended, each with a revision by which all its keys are deleted. */
   readonly #ended = new Map<bigint, number>();
-  /** Leases that may have ended: they have lost a key. */
+  /** Leases that may have ended, or may have been granted anew under their IDs. */
   readonly #doubts = new Set<bigint>();
   #asking: Promise<void> | undefined;
   #reading: Promise<void> = Promise.resolve();
@@ -54,6 +57,8 @@ export class Unwatched {
   /** All users and roles that our state has had meanwhile: the writer before us may not have deleted those that went. */
   #everHeld = NEW_AUTH_STATE;
   #mayListLeases = true;
+  /** The place among the state's leases where the next REFRESHED_LEASES begin. */
+  #refreshFrom = 0;
 
   constructor(options: UnwatchedOptions) {
     this.#options = options;
@@ -86,8 +91,8 @@ export class Unwatched {
     this.#knowsAuth = false;
   }
 
-  /** Takes leases that have lost a key, and asks the source whether they have ended. */
-  left(ids: readonly bigint[]): void {
+  /** Asks the source, soon, whether it still has these leases, and with which TTLs. */
+  doubtLeases(ids: readonly bigint[]): void {
     if (ids.length === 0) return;
     for (const id of ids) this.#doubts.add(id);
     this.#asking ??= this.#ask().finally(() => {
@@ -107,14 +112,16 @@ export class Unwatched {
   *#leaseChanges(): Generator<Change> {
     const { state } = this.#options;
     for (const [id, ttl] of this.#granted) {
-      if (state.getLease(id) === undefined) yield { kind: 'lease-grant', id, ttl };
+      const held = state.getLease(id);
+      if (held === undefined) yield { kind: 'lease-grant', id, ttl };
+      else if (held.ttl !== ttl) yield { kind: 'lease-ttl', id, ttl };
     }
     this.#granted.clear();
     for (const [id, revision] of this.#ended) {
       // The lease's keys go first, by events of their own.
       if (state.resolved.index < revision) continue;
       this.#ended.delete(id);
-      // A lease that still has keys was granted anew under the same ID.
+      // A lease that still has keys was granted anew under its ID.
       if (state.getLease(id) !== undefined && isEmpty(state, id))
         yield { kind: 'lease-revoke', id };
     }
@@ -149,13 +156,16 @@ export class Unwatched {
     const { client, state, leases, onNews } = this.#options;
     const there = await this.#listLeases(client);
     const held = [...state.leases()].map(([id]) => id);
+    if (this.#refreshFrom >= held.length) this.#refreshFrom = 0;
+    this.doubtLeases(held.slice(this.#refreshFrom, this.#refreshFrom + REFRESHED_LEASES));
+    this.#refreshFrom += REFRESHED_LEASES;
     if (there === undefined) {
-      this.left(held.filter(id => isEmpty(state, id)));
+      this.doubtLeases(held.filter(id => isEmpty(state, id)));
       return held.length;
     }
-    this.left(held.filter(id => !there.has(id)));
+    this.doubtLeases(held.filter(id => !there.has(id) && isEmpty(state, id)));
     const unheld = [...there].filter(id => state.getLease(id) === undefined);
-    for (const [id, ttl] of await leases.ttls(unheld)) this.#granted.set(id, ttl);
+    for (const [id, ttl] of await leases.ttls(unheld)) this.#note(id, ttl);
     if (this.#granted.size > 0) onNews();
     return there.size;
   }
@@ -174,25 +184,31 @@ export class Unwatched {
   }
 
   async #ask(): Promise<void> {
-    const { state, leases, askRevision, onNews, signal } = this.#options;
+    const { leases, askRevision, onNews, signal } = this.#options;
     try {
       while (this.#doubts.size > 0) {
         await pause(DOUBTS_MS, signal);
-        const doubts = [...this.#doubts].filter(id => isEmpty(state, id));
+        const doubts = [...this.#doubts];
         this.#doubts.clear();
-        const ended = await leases.ended(doubts);
-        if (ended.length === 0) continue;
-        const revision = await askRevision();
-        for (const id of ended) {
-          this.#granted.delete(id);
-          this.#ended.set(id, revision);
+        const answers = await leases.refresh(doubts);
+        const revision = answers.some(([, ttl]) => ttl === 0) ? await askRevision() : 0;
+        for (const [id, ttl] of answers) {
+          this.#note(id, ttl);
+          if (ttl === 0) this.#ended.set(id, revision);
         }
-        onNews();
+        if (this.#granted.size + this.#ended.size > 0) onNews();
       }
     } catch (error) {
       // The next listing of all leases finds these leases again.
       if (!signal.aborted) this.#failed(error);
     }
+  }
+
+  /** Notes the TTL that the source has told of a lease, 0 = none, in place of all that it has told before. */
+  #note(id: bigint, ttl: number): void {
+    this.#ended.delete(id);
+    if (ttl === 0 || ttl === this.#options.state.getLease(id)?.ttl) this.#granted.delete(id);
+    else this.#granted.set(id, ttl);
   }
 
   async #lookAtAuth(): Promise<void> {

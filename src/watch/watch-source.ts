@@ -458,8 +458,8 @@ export class WatchSource implements SourceStream {
   }
 
   #decide({ index, events }: RevisionStep): Applied | Promise<Applied> {
-    const { applied, isAfterGap, leasesLeft } = decide(index, events, this.#options.state);
-    this.#unwatched.left(leasesLeft);
+    const { applied, isAfterGap, leasesInDoubt } = decide(index, events, this.#options.state);
+    this.#unwatched.doubtLeases(leasesInDoubt);
     if (!isAfterGap || index <= this.#comparedAt) return applied;
     this.#lost('events lost');
     // A process that restarts after this step has to know that events are missing before it.

@@ -50,7 +50,8 @@ export function describeChange(change: Change): string {
     case 'compact':
       return `${change.kind} ${change.revision}`;
     case 'lease-grant':
-      return `lease-grant ${hex(change.id)} ttl=${change.ttl}`;
+    case 'lease-ttl':
+      return `${change.kind} ${hex(change.id)} ttl=${change.ttl}`;
     case 'lease-revoke':
       return `lease-revoke ${hex(change.id)}`;
     case 'lease-checkpoint':

@@ -102,6 +102,7 @@ export class MemoryState implements StateReader {
         this.compactRevision = change.revision;
         return;
       case 'lease-grant':
+      case 'lease-ttl':
         this.#leases.set(change.id, { ttl: change.ttl, remainingTtl: 0 });
         return;
       case 'lease-revoke':

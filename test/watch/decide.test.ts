@@ -69,10 +69,17 @@ test('a lease is granted once, before the first key that names it', () => {
   expect(followed.text([{ key: 'a', revision: 2, version: 1, lease: 7 }], [[7n, 60]])).toBe(
     'applied; lease-grant 7 ttl=60; put "a" create=2 mod=2 version=1 lease=7 (0 bytes); revision 2',
   );
-  expect(followed.apply([{ key: 'a', revision: 3, version: 0 }]).leasesLeft).toEqual([7n]);
+  expect(followed.apply([{ key: 'a', revision: 3, version: 0 }]).leasesInDoubt).toEqual([7n]);
   expect(followed.text([{ key: 'b', revision: 4, version: 1, lease: 7 }], [[7n, 60]])).toBe(
     'applied; put "b" create=4 mod=4 version=1 lease=7 (0 bytes); revision 4',
   );
+});
+
+test('a lease that is told with another TTL is in doubt', () => {
+  const followed = new Followed();
+  followed.apply([{ key: 'a', revision: 2, version: 1, lease: 7 }], [[7n, 60]]);
+  const decided = followed.apply([{ key: 'b', revision: 3, version: 1, lease: 7 }], [[7n, 900]]);
+  expect(decided.leasesInDoubt).toEqual([7n]);
 });
 
 test('a lease that had ended when we asked for it binds nothing', () => {
@@ -87,5 +94,5 @@ test('a key that loses its lease without a new value is put without one', () => 
   followed.apply([{ key: 'a', revision: 2, version: 1, lease: 7 }], [[7n, 60]]);
   const decided = followed.apply([{ key: 'a', revision: 3, version: 2, created: 2 }]);
   expect(describeApplied(decided.applied)).toContain('put "a" create=2 mod=3 version=2 (0 bytes)');
-  expect(decided.leasesLeft).toEqual([7n]);
+  expect(decided.leasesInDoubt).toEqual([7n]);
 });

@@ -1,3 +1,4 @@
+import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
@@ -49,6 +50,32 @@ test('check counts revisions as the watch does, and finds a lease that is missin
   await pair.destination.etcdctl(['lease', 'revoke', lease ?? '']);
   const { code, report } = await checkPair(pair);
   expect([code, report.first]).toMatchObject([1, [{ kind: 'lease-missing' }]]);
+});
+
+test('a lease that is granted anew under its ID gets its new TTL, with keys and without', async () => {
+  await using pair = await Pair.start(both);
+  const client = new Etcd3({ hosts: [...pair.source.endpoints] });
+  const grant = (ID: number, TTL: number) => client.leaseClient.leaseGrant({ ID, TTL });
+  const put = () => client.put('key').value('x').lease(1);
+  await Promise.all([grant(1, 700), grant(2, 700)]);
+  await put();
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  // Frozen, it can't see that the leases were gone for a moment.
+  process.kill(pair.syncer.pid, 'SIGSTOP');
+  for (const ID of [1, 2]) {
+    await client.leaseClient.leaseRevoke({ ID });
+    await grant(ID, 7_000);
+  }
+  await put();
+  client.close();
+  process.kill(pair.syncer.pid, 'SIGCONT');
+  for (const id of ['1', '2']) {
+    await expect
+      .poll(() => pair.destination.etcdctl(['lease', 'timetolive', id]), { timeout: 60_000 })
+      .toContain('TTL(7000s)');
+  }
+  expect(await pair.settledDifferences()).toEqual([]);
 });
 
 test('an old backup does not take back what a watch has written', async () => {

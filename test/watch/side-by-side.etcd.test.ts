@@ -84,9 +84,11 @@ test.each(releases)(
     ).catch(() => undefined);
     expect(found).toEqual([]);
     expect((await checkPair(learner)).report.differences).toBe(0);
-    const { report } = await checkPair({ source, destination, syncer: watch });
-    // A watch does not see that a lease was granted anew under its ID, and keeps the old TTL (docs/watch.md).
-    const { 'lease-ttl': regranted = 0 } = report.by_kind;
-    expect(report.differences, JSON.stringify(report.first)).toBe(regranted);
+    // A lease without keys that was granted anew under its ID gets its TTL at one of the next listings.
+    await expect
+      .poll(async () => (await checkPair({ source, destination, syncer: watch })).report.first, {
+        timeout: SETTLE_MS,
+      })
+      .toEqual([]);
   },
 );

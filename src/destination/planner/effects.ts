@@ -76,6 +76,7 @@ function effectOf(
     }
     case 'revision':
     case 'lease-checkpoint':
+    case 'lease-ttl':
     case 'alarms':
     case 'membership':
       return undefined;
