@@ -7,6 +7,7 @@ import type { Logger } from '../ops/logger.ts';
 import type { Metrics } from '../ops/metrics.ts';
 import { pause } from '../ops/pause.ts';
 import { retry } from '../ops/retry.ts';
+import { CatchUp } from '../pipeline/catch-up.ts';
 import { LagClock } from '../pipeline/lag.ts';
 import { countWrites } from '../seat/late-writes.ts';
 import { removeSeat } from '../seat/leave-seat.ts';
@@ -29,7 +30,6 @@ import { readRecord, writeRecord } from './record-file.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { StandbyNode } from './standby-node.ts';
 import {
-  checkNestedRights,
   clusterVersionRequest,
   mayDiffer,
   newClusterVersion,
@@ -68,6 +68,7 @@ export class FedStandby implements LedStandby {
   readonly hashes: HashWatch;
   readonly #options: FedStandbyOptions;
   readonly #lag = new LagClock();
+  readonly #catchUp: CatchUp;
   readonly #end = new AbortController();
   /** Aborted when the standby has removed our last member. */
   readonly #removed = new AbortController();
@@ -78,7 +79,6 @@ export class FedStandby implements LedStandby {
   #isLooking = false;
   #successor: StandbyCluster | undefined;
   #mayDiffer = false;
-  #checksNestedRights = false;
   /** True when our seat has no connection to the source, so nothing can be sent on it. */
   #isCutOff: boolean;
   /** The error that ended the feeding; undefined = we were told to stop. */
@@ -92,6 +92,7 @@ export class FedStandby implements LedStandby {
     this.#isCutOff = options.isAlone;
     const until = AbortSignal.any([signal, this.#end.signal]);
     const fail = (error: SyncerError): void => this.#fail(error);
+    this.#catchUp = new CatchUp(logger, () => undefined);
     this.link = new SourceLink({
       ...options,
       signal: until,
@@ -102,7 +103,11 @@ export class FedStandby implements LedStandby {
         this.#pass();
       },
       onDurable: () => this.#pass(),
-      onLeaderCommit: () => undefined,
+      onLeaderCommit: () => {
+        const { index, isMissing } = this.link.leaderCommit;
+        this.#lag.committed(index, performance.now());
+        this.#catchUp.told(index, isMissing);
+      },
       checkpoint: () => undefined,
       onSnapshot: () => undefined,
       onV2Keys: () => undefined,
@@ -165,7 +170,6 @@ export class FedStandby implements LedStandby {
       },
       forward: config.forwardWrites ? data => this.#propose(data) : undefined,
       requestId: () => requestId(id),
-      checksNestedRights: () => this.#checksNestedRights,
       onCompaction: (index, revision) => this.hashes.compacted(index, revision),
       log: storage.log,
       maxLogBytes: config.logMaxSize,
@@ -242,6 +246,12 @@ export class FedStandby implements LedStandby {
 
   get confirmed(): number {
     return this.node.leader.confirmed;
+  }
+
+  /** True once the standby has what the source had committed at our start, and while the source's entries keep coming. */
+  get isCaughtUp(): boolean {
+    this.#catchUp.confirmed(this.confirmed);
+    return this.#catchUp.isDone;
   }
 
   get endedAt(): number | undefined {
@@ -446,7 +456,6 @@ export class FedStandby implements LedStandby {
       const text = `the source runs ${theirs.join(', ')}, the standby ${running.join(', ')}`;
       this.#options.errors.report(new SyncerError('STANDBY_RELEASE_DIFFERS', text));
     }
-    this.#checksNestedRights = checkNestedRights(running);
     this.#mayDiffer = mayDiffer(theirs, running);
     const isWhole = running.length === real.length;
     const current = versions.body === undefined ? undefined : versionsOf(versions.body).cluster;

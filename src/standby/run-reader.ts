@@ -1,14 +1,12 @@
 import type { SegmentedLog } from '../log/segmented-log.ts';
-import { ROOT } from '../model/auth.ts';
 import { EMPTY_BYTES } from '../model/bytes.ts';
 import { SyncerError } from '../ops/errors.ts';
 import { Reader, WireError } from '../wire/cursor.ts';
-import { decodePayload } from '../wire/internal-raft-request.ts';
 import { decodeCompaction } from '../wire/requests/kv.ts';
 import { type Entry, EntryType } from '../wire/types.ts';
 import type { Run } from './core/places.ts';
 import { publishedBy } from './core/proposal.ts';
-import { readsForUser, rewritten } from './core/rewrite.ts';
+import { rewritten } from './core/rewrite.ts';
 
 /** Bytes read for one append: as many as etcd's own leaders send at once. */
 const BATCH_BYTES = 1024 * 1024;
@@ -19,8 +17,6 @@ export interface RunReaderOptions {
   readonly log: SegmentedLog;
   /** All members of the standby, real ones and ours. */
   readonly memberIds: readonly bigint[];
-  /** Returns true when all real members check rights within nested transactions. */
-  readonly checksNestedRights: () => boolean;
   /** Called when a compaction of the source is read for a member. */
   readonly onCompaction: (index: number, revision: number) => void;
 }
@@ -34,8 +30,7 @@ export class RunReader {
   }
 
   /**
-   * The data of the first entries of a run; undefined = our log no longer has them. Errors: LOG_DAMAGED, STANDBY_ENTRY,
-   * STANDBY_VERSION.
+   * The data of the first entries of a run; undefined = our log no longer has them. Errors: LOG_DAMAGED, STANDBY_ENTRY.
    */
   async read(run: Run): Promise<readonly Uint8Array[] | undefined> {
     if (run.kind === 'own') {
@@ -55,9 +50,7 @@ export class RunReader {
     return entries.map(entry => {
       try {
         this.#lookForCompaction(entry);
-        const data = rewritten(entry);
-        if (data.length > 0) this.#refuseUnchecked(entry);
-        return data;
+        return rewritten(entry);
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
         const text = `entry ${entry.index} of the source: ${error.message}`;
@@ -73,18 +66,6 @@ export class RunReader {
   #isOfMember(data: Uint8Array): boolean {
     const named = publishedBy(data);
     return named === undefined || this.#options.memberIds.includes(named);
-  }
-
-  /**
-   * Refuses a user's transaction with a read on older releases: under the hostile load of the tests, members of 3.5.16
-   * apply some that the source has refused, in spite of the guards. Errors: STANDBY_VERSION.
-   */
-  #refuseUnchecked({ index, data }: Entry): void {
-    if (this.#options.checksNestedRights() || !readsForUser(data)) return;
-    const payload = decodePayload(data, { v2Requests: true });
-    if (payload.kind !== 'v3' || payload.header.username === ROOT) return;
-    const text = `entry ${index} of the source is a user's transaction with a read, which the standby might apply though the source has refused it: upgrade both sides to 3.5.28, 3.6.9 or later`;
-    throw new SyncerError('STANDBY_VERSION', text);
   }
 
   /** InternalRaftRequest: 7 compaction { 1 revision }. Members write the request first. */

@@ -29,7 +29,7 @@ export interface MemberPath {
 
 export interface StandbyNodeOptions
   extends DatabaseSupplyOptions,
-    Pick<RunReaderOptions, 'onCompaction' | 'checksNestedRights'> {
+    Pick<RunReaderOptions, 'onCompaction'> {
   /** Our member that speaks. */
   readonly id: bigint;
   /** Our other members. */

@@ -33,7 +33,7 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
   const lacksMajority = 2 * there.length <= leader.members.length && !fed.hasEnded;
   return {
     ...empty,
-    phase: promotion?.phase ?? (isFed ? 'replicating' : 'catching-up'),
+    phase: promotion?.phase ?? (isFed && fed.isCaughtUp ? 'replicating' : 'catching-up'),
     ...(promotion === undefined ? {} : { promotion: promotion.status }),
     source: {
       cluster_id: fed.seat.clusterId.toString(16),
@@ -52,7 +52,7 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
       confirmed,
     },
     lag: {
-      entries: Math.max(0, committed - confirmed),
+      entries: Math.max(0, Math.max(committed, link.leaderCommit.index) - confirmed),
       bytes: committed > confirmed ? fed.log.bytesAfter(confirmed) : 0,
       seconds: fed.lagSeconds,
     },

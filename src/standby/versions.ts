@@ -41,11 +41,6 @@ export function refuseVersions(source: readonly string[], standby: readonly stri
   throw new SyncerError('STANDBY_VERSION', text);
 }
 
-/** Returns true when all these releases check the rights of what a nested transaction does. */
-export function checkNestedRights(versions: readonly string[]): boolean {
-  return versions.every(version => semanticsOf(version).nestedTxnAuth);
-}
-
 /**
  * Returns true when some requests may end differently at the standby: with auth on, and when the source is out of
  * space.

@@ -45,6 +45,12 @@ async function contentsOf({ dataDir }: EtcdMember) {
   return { contents, rows: rows.length };
 }
 
+/** Asks the metrics, which need no login. */
+async function appliedIndexOf({ clientUrl }: EtcdMember): Promise<number> {
+  const metrics = await (await fetch(`${clientUrl}/metrics`)).text();
+  return Number(/^etcd_server_proposals_applied_total (\S+)$/m.exec(metrics)?.[1]);
+}
+
 /**
  * Hostile requests to the source while everybody is killed in turn, and then the databases of both sides row by row. All requests go to one
  * member of the source, which is never killed: up to 3.6 others may apply what that one has refused.
@@ -140,7 +146,12 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
     last = positions.committed;
     return isStill && positions.confirmed === last && replica?.leading === true;
   });
-  compared += (await syncer.status()).replica?.compared ?? 0;
+  const { replica } = await syncer.status();
+  compared += replica?.compared ?? 0;
+  for (const member of members) {
+    const hasApplied = async () => (await appliedIndexOf(member)) >= (replica?.committed ?? 0);
+    await until(hasApplied, `${member.name} to apply what it has`);
+  }
   await syncer.kill('SIGTERM');
   await asked.stop('SIGTERM');
   const theirs = await contentsOf(asked);

@@ -1,15 +1,13 @@
+import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import { checkNestedRights } from '../../src/standby/versions.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 import { runHostile } from './hostile-run.ts';
 
-/** The load has transactions of users, which are refused with older releases: see the last test. */
-const releases = (await releasesForLongSuites()).filter(
-  ({ line, version }) => line !== '3.4' && checkNestedRights([version]),
-);
+const releases = (await releasesForLongSuites()).filter(({ line }) => line !== '3.4');
+/** A release that does not check rights within nested transactions. */
 const older = (await availableReleases()).filter(({ version }) => version === '3.5.16');
 
 test.each(releases)(
@@ -22,7 +20,7 @@ test.each(releases)(
 );
 
 test.each(older)(
-  '$version: a transaction that was refused for its read stops us, and is not applied',
+  '$version: transactions that were refused for their reads are not applied',
   async programs => {
     await using pair = await ReplicaPair.start({ programs });
     const { source, syncer } = pair;
@@ -41,9 +39,18 @@ test.each(older)(
     }
     const refused = source.etcdctl(['--user=u:p', 'txn'], '\nget secret\nput a 1\n\n\n');
     await expect(refused).rejects.toThrow('permission denied');
-    expect(await syncer.exited()).toBe(3);
-    expect(syncer.output).toContain('STANDBY_VERSION');
-    const metrics = await (await fetch(`${pair.members[0]?.clientUrl}/metrics`)).text();
-    expect(metrics).toContain('etcd_debugging_mvcc_current_revision 1\n');
+    // Without a login: the read is refused, and the rights of the nested write are not checked.
+    const client = new Etcd3({ hosts: [...source.endpoints] });
+    const write = { request_put: { key: Buffer.from('b') } };
+    const success = [
+      { request_range: { key: Buffer.from('secret') } },
+      { request_txn: { success: [write] } },
+    ];
+    await expect(client.kv.txn({ success })).rejects.toThrow('user name is empty');
+    client.close();
+    await source.etcdctl(['--user=root:p', 'put', 'last', '1']);
+    const keys = () => pair.ctl(['--user=root:p', 'get', '', '--from-key', '--keys-only']);
+    await until(async () => (await keys()).includes('last'), 'the last write');
+    expect((await keys()).trim()).toBe('last');
   },
 );

@@ -66,7 +66,6 @@ function newStandby({ next, logEnd, committed }: Snapshots) {
     logger: pino({ enabled: false }),
     forward: undefined,
     requestId: () => 1n,
-    checksNestedRights: () => true,
     onCompaction: () => undefined,
     note: error => void notes.push(error),
     report: error => void notes.push(error),

@@ -7,7 +7,7 @@ import { type Entry, EntryType } from '../../wire/types.ts';
  * The version of the rules below. Members may hold entries as older rules made them: when the versions differ, all
  * begin anew with a database, for one term and index may name one entry only.
  */
-export const RULES = 2;
+export const RULES = 3;
 
 /** InternalRaftRequest: 3 range, 6 txn, 11 lease_checkpoint, 100 header. */
 const FIRST_KV_TAG = 0x1a;
@@ -19,8 +19,9 @@ const USERNAME_TAG = 0x12;
 /** TxnRequest: 1 compare, 2 success, 3 failure. */
 const COMPARE_TAG = 0x0a;
 const BRANCH_TAGS = [0x12, 0x1a];
-/** RequestOp: 1 request_range. */
+/** RequestOp: 1 request_range, 4 request_txn. */
 const READ_TAG = 0x0a;
+const NESTED_TAG = 0x22;
 /** RangeRequest: 1 key, 2 range_end, 4 revision. */
 const KEY_TAG = 0x0a;
 const RANGE_END_TAG = 0x12;
@@ -65,20 +66,17 @@ export function withReadsGuarded(data: Uint8Array): Uint8Array {
   const txn = txnIn(data);
   if (txn === undefined) return data;
   const guards = new Writer(0);
-  if (hasUser(data)) guardRights(txn.bytes, guards);
   for (const branch of BRANCH_TAGS) guardRevisions(txn.bytes, branch, guards);
+  // Without a user, only a nested write gets past a refused read: before 3.5.28 and 3.6.9 nobody checks its rights.
+  // Guards of revisions count as nested, so that a second rewriting adds nothing.
+  const isNested = guards.length > 0 || hasNested(txn.bytes);
+  if (isNested || hasUser(data)) guardRights(txn.bytes, guards);
   if (guards.length === 0) return data;
   return new Writer(data.length + guards.length + 8)
     .raw(data.subarray(0, txn.start))
     .bytesField(TXN_TAG >>> 3, Buffer.concat([txn.bytes, guards.finish()]))
     .raw(data.subarray(txn.end))
     .finish();
-}
-
-/** Returns true for a transaction of a user that has a read at its top level, which may be refused for lack of rights. */
-export function readsForUser(data: Uint8Array): boolean {
-  const txn = hasUser(data) ? txnIn(data) : undefined;
-  return txn !== undefined && BRANCH_TAGS.some(branch => readsOf(txn.bytes, branch).length > 0);
 }
 
 /** Adds a compare that always holds for the keys of each read: it takes the same rights, whichever branch is taken. */
@@ -130,6 +128,12 @@ function txnIn(data: Uint8Array): { bytes: Uint8Array; start: number; end: numbe
 function hasUser(data: Uint8Array): boolean {
   const names = fieldsOf(data, HEADER_TAG).flatMap(header => fieldsOf(header, USERNAME_TAG));
   return names.some(name => name.length > 0);
+}
+
+function hasNested(txn: Uint8Array): boolean {
+  return BRANCH_TAGS.some(branch =>
+    fieldsOf(txn, branch).some(op => fieldsOf(op, NESTED_TAG).length > 0),
+  );
 }
 
 /** Returns the RangeRequests at the top level of a branch. */
