@@ -108,11 +108,12 @@ export class HashWatch {
   compacted(index: number, revision: number): void {
     if (this.#lastCompaction.index >= index) return;
     this.#lastCompaction = { index, revision };
-    // At most two compactions wait: the hash of the newest covers all before it.
-    this.#compactions = [
-      ...this.#compactions.slice(-1),
-      { revision, atMs: performance.now(), waitsMs: AFTER_COMPACTION_MS },
-    ];
+    // At most two compactions wait: the hash of the newest covers all before it. The older one takes the turn of the one
+    // that it replaces, or a source that is compacted every few seconds would never be compared.
+    const [oldest, newer] = this.#compactions;
+    const kept = oldest === undefined ? [] : [{ ...oldest, revision: (newer ?? oldest).revision }];
+    const newest = { revision, atMs: performance.now(), waitsMs: AFTER_COMPACTION_MS };
+    this.#compactions = [...kept, newest];
   }
 
   /** Compares hashes until the signal is aborted. */

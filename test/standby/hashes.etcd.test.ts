@@ -6,6 +6,7 @@ import { BucketName } from '../../src/snapshot/schema.ts';
 import { SnapshotFile } from '../../src/snapshot/snapshot-file.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
+import { until } from '../kit/until.ts';
 
 const programs = await binariesFor('3.5');
 
@@ -49,6 +50,19 @@ test('hashes are compared at each compaction, without a question that makes the 
   await expect(pair.source.etcdctl(['compact', '999999'])).rejects.toThrow('future revision');
   await pair.source.etcdctl(['compact', '4']);
   await pair.syncer.until(({ replica }) => replica?.compared === 1);
+});
+
+test('a source that is compacted several times a second is compared, too', async () => {
+  await using pair = await ReplicaPair.start({ programs });
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  let revision = 1;
+  await until(async () => {
+    await pair.source.etcdctl(['put', 'a', String(revision)]);
+    revision += 1;
+    await pair.source.etcdctl(['compact', String(revision)]);
+    return ((await pair.syncer.status()).replica?.compared ?? 0) > 0;
+  }, 'a comparison');
 });
 
 test('a member that has another value stops us, also at the next start', async () => {

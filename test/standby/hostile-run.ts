@@ -1,4 +1,7 @@
+import { once } from 'node:events';
+import { request } from 'node:http';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdMember } from '../kit/cluster.ts';
@@ -13,6 +16,8 @@ import { plainJson } from '../oracle/regression.ts';
 import { readAll } from '../snapshot/file.ts';
 
 const WORKERS = 8;
+/** Kills between two comparisons of the hashes, for which the load rests. */
+const KILLS_BETWEEN_HASHES = 5;
 const OUR = { name: 'syncer', password: 'a-password-of-the-tests' };
 
 export interface HostileOptions {
@@ -43,6 +48,26 @@ async function contentsOf({ dataDir }: EtcdMember) {
   const { revision, compactRevision, auth, alarms } = meta;
   const contents = plainJson({ revision, compactRevision, auth, alarms, rows, leases });
   return { contents, rows: rows.length };
+}
+
+/** Asks the peer port, which needs no login, for the hash of all keys and their history. */
+async function hashOf({ peerUrl }: EtcdMember): Promise<string> {
+  const body = '{"revision":0}';
+  const asking = request(`${peerUrl}/members/hashkv`, {
+    headers: { 'Content-Length': body.length },
+  });
+  const [answer] = await once(asking.end(body), 'response');
+  const { hash, compact_revision, header } = JSON.parse(await text(answer));
+  return `${hash} at revision ${header.revision}, compacted at ${compact_revision}`;
+}
+
+/** Both are asked again and again: leases run out, and a compaction takes its time. */
+async function untilSameHash(source: EtcdMember, member: EtcdMember): Promise<void> {
+  await until(async () => {
+    const [theirs, ours] = [await hashOf(source), await hashOf(member)];
+    if (theirs === ours) return true;
+    throw new Error(`${ours}, and the source ${theirs}`);
+  }, `${member.name} to have the hash of the source`);
 }
 
 /** Asks the metrics, which need no login. */
@@ -85,8 +110,6 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
   let compared = 0;
 
   const killSyncer = async (): Promise<void> => {
-    const { replica } = await syncer.status();
-    compared += replica?.compared ?? 0;
     await syncer.kill();
     // The load changes the passwords of its own users, the administrator's among them.
     syncer.start([`--source-user=${OUR.name}`]);
@@ -120,6 +143,9 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
       const running = load.run(Math.ceil(operations / (kills + 1)));
       if (part > 0) await ways[(part - 1) % ways.length]?.();
       await running;
+      if (part % KILLS_BETWEEN_HASHES !== 0) continue;
+      for (const member of members) await untilSameHash(asked, member);
+      compared += 1;
     }
     await syncer.until(({ phase, lag }) => phase === 'replicating' && lag.entries === 0);
     if (sourceSize > 1) {
@@ -147,7 +173,6 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
     return isStill && positions.confirmed === last && replica?.leading === true;
   });
   const { replica } = await syncer.status();
-  compared += replica?.compared ?? 0;
   for (const member of members) {
     const hasApplied = async () => (await appliedIndexOf(member)) >= (replica?.committed ?? 0);
     await until(hasApplied, `${member.name} to apply what it has`);
