@@ -4,7 +4,7 @@ import { type Entry, EntryType, type Message } from '../wire/types.ts';
 import { HandOver, removalOf } from './core/hand-over.ts';
 import { Leader, type LeaderEvent, type LeaderReady, type LeaderRecord } from './core/leader.ts';
 import { flawOfChange } from './core/member-change.ts';
-import { judgeProposal } from './core/proposal.ts';
+import { judgeProposal, publishedBy } from './core/proposal.ts';
 import { Refusals } from './core/refusals.ts';
 import { leadershipOf } from './core/terms.ts';
 import { RunReader, type RunReaderOptions } from './run-reader.ts';
@@ -58,6 +58,8 @@ export class StandbyNode {
   readonly #databases: DatabaseSupply;
   readonly #pumping = new Set<bigint>();
   readonly #refusals = new Refusals();
+  /** Requests by which members publish their names, until the log has begun: a member repeats one only after 7 s. */
+  readonly #names = new Map<bigint, Uint8Array>();
   #questions: { readonly member: bigint; readonly context: Uint8Array }[] = [];
   #isAsking = false;
   #isLearningFloor = false;
@@ -229,8 +231,12 @@ export class StandbyNode {
       return;
     }
     this.#take(this.leader.tick(nowMs));
-    const refusals = this.#refusals.take(nowMs);
-    if (refusals.length > 0) this.#take(this.leader.add(refusals));
+    const own = [...this.#refusals.take(nowMs)];
+    if (this.leader.takesEntries) {
+      own.push(...this.#names.values());
+      this.#names.clear();
+    }
+    if (own.length > 0) this.#take(this.leader.add(own));
   }
 
   #send(messages: readonly Message[]): void {
@@ -294,7 +300,9 @@ export class StandbyNode {
       const kind = judgeProposal(entry, from);
       // The bytes are a part of what the stream has read.
       const data = Uint8Array.from(entry.data);
-      if (kind === 'own') own.push(data);
+      const isEarly = kind === 'own' && !this.leader.takesEntries;
+      if (isEarly && publishedBy(data) !== undefined) this.#names.set(from, data);
+      else if (kind === 'own') own.push(data);
       else if (kind === 'write') this.#write({ ...entry, data });
       else if (kind === 'alarm') this.#lacksSpace(from);
       else this.#options.logger.debug({ member: from.toString(16) }, 'refused a proposal');

@@ -1,5 +1,6 @@
 import { open, rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { DatabaseWriter, type Element } from '../../src/snapshot/bbolt/database-writer.ts';
 import { BucketName } from '../../src/snapshot/schema.ts';
@@ -9,6 +10,7 @@ import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
 
 const programs = await binariesFor('3.5');
+const ROOT = { username: 'root', password: 'p' };
 
 /** Writes the database of a stopped member anew, with another letter at the end of its first row. */
 async function damage(dataDir: string): Promise<void> {
@@ -63,6 +65,32 @@ test('a source that is compacted several times a second is compared, too', async
     await pair.source.etcdctl(['compact', String(revision)]);
     return ((await pair.syncer.status()).replica?.compared ?? 0) > 0;
   }, 'a comparison');
+});
+
+test('a member of 3.5 that restarts under an alarm refuses what the source allows, and that is noticed', async () => {
+  await using pair = await ReplicaPair.start({ programs, syncerArgs: ['--check-interval=2s'] });
+  const { source, syncer, members } = pair;
+  syncer.start();
+  await syncer.caughtUp();
+  const client = new Etcd3({ hosts: [...source.endpoints] });
+  await client.put('a').value('1');
+  await client.put('b').value('1');
+  for (const change of ['user add root:p', 'user grant-role root root', 'auth enable']) {
+    await source.etcdctl(change.split(' '));
+  }
+  const root = new Etcd3({ hosts: [...source.endpoints], auth: ROOT });
+  await root.maintenance.alarm({ action: 'Activate', alarm: 'Nospace', memberID: 1 });
+  await syncer.caughtUp();
+  await members[0]?.stop('SIGTERM');
+  members[0]?.start();
+  // Members that saw the alarm being raised no longer ask for a login.
+  await client.delete().key('a');
+  await root.delete().key('b');
+  await root.delete().key('a');
+  client.close();
+  root.close();
+  expect(await syncer.exited()).toBe(3);
+  expect(syncer.output).toContain('STANDBY_DIVERGED');
 });
 
 test('a member that has another value stops us, also at the next start', async () => {

@@ -3,6 +3,7 @@ import { request } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { semanticsOf } from '../../src/apply/semantics.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdMember } from '../kit/cluster.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
@@ -12,6 +13,7 @@ import { differences } from '../oracle/differences.ts';
 import { leaderOf, moveLeader } from '../oracle/disturbances.ts';
 import { Generator } from '../oracle/generate.ts';
 import { OracleLoad } from '../oracle/load.ts';
+import type { Operation } from '../oracle/operations.ts';
 import { plainJson } from '../oracle/regression.ts';
 import { readAll } from '../snapshot/file.ts';
 
@@ -103,7 +105,13 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
   });
   const memberIds = [...listed.matchAll(/"ID" : (\d+)/g)].map(([, id]) => id ?? '');
   const generator = new Generator({ seed, line: programs.line, memberIds });
-  const load = new OracleLoad(generator, [asked.clientUrl], seed, WORKERS);
+  // A member of 3.5 that restarts under an alarm judges requests differently from then on: see hashes.etcd.test.ts.
+  let mayRaiseAlarms = !semanticsOf(programs.version).alarmDropsAuth;
+  const next = (): Operation => {
+    const operation = generator.next();
+    return operation.method === 'Maintenance/Alarm' && !mayRaiseAlarms ? next() : operation;
+  };
+  const load = new OracleLoad({ next }, [asked.clientUrl], seed, WORKERS);
   const admin = new OracleLoad(generator, source.endpoints, seed, 1);
   const dice = new Dice(seed);
   const killed: [number, number, number] = [0, 0, 0];
@@ -142,6 +150,7 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
     for (let part = 0; part <= kills; part += 1) {
       const running = load.run(Math.ceil(operations / (kills + 1)));
       if (part > 0) await ways[(part - 1) % ways.length]?.();
+      mayRaiseAlarms ||= part === kills;
       await running;
       if (part % KILLS_BETWEEN_HASHES !== 0) continue;
       for (const member of members) await untilSameHash(asked, member);

@@ -4,7 +4,9 @@ import { expect, test } from 'vitest';
 import type { SegmentedLog } from '../../src/log/segmented-log.ts';
 import type { SyncerError } from '../../src/ops/errors.ts';
 import { StandbyNode } from '../../src/standby/standby-node.ts';
-import type { Message } from '../../src/wire/types.ts';
+import { encodeMemberAttrSet } from '../../src/wire/member-attributes.ts';
+import { message } from '../../src/wire/raft-message.ts';
+import { EntryType, type Message, MessageType } from '../../src/wire/types.ts';
 import { until } from '../kit/until.ts';
 import { RaftMember } from './raft-member.ts';
 
@@ -80,7 +82,7 @@ function newStandby({ next, logEnd, committed }: Snapshots) {
     node.stop();
     abort.abort();
   };
-  return { saved, sent, failures, notes, [Symbol.dispose]: stop };
+  return { node, saved, sent, failures, notes, [Symbol.dispose]: stop };
 }
 
 test('while our log comes to where a snapshot stands, the source is asked for no other one', async () => {
@@ -100,6 +102,23 @@ test('while our log comes to where a snapshot stands, the source is asked for no
   end = 10_000;
   await until(() => standby.sent.length > 0, 'a database for the member');
   expect(standby.saved).toHaveLength(1);
+});
+
+test('the name that a member publishes before the log has begun is not lost', async () => {
+  let index = 20;
+  using standby = newStandby({
+    next: () => ({ index, revision: 60 }),
+    logEnd: () => 100,
+    committed: () => 100,
+  });
+  const { node } = standby;
+  await until(() => standby.saved.length > 0, 'a snapshot that is too old');
+  const name = { requestId: 1n, memberId: MEMBER.id, name: 's0', clientUrls: [] };
+  const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: encodeMemberAttrSet(name) }];
+  node.received(message({ type: MessageType.Prop, from: MEMBER.id, to: SELF, entries }));
+  index = 100;
+  // The member has three entries of its own, and the database takes the fourth place.
+  await until(() => node.leader.end === 5, 'a place for the name', 10_000);
 });
 
 test('a snapshot that is older than what is committed is not asked for again at once', async () => {

@@ -93,7 +93,7 @@ export const STANDBY_ERRORS = {
   },
   STANDBY_DIVERGED: {
     what: 'A member of the standby does not have what the source has.',
-    why: 'Both were asked for the hash of all keys at one revision, and the hashes differ. Either side may have a damaged database, or it is a fault of ours.',
+    why: 'Both were asked for the hash of all keys at one revision, and the hashes differ. Either side may have a damaged database, a member of etcd 3.5 may have restarted under an alarm, or it is a fault of ours.',
     action:
       'Nothing is sent to the standby any more. Ask the members of the source among themselves first: `etcdctl endpoint hashkv --cluster`. Then remove the file that the message names: all members of the standby begin anew. Please report it.',
     effect: 'stops',

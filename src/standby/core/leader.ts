@@ -153,6 +153,11 @@ export class Leader {
     return this.#isLeading;
   }
 
+  /** True when `add` has an effect: we lead, and the log has begun. */
+  get takesEntries(): boolean {
+    return this.#isLeading && this.#places !== undefined;
+  }
+
   get term(): number {
     return this.#term;
   }
@@ -265,11 +270,9 @@ export class Leader {
     this.#floor ??= index;
   }
 
-  /** Adds entries of our own at the end of the standby's log; without effect when we do not lead. */
+  /** Adds entries of our own at the end of the standby's log; without effect unless `takesEntries`. */
   add(data: readonly Uint8Array[], type: number = EntryType.Normal): LeaderReady {
-    if (this.#isLeading && this.#places !== undefined) {
-      this.#own.push(...data.map(each => ({ type, data: each })));
-    }
+    if (this.takesEntries) this.#own.push(...data.map(each => ({ type, data: each })));
     this.#writeNext();
     return this.#ready();
   }
