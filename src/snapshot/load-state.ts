@@ -16,6 +16,8 @@ import type { Picture, SnapshotFile, SnapshotRow } from './snapshot-file.ts';
  */
 const STEP_ROWS = 8_000;
 const STEP_BYTES = 3 * 1024 * 1024;
+/** What a key's binding to its lease adds to a transaction: bindings are ordered by lease, so each may change a page of its own. */
+const BINDING_BYTES = 4_096;
 /** Size of the one buffer in which all records are encoded in turn: the store copies what it is given. */
 const ROOM_BYTES = 64 * 1024;
 /** Transactions after which the memory that the store's file is mapped into is given back. */
@@ -113,8 +115,8 @@ async function* steps(
   for await (const batch of batches) {
     for (const row of batch) {
       rows.push(row);
-      // A key with a lease stands in two tables.
-      bytes += (row.record?.lease ? 2 : 1) * row.key.length + (row.record?.value.length ?? 0);
+      bytes += row.key.length + (row.record?.value.length ?? 0);
+      if (row.record?.lease) bytes += row.key.length + BINDING_BYTES;
     }
     if (rows.length < STEP_ROWS && bytes < STEP_BYTES) continue;
     yield rows;
