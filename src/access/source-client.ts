@@ -1,6 +1,8 @@
 import { loadLogin, tlsFilesOf } from '../config/load.ts';
 import type { SourceConfig } from '../config/options/source.ts';
+import { askEachEndpoint } from '../etcd/each-endpoint.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';
+import { toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { type OnTlsTrouble, TlsSource } from '../ops/tls.ts';
 
@@ -23,6 +25,25 @@ export async function openSourceClient(
     ...(options.deadlineMs === undefined ? {} : { deadlineMs: options.deadlineMs }),
     side: 'source',
   });
+}
+
+/** Returns true when a member answers at one of --source-endpoints. Errors: those of openSourceClient. */
+export async function isEtcdAnswering(options: {
+  readonly config: SourceConfig;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly logger: Logger;
+}): Promise<boolean> {
+  const { config, environment, logger } = options;
+  if (config.sourceEndpoints.length === 0) return false;
+  using client = await openSourceClient(config, environment, logger);
+  try {
+    await askEachEndpoint(client.endpoints, () => client.memberList());
+    return true;
+  } catch (error) {
+    const { code, message } = toSyncerError(error);
+    logger.info({ code, reason: message }, 'the source does not answer');
+    return false;
+  }
 }
 
 interface SourceClientOptions {

@@ -7,7 +7,7 @@ import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import type { Phase } from '../pipeline/phase.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
-import type { OpenLeftOver } from '../source/source.ts';
+import type { IsAnswering, OpenLeftOver } from '../source/source.ts';
 import type { State } from '../state/state.ts';
 import { CutOver, type CutOverOptions } from './cut-over.ts';
 import { promoteOffline, type WithoutSource } from './promote-offline.ts';
@@ -29,6 +29,7 @@ interface CutOverQueueOptions {
   readonly errors: ErrorLog;
   /** Opens what the source has left in the data directory. */
   readonly openLeftOver: OpenLeftOver;
+  readonly isAnswering: IsAnswering;
   /** The replication that writes at the moment. */
   readonly pipeline: () => Pipeline | undefined;
   /** undefined without --ha. */

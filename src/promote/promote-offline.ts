@@ -1,13 +1,11 @@
-import { openSourceClient } from '../access/source-client.ts';
 import type { Config } from '../config/options.ts';
-import { askEachEndpoint } from '../etcd/each-endpoint.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import type { Fence } from '../etcd/write-gate.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { orAborted } from '../ops/or-aborted.ts';
-import type { OpenLeftOver } from '../source/source.ts';
+import type { IsAnswering, OpenLeftOver } from '../source/source.ts';
 import type { CutOver } from './cut-over.ts';
 import { OfflinePipeline } from './offline-pipeline.ts';
 import type { PromotedCheckpoint } from './promoted-mark.ts';
@@ -26,6 +24,7 @@ interface PromoteOfflineOptions extends WithoutSource {
   readonly logger: Logger;
   readonly errors: ErrorLog;
   readonly openLeftOver: OpenLeftOver;
+  readonly isAnswering: IsAnswering;
   /** This process is `etcd-syncer promote`, not `run`. */
   readonly isPromoteCommand: boolean;
 }
@@ -41,7 +40,7 @@ export async function promoteOffline(
   const { client, signal, isPromoteCommand } = options;
   const { dryRun } = promotion.request;
   const replication = await OfflinePipeline.open(
-    dryRun ? { ...options, isSourceThere: () => isSourceThere(options) } : options,
+    dryRun ? { ...options, isSourceThere: () => options.isAnswering(options) } : options,
     options.openLeftOver,
   );
   const until = AbortSignal.any([signal, replication.failed, promotion.calledOff]);
@@ -79,18 +78,4 @@ function reportOver(
   const at = new Date(promoted.atMs).toISOString();
   const text = `the destination was promoted at ${at}, standing at entry ${index}: nothing is replicated`;
   errors.report(new SyncerError('DEST_PROMOTED', text));
-}
-
-async function isSourceThere(options: PromoteOfflineOptions): Promise<boolean> {
-  const { config, environment, logger } = options;
-  if (config.sourceEndpoints.length === 0) return false;
-  using client = await openSourceClient(config, environment, logger);
-  try {
-    await askEachEndpoint(client.endpoints, () => client.memberList());
-    return true;
-  } catch (error) {
-    const { code, message } = toSyncerError(error);
-    logger.info({ code, reason: message }, 'the source does not answer');
-    return false;
-  }
 }

@@ -278,6 +278,9 @@ export interface LookAtSourceOptions {
   readonly withInbound: boolean;
 }
 
+/** Returns true when a server of the source answers at the configured addresses. Errors: those of passwords and TLS files. */
+export type IsAnswering = (options: Omit<LookAtSourceOptions, 'withInbound'>) => Promise<boolean>;
+
 /**
  * Checks all that following the source depends on, and changes nothing there. Returns the source's identity, if it
  * answers.
@@ -290,6 +293,7 @@ export type LookAtSource = (
 export interface KindOfSource {
   readonly meet: MeetSource;
   readonly lookAt: LookAtSource;
+  readonly isAnswering: IsAnswering;
   readonly openLeftOver: OpenLeftOver;
   /** Fills in the parts of the configuration that have to be asked of the source. undefined = there are none. */
   readonly complete?: (

@@ -133,6 +133,7 @@ export class MirrorMode {
       logger,
       errors: this.#errors,
       openLeftOver: kindOf(config).openLeftOver,
+      isAnswering: kindOf(config).isAnswering,
       pipeline: () => this.#pipeline,
       ha: () => this.#replica?.status,
     });

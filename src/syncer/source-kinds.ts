@@ -1,3 +1,4 @@
+import { isEtcdAnswering } from '../access/source-client.ts';
 import type { Config } from '../config/options.ts';
 import { lookAtRaft } from '../preflight/raft/look-at-raft.ts';
 import { lookAtWatch, lookAtWatchInstead } from '../preflight/watch/look-at-watch.ts';
@@ -8,7 +9,7 @@ import { openLeftOver as openLeftOverOfWatch } from '../watch/left-over.ts';
 import { meetByClientUrls, openWatch, wasWatched, watchesSameKeys } from '../watch/open-watch.ts';
 import { withOwnPrefixes } from '../watch/own-prefixes.ts';
 import { openLeftOver } from '../zookeeper/left-over.ts';
-import { lookAtEnsemble } from '../zookeeper/look-at-ensemble.ts';
+import { isEnsembleAnswering, lookAtEnsemble } from '../zookeeper/look-at-ensemble.ts';
 import { nameEnsemble, openZooKeeper } from '../zookeeper/open-zookeeper.ts';
 
 /** The implementation of each kind of source, by its name in `--source`. */
@@ -25,12 +26,14 @@ const SOURCES: Readonly<Record<Config['source'], KindOfSource>> = {
       if (hasChoice && !signal.aborted) yield await lookAtWatchInstead(options);
       return found;
     },
+    isAnswering: isEtcdAnswering,
     openLeftOver: RaftLeftOver.open,
     canGoOn: async ({ dataDir }) => !(await wasWatched(dataDir)),
   },
   watch: {
     meet: meetByClientUrls,
     lookAt: lookAtWatch,
+    isAnswering: isEtcdAnswering,
     openLeftOver: openLeftOverOfWatch,
     complete: withOwnPrefixes,
     canGoOn: watchesSameKeys,
@@ -39,6 +42,7 @@ const SOURCES: Readonly<Record<Config['source'], KindOfSource>> = {
   zookeeper: {
     meet: nameEnsemble,
     lookAt: lookAtEnsemble,
+    isAnswering: isEnsembleAnswering,
     openLeftOver,
     open: openZooKeeper,
   },

@@ -3,7 +3,7 @@ import type { SourceIdentity } from '../destination/refuse-source.ts';
 import { toSyncerError } from '../ops/errors.ts';
 import { type Finding, failed, look, ok } from '../ops/finding.ts';
 import { TlsSource } from '../ops/tls.ts';
-import type { LookAtSourceOptions } from '../source/source.ts';
+import type { IsAnswering, LookAtSourceOptions } from '../source/source.ts';
 import { ZooKeeperClient, type ZooKeeperClientOptions } from './client.ts';
 import { type Address, Connection } from './connection.ts';
 import { addressesOf, nameEnsemble } from './open-zookeeper.ts';
@@ -30,6 +30,16 @@ export async function* lookAtEnsemble({
   }
   return await nameEnsemble(config, environment, logger);
 }
+
+/** An ensemble counts as answering when it could be followed: it has a leader, or lets a client read. */
+export const isEnsembleAnswering: IsAnswering = async options => {
+  for await (const { state, code, text } of lookAtEnsemble({ ...options, withInbound: false })) {
+    if (state !== 'error') continue;
+    options.logger.info({ code, reason: text }, 'the source does not answer');
+    return false;
+  }
+  return true;
+};
 
 /** Checks that a client may watch and read the roots. Errors: those of ZooKeeperClient. */
 async function lookAsClient(access: ZooKeeperClientOptions, { roots }: Scope): Promise<Finding> {

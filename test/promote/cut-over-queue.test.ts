@@ -38,6 +38,7 @@ function promotionsOf(
     logger: log,
     errors,
     openLeftOver: RaftLeftOver.open,
+    isAnswering: async () => false,
     pipeline: () => replication as Pipeline | undefined,
     ha: () => undefined,
   });

@@ -55,8 +55,15 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a cut-over from
     syncer.start();
     await syncer.caughtUp();
     const lasting = [...(await pair.keys())].filter(([, { lease }]) => lease === '0');
-    await ensemble.servers[0]?.stop();
     await syncer.kill();
+    const isAnswering = async (): Promise<boolean> => {
+      await using dryRun = promote(pair, '--dry-run', '--json');
+      await dryRun.exited();
+      return JSON.parse(dryRun.stdout).source_answers;
+    };
+    expect(await isAnswering()).toBe(true);
+    await ensemble.servers[0]?.stop();
+    expect(await isAnswering()).toBe(false);
     await using refused = promote(pair);
     expect(await refused.exited()).toBe(3);
     expect(refused.stderr).toContain('--accept-loss');
