@@ -12,13 +12,12 @@ import { writeDeleteOp, writeVersionCompare } from '../wire/txn-encode.ts';
 import { encodeCheckpoint, readCheckpoint } from './checkpoint.ts';
 import {
   checkpointFor,
-  checkpointGone,
   judgeCheckpoint,
-  judgeHistory,
   type LocalPosition,
   refusePromoted,
   toCompare,
 } from './judge-checkpoint.ts';
+import { countLanded } from './judge-landed.ts';
 import type { DestinationParts } from './parts.ts';
 import { encodeTxn } from './planner/encode.ts';
 import type { KeyOp, TxnOp } from './planner/key-op.ts';
@@ -418,33 +417,21 @@ export class GuardedCommits {
 
   /**
    * Returns true when our transaction is at the destination though its answer was lost; those that were sent after it
-   * may be there, too. Errors: DEST_FENCED; DEST_CHECKPOINT_OLDER and DEST_CHECKPOINT_LOST when the destination was put
-   * back; those of judgeHistory.
+   * may be there, too. Errors: those of countLanded and the client.
    */
   async #landed(checkpoint: Checkpoint): Promise<boolean> {
     const { client, checkpointKey, writerName } = this.#options;
     const found = await readCheckpoint(client, checkpointKey);
-    const isOurs = found.checkpoint?.writer === writerName;
-    // A lower version from another writer means that the destination was seeded anew, not put back.
-    if (found.version < this.#version && (isOurs || found.checkpoint === undefined)) {
-      throw checkpointGone(found.checkpoint, this.#checkpoint?.index ?? 0);
-    }
-    if (isOurs && found.version === this.#version) return false;
-    if (!isOurs && found.checkpoint !== undefined) {
-      const { history = 0, diverged } = this.#scope;
-      judgeHistory(found.checkpoint, { history, isGone: diverged !== undefined });
-    }
-    const steps = found.version - this.#version;
     const isFirst = this.#ahead[0]?.checkpoint === checkpoint;
-    const last =
-      steps === 1 ? checkpoint : isFirst ? this.#ahead[steps - 1]?.checkpoint : undefined;
-    if (!isOurs || !isSame(found.checkpoint, last)) {
-      const { writer = '', index = 0 } = found.checkpoint ?? {};
-      const isOlder = steps < 0 && index < (this.#checkpoint?.index ?? 0);
-      const text = 'another writer has moved the checkpoint';
-      const orPutBack = ', or the destination was put back to an older state: start again to see';
-      throw new SyncerError('DEST_FENCED', isOlder ? text + orPutBack : text, { writer, index });
-    }
+    const { history = 0, diverged } = this.#scope;
+    const steps = countLanded(found, {
+      writerName,
+      version: this.#version,
+      index: this.#checkpoint?.index ?? 0,
+      sent: isFirst ? this.#ahead.map(ahead => ahead.checkpoint) : [checkpoint],
+      lineage: { history, isGone: diverged !== undefined },
+    });
+    if (steps === 0) return false;
     // The revision that was read is that of the last transaction. Those of earlier ones are unknown.
     this.#committed(checkpoint, steps === 1 ? found.revision : 0);
     return true;
@@ -469,18 +456,6 @@ export class GuardedCommits {
     const guard = { checkpointKey, guardVersion, guardValue, fence: fence?.() };
     return encodeTxn({ ...guard, checkpoint, ops }, limits);
   }
-}
-
-/** Returns true when the checkpoint that was found is the one that we wrote. */
-function isSame(found: Checkpoint | undefined, written: Checkpoint | undefined): boolean {
-  return (
-    found !== undefined &&
-    written !== undefined &&
-    found.index === written.index &&
-    found.partsDone === written.partsDone &&
-    found.seeding?.reached === written.seeding?.reached &&
-    found.promoted?.atMs === written.promoted?.atMs
-  );
 }
 
 /** DEST_TOO_LARGE when a single put is over the destination's limit: a smaller batch would not help. */

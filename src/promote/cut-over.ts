@@ -5,7 +5,6 @@ import { renamedAuth } from '../destination/planner/renamed-auth.ts';
 import type { Checkpoint } from '../destination/types.ts';
 import { askEachEndpoint } from '../etcd/each-endpoint.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
-import { revokeLease } from '../etcd/leases.ts';
 import type { AuthState } from '../model/changes.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
@@ -21,7 +20,7 @@ import { CutOverRevisions } from './cut-over-revisions.ts';
 import { type PromotedCheckpoint, PromotedMark } from './promoted-mark.ts';
 import { Outlook } from './promotion-outlook.ts';
 import { highestRevision, isWorkDone, revisionTarget, unapplied } from './revisions.ts';
-import { keepThroughGrace, settleLeases } from './settle-leases.ts';
+import { settlePromoted } from './settle-promoted.ts';
 import {
   ASKED_BUMP_LIMIT_SECONDS,
   type PromotionRequest,
@@ -32,7 +31,7 @@ import {
   type StepProgress,
   stepProgress,
 } from './types.ts';
-import { grantedMs, grantWitness } from './witness.ts';
+import { grantWitness } from './witness.ts';
 
 /*
  * Room `promote`: the cut-over, from the question whether it can be done to the last lease. Read this file, then
@@ -252,60 +251,23 @@ export class CutOver {
     if (promoted?.openMs === undefined) throw new SyncerError('INTERNAL', 'clients are not in yet');
     if (!promoted.areLeasesSettled) {
       this.#enter('settling leases');
-      const openMs = this.#openedMs ?? (await this.#openedBefore(promoted.witness, client, signal));
-      if (openMs === undefined) {
-        this.#options.logger.warn(
-          'nothing tells when clients were let in: leases without an owner run out by themselves',
-        );
-      }
-      const settling = settleLeases({
+      this.#mark = await settlePromoted({
         client,
-        leases: openMs === undefined ? [] : [...state.confirmedReader.leases()],
+        promoted,
+        mark: new PromotedMark(client, config.checkpointPrefix, clusterId),
+        openedMs: this.#openedMs,
+        leases: () => [...state.confirmedReader.leases()],
         own: this.#ownLeases,
         floorSeconds: config.leaseTtlFloor,
-        graceSeconds: promoted.leaseGrace,
-        openMs: openMs ?? 0,
-        now: () => performance.now(),
         retry: (what, attempt) => this.#retry(what, attempt, signal),
-        signal,
-        onProgress: current => {
-          this.#leases = current;
+        onProgress: counts => {
+          this.#leases = counts;
         },
-      });
-      const { logger } = this.#options;
-      const [counts] = await Promise.all([
-        settling,
-        keepThroughGrace(this.#ownLeases, promoted.leaseGrace, client, logger, signal),
-      ]);
-      this.#leases = counts;
-      this.#options.logger.info({ ...counts }, 'settled the leases');
-      const mark = new PromotedMark(client, config.checkpointPrefix, clusterId);
-      this.#mark = await this.#retry(
-        'note that leases are settled',
-        () => mark.change({ areLeasesSettled: true, witness: undefined }),
+        logger: this.#options.logger,
         signal,
-      );
-      const { witness } = promoted;
-      if (witness !== undefined) {
-        await this.#retry('revoke a lease', () => revokeLease(client, witness), signal);
-      }
+      });
     }
     this.#enter('done');
-  }
-
-  /**
-   * Finds out from the witness lease when another process, perhaps on another host, let clients in. The wall clock is not
-   * used: it could make live leases seem abandoned.
-   */
-  async #openedBefore(
-    witness: bigint | undefined,
-    client: EtcdClient,
-    signal: AbortSignal,
-  ): Promise<number | undefined> {
-    if (witness === undefined) return undefined;
-    const now = (): number => performance.now();
-    const attempt = () => grantedMs(client, witness, now, signal);
-    return await this.#retry('ask when clients were let in', attempt, signal);
   }
 
   /**

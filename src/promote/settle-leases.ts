@@ -17,7 +17,7 @@ const WAIT_MS = 500;
 const SLACK_MS = 1_000;
 const ATTEMPTS = 5;
 
-interface SettleOptions {
+export interface SettleOptions {
   readonly client: Pick<EtcdClient, 'leaseTimeToLive' | 'leaseRevoke'>;
   /** All leases of the source: ID and TTL. */
   readonly leases: Iterable<readonly [bigint, { readonly ttl: number }]>;

@@ -2,7 +2,7 @@ import type { Config } from '../config/options.ts';
 import type { Storage } from '../data/storage.ts';
 import type { SegmentedLog } from '../log/segmented-log.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
-import { SyncerError, toSyncerError } from '../ops/errors.ts';
+import { SyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import type { Metrics } from '../ops/metrics.ts';
 import { pause } from '../ops/pause.ts';
@@ -11,7 +11,6 @@ import { CatchUp } from '../pipeline/catch-up.ts';
 import { LagClock } from '../pipeline/lag.ts';
 import { countWrites } from '../seat/late-writes.ts';
 import { removeSeat } from '../seat/leave-seat.ts';
-import { versionsOf } from '../seat/member-answers.ts';
 import { requestId } from '../seat/request-id.ts';
 import type { Seat } from '../seat/seat.ts';
 import type { SourceAccess } from '../seat/source-access.ts';
@@ -27,15 +26,10 @@ import { MembersWatch } from './members-watch.ts';
 import { StandbyLink } from './peer/standby-link.ts';
 import { revisionsToSkip, skipRevisions } from './raise-revision.ts';
 import { readRecord, writeRecord } from './record-file.ts';
+import { ReleaseWatch } from './release-watch.ts';
 import { Seeder } from './seeding/seeder.ts';
 import { StandbyNode } from './standby-node.ts';
-import {
-  clusterVersionRequest,
-  mayDiffer,
-  newClusterVersion,
-  oldestLine,
-  refuseVersions,
-} from './versions.ts';
+import { clusterVersionRequest } from './versions.ts';
 
 /** Interval of comparing the releases of both sides: members may be replaced by others of another minor release. */
 const VERSIONS_MS = 5_000;
@@ -75,10 +69,10 @@ export class FedStandby implements LedStandby {
   /** HTTP client for the peer ports of both clusters. */
   readonly #http: PeerHttp;
   readonly #members: MembersWatch;
+  readonly #releases: ReleaseWatch;
   #lookedMs = performance.now();
   #isLooking = false;
   #successor: StandbyCluster | undefined;
-  #mayDiffer = false;
   /** True when our seat has no connection to the source, so nothing can be sent on it. */
   #isCutOff: boolean;
   /** The error that ended the feeding; undefined = we were told to stop. */
@@ -157,6 +151,14 @@ export class FedStandby implements LedStandby {
       logger,
     });
     const [{ id, peerUrls }, ...others] = cluster.own;
+    this.#releases = new ReleaseWatch({
+      source: () => this.link.versions,
+      standby: this.standby.versions,
+      members: cluster.real,
+      raiseTo: version => this.node.add(clusterVersionRequest(version, requestId(id))),
+      report: error => errors.report(error),
+      onFailed: fail,
+    });
     const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
     const of = { source: seat.clusterId, standby: cluster.clusterId, seat: seat.memberId };
     this.node = new StandbyNode({
@@ -183,7 +185,7 @@ export class FedStandby implements LedStandby {
         members: listOf(cluster, seat.clusterId),
         from: id,
         headers: () => peerHeaders(identity, this.#version),
-        clusterVersion: () => `${oldestLine(this.#running)}.0`,
+        clusterVersion: () => this.#releases.clusterVersion,
         logger,
         signal: until,
       }),
@@ -385,13 +387,13 @@ export class FedStandby implements LedStandby {
   async run(): Promise<void> {
     const { signal, logger, isAlone } = this.#options;
     let comparing: Promise<void> | undefined;
-    const watching = setInterval(() => this.#compareVersions(), VERSIONS_MS);
+    const watching = setInterval(() => this.#releases.compare(), VERSIONS_MS);
     const looking = setInterval(() => void this.#lookAtMembers(), CHANGED_MS);
     try {
       const what = 'learn what the standby runs';
       await retry(() => this.standby.start(), { logger, signal, what });
       if (!isAlone) await this.link.start(signal);
-      this.#compareVersions();
+      this.#releases.compare();
       this.#pass();
       if (!signal.aborted && this.#failure === undefined) this.node.start();
       comparing = this.hashes.run();
@@ -413,14 +415,6 @@ export class FedStandby implements LedStandby {
     return this.cluster.own[0].id;
   }
 
-  /** The releases that the members of the standby run, as far as they have told. */
-  get #running(): readonly string[] {
-    const { versions } = this.standby;
-    return this.cluster.real
-      .map(({ id }) => versions.versionOf(id))
-      .filter(version => version !== undefined);
-  }
-
   get #version(): string {
     return this.standby.versions.serverVersion ?? '3.5.0';
   }
@@ -439,28 +433,6 @@ export class FedStandby implements LedStandby {
    */
   #pass(): void {
     this.node.committed(Math.min(this.link.node.commit, this.log.durableIndex));
-  }
-
-  #compareVersions(): void {
-    const { versions } = this.standby;
-    const { real } = this.#options.cluster;
-    const running = this.#running;
-    const theirs = this.link.versions;
-    try {
-      refuseVersions(theirs, running);
-    } catch (error) {
-      this.#fail(toSyncerError(error));
-      return;
-    }
-    if (!this.#mayDiffer && mayDiffer(theirs, running)) {
-      const text = `the source runs ${theirs.join(', ')}, the standby ${running.join(', ')}`;
-      this.#options.errors.report(new SyncerError('STANDBY_RELEASE_DIFFERS', text));
-    }
-    this.#mayDiffer = mayDiffer(theirs, running);
-    const isWhole = running.length === real.length;
-    const current = versions.body === undefined ? undefined : versionsOf(versions.body).cluster;
-    const next = isWhole && current ? newClusterVersion(current, running) : undefined;
-    if (next !== undefined) this.node.add(clusterVersionRequest(next, requestId(this.#speaker)));
   }
 
   async #lookAtMembers(): Promise<void> {
