@@ -152,7 +152,7 @@ function showVerdict({ state, text, detail, since, code, action }) {
   byId('phase').dataset.state = state;
   put('verdict-text', text);
   const began = since === undefined ? '' : `Since ${timeOf(Date.parse(since))}.`;
-  say('verdict-detail', [detail, began, code ?? ''].filter(words => words !== '').join(' '));
+  say('verdict-detail', [began, detail, code ?? ''].filter(words => words !== '').join(' '));
   say('verdict-action', action === undefined ? '' : `What to do: ${action}`);
   document.title = `${state === 'good' ? '' : '! '}${text} · etcd-syncer`;
 }

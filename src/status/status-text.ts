@@ -29,8 +29,8 @@ function describeVerdict(verdict: Status['verdict'], { columns, isColoured }: Pa
   const { state, text, detail, since, code, action } = verdict;
   const head = `${MARKS[state]} ${text}`;
   const facts = [
-    detail,
     ...(since === undefined ? [] : [`Since ${since}.`]),
+    detail,
     ...(code === undefined ? [] : [`${code}.`]),
   ];
   return [

@@ -24,7 +24,7 @@ interface Judgement extends Omit<Verdict, 'since' | 'code'> {
 
 /** Without endpoints etcdctl would ask the cluster next to which it is run: mostly the standby. */
 const CUT_OVER =
-  'Look at the source: `etcdctl --endpoints=SOURCE endpoint status --cluster`. Is it dead for good? `etcd-syncer promote --accept-loss --dry-run` says whether the destination can take over.';
+  '`etcdctl --endpoints=SOURCE endpoint status --cluster` shows how the source is. Is it dead for good? `etcd-syncer promote --accept-loss --dry-run` says whether the destination can take over.';
 
 /** Says what is wrong in one sentence, since when, and what to do. Call `verdictOf` about once a second. */
 export class VerdictWatch {

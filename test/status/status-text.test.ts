@@ -36,8 +36,8 @@ describe('status for people', () => {
     const text = formatStatus({ ...BUSY, verdict }, { columns: 60 });
     expect(text.split('\n').slice(0, 6)).toEqual([
       '✗ The destination takes no writes',
-      '  Every entry known committed is confirmed. Since',
-      '  2026-01-01T00:00:00.000Z. DEST_NOSPACE.',
+      '  Since 2026-01-01T00:00:00.000Z. Every entry known',
+      '  committed is confirmed. DEST_NOSPACE.',
       '  What to do: Compact, defragment, then disarm the alarm.',
       '',
       expect.stringMatching(/^phase +replicating/),
