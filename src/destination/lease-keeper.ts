@@ -62,6 +62,8 @@ export class LeaseKeeper {
   readonly #unclaimed = new Set<bigint>();
   /** Adopted leases that no answer has shown to be renewed yet. */
   readonly #unseen = new Set<bigint>();
+  /** Adopted leases that have turned out shorter than at the source, though as long as the floor, as ours are. */
+  readonly #short = new Set<bigint>();
   /** Leases that `renew` waits for. */
   #awaited = new Set<bigint>();
   #timer: NodeJS.Timeout | undefined;
@@ -146,6 +148,17 @@ export class LeaseKeeper {
   /** True for a lease that was taken over from an earlier process, and not renewed by us so far. */
   isUnseen(id: bigint): boolean {
     return this.#unseen.has(id);
+  }
+
+  get hasShort(): boolean {
+    return this.#short.size > 0;
+  }
+
+  /** Returns, once, the leases that an earlier process has granted with a shorter TTL than the source now has. */
+  takeShort(): readonly bigint[] {
+    const ids = [...this.#short];
+    this.#short.clear();
+    return ids;
   }
 
   /** The TTL in seconds that a lease has at the destination. It may be below the floor, if the floor was raised since. */
@@ -267,6 +280,7 @@ export class LeaseKeeper {
     this.#ttls.delete(id);
     this.#awaited.delete(id);
     this.#unseen.delete(id);
+    this.#short.delete(id);
     if (this.#ttls.size === 0) this.#shortestTtl = Number.POSITIVE_INFINITY;
     this.#wheel.remove(id);
   }
@@ -350,7 +364,9 @@ export class LeaseKeeper {
   #renewed(id: bigint, ttl: number): void {
     this.#awaited.delete(id);
     this.#unseen.delete(id);
-    if (ttl === this.#ttls.get(id)) return;
+    const expected = this.#ttls.get(id) ?? 0;
+    if (ttl === expected) return;
+    if (ttl < expected && ttl >= this.#floorSeconds) this.#short.add(id);
     this.#note(id, ttl);
     this.#wheel.schedule(id, nowMs() + intervalMs(ttl));
   }

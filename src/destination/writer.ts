@@ -239,15 +239,19 @@ export class DestinationWriter {
   }
 
   /**
-   * Makes those leases anew that are shorter at the destination than their new TTLs (in seconds) ask, once all that was
-   * submitted is confirmed. Errors: those of Repair; the abort's reason when the writer is stopped.
+   * Makes leases anew that are too short at the destination, once all that was submitted is confirmed: of those that have
+   * new TTLs (in seconds), and those that an earlier process has left so. Errors: those of Repair; the abort's reason when
+   * the writer is stopped.
    */
   async lengthenLeases(ttls: readonly { id: bigint; ttl: number }[]): Promise<void> {
     const { leases } = this.#options;
-    if (!(await this.drain(Number.POSITIVE_INFINITY))) return;
+    if (ttls.length === 0 && !leases.hasShort) return;
+    const isIdle = await this.drain(Number.POSITIVE_INFINITY);
+    const found = leases.takeShort();
+    if (!isIdle || !this.consistent || this.checkpoint?.promoted !== undefined) return;
     const short = ttls.filter(({ id, ttl }) => !leases.isLongEnough(leases.ttlOf(id, ttl), ttl));
-    if (short.length === 0 || !this.consistent || this.checkpoint?.promoted !== undefined) return;
-    const request = { keys: [], leases: short.map(({ id }) => id), users: [], roles: [] };
+    const ids = [...new Set([...found, ...short.map(({ id }) => id)])];
+    const request = { keys: [], leases: ids, users: [], roles: [] };
     await this.#exclusively('next', () => this.#repairNow(request));
   }
 

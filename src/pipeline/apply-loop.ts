@@ -222,9 +222,18 @@ export class ApplyLoop {
   }
 
   async #takeBeside(): Promise<void> {
-    const { steps, state, writer } = this.#options;
-    const beside = steps.beside?.();
-    if (beside === undefined) return;
+    const { steps, writer } = this.#options;
+    if (steps.beside === undefined) return;
+    const beside = steps.beside();
+    if (beside !== undefined) await this.#submitBeside(beside);
+    // Such changes are not told again after a crash, so a lease may also be too short from before our start.
+    await writer.lengthenLeases(
+      beside?.changes.filter(change => change.kind === 'lease-ttl') ?? [],
+    );
+  }
+
+  async #submitBeside(beside: Applied): Promise<void> {
+    const { state, writer } = this.#options;
     // The state must not have an auth change before the destination, since only leases are compared at a start. So drain
     // first: a batch at the same position that was confirmed later would confirm this change too.
     if (beside.changes.some(({ kind }) => kind === 'auth')) {
@@ -232,8 +241,6 @@ export class ApplyLoop {
     }
     if (this.#abort.signal.aborted) return;
     this.#take({ ...state.resolved, type: 0, data: EMPTY_BYTES }, beside);
-    const ttls = beside.changes.filter(change => change.kind === 'lease-ttl');
-    if (ttls.length > 0) await writer.lengthenLeases(ttls);
   }
 
   async #overlayRoom(): Promise<void> {

@@ -43,7 +43,7 @@ test('check counts revisions as the watch does, and finds a lease that is missin
   await using pair = await Pair.start(both);
   await pair.source.etcdctl(['put', 'key', 'x']);
   const lease = /lease (\w+) granted/.exec(
-    await pair.source.etcdctl(['lease', 'grant', '900']),
+    await pair.source.etcdctl(['lease', 'grant', '900000']),
   )?.[1];
   pair.syncer.start();
   await pair.syncer.caughtUp();
@@ -75,6 +75,28 @@ test('a lease that is granted anew under its ID gets its new TTL, with keys and 
       .poll(() => pair.destination.etcdctl(['lease', 'timetolive', id]), { timeout: 60_000 })
       .toContain('TTL(7000s)');
   }
+  expect(await pair.settledDifferences()).toEqual([]);
+});
+
+test('a lease that a killed process has left too short is made anew', async () => {
+  await using pair = await Pair.start(both);
+  const { source, destination, syncer } = pair;
+  syncer.start();
+  await syncer.caughtUp();
+  await syncer.kill('SIGKILL');
+  for (const [{ endpoints }, TTL] of [
+    [destination, 700],
+    [source, 7_000],
+  ] as const) {
+    const client = new Etcd3({ hosts: [...endpoints] });
+    await client.leaseClient.leaseGrant({ ID: 1, TTL });
+    client.close();
+  }
+  await source.etcdctl(['put', 'key', 'x', '--lease=1']);
+  syncer.start();
+  await expect
+    .poll(() => destination.etcdctl(['lease', 'timetolive', '1']), { timeout: 60_000 })
+    .toContain('TTL(7000s)');
   expect(await pair.settledDifferences()).toEqual([]);
 });
 
