@@ -42,7 +42,8 @@ const DONE = {
   leases_revoked: 2,
   kept: 0,
 };
-const TIMEOUT_MS = 400_000;
+/** Its 23 checks take 300 s beside the other files of `npm run test:all` on two cores. */
+const TIMEOUT_MS = 900_000;
 /** Runs without a difference before any is planted; `npm run drills -- --only check` makes as many. */
 const runs = pairs.map(releases => ({ ...releases, runs: 20 }));
 
