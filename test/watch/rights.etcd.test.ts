@@ -135,7 +135,10 @@ test.each(releases.filter(({ line }) => line !== '3.4'))(
       200_000,
     );
     expect(await canLogIn(there, 'reader', READER_PASSWORD)).toBe(false);
-    expect(await readUsers(there, ['syncer'])).toEqual(await readUsers(here));
+    // The role was changed after the password, and may come with a later look at the source.
+    await expect
+      .poll(() => readUsers(there, ['syncer']), { timeout: 200_000 })
+      .toEqual(await readUsers(here));
     there.close();
     here.close();
   },
