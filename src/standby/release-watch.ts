@@ -42,11 +42,12 @@ export class ReleaseWatch {
       onFailed(toSyncerError(error));
       return;
     }
-    if (!this.#mayDiffer && mayDiffer(theirs, running)) {
+    const wasTold = this.#mayDiffer;
+    this.#mayDiffer = mayDiffer(theirs, running);
+    if (this.#mayDiffer && !wasTold) {
       const text = `the source runs ${theirs.join(', ')}, the standby ${running.join(', ')}`;
       report(new SyncerError('STANDBY_RELEASE_DIFFERS', text));
     }
-    this.#mayDiffer = mayDiffer(theirs, running);
     if (running.length < members.length || standby.body === undefined) return;
     const current = versionsOf(standby.body).cluster;
     const next = current ? newClusterVersion(current, running) : undefined;

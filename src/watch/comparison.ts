@@ -20,7 +20,9 @@ const LOOK_MS = 500;
 
 export interface ComparisonOptions {
   readonly client: EtcdClient;
+  /** The watched ranges, ascending, none within another. */
   readonly ranges: readonly KeyRange[];
+  /** A key that our user may read, whether it exists or not. */
   readonly readable: ByteString;
   readonly log: StepLog;
   readonly state: State;

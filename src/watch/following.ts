@@ -1,42 +1,21 @@
-import type { FormerState } from '../data/former-state.ts';
-import type { EtcdClient } from '../etcd/etcd-client.ts';
-import type { ByteString } from '../model/bytes.ts';
-import type { KeyRange } from '../model/ranges.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
-import type { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import type { PictureProgress, SourceContext } from '../source/source.ts';
-import type { State } from '../state/state.ts';
-import { Comparison } from './comparison.ts';
+import { Comparison, type ComparisonOptions } from './comparison.ts';
 import { DatabaseCopy, isEverything, type SaveDatabase } from './database-copy.ts';
-import type { LeaseBook } from './lease-book.ts';
 import type { RevisionPart } from './messages.ts';
 import type { MadePicture } from './picture.ts';
 import type { Questions } from './questions.ts';
-import type { StepLog } from './step-log.ts';
 import { WatchFeed } from './watch-feed.ts';
 import type { Reason, Worth } from './worth.ts';
 
 const POLL_MS = 50;
 
-export interface FollowingOptions {
-  readonly client: EtcdClient;
-  /** The watched ranges, ascending, none within another. */
-  readonly ranges: readonly KeyRange[];
-  readonly log: StepLog;
+export interface FollowingOptions extends Omit<ComparisonOptions, 'reached' | 'onDifferent'> {
   readonly worth: Worth;
-  readonly state: State;
-  readonly snapshots: PendingSnapshots;
-  readonly former: FormerState;
   readonly saveDatabase: SaveDatabase;
-  /** A key that our user may read, whether it exists or not. */
-  readonly readable: ByteString;
-  readonly leases: LeaseBook;
-  readonly questions: Questions;
   readonly errors: ErrorLog;
-  readonly logger: Logger;
 }
 
 /**
