@@ -17,6 +17,7 @@ import { sourceLoad } from './scenarios/source-load.ts';
 import { steady } from './scenarios/steady.ts';
 import { wan } from './scenarios/wan.ts';
 import { watch } from './scenarios/watch.ts';
+import { zookeeper } from './scenarios/zookeeper.ts';
 import type { Sample, Scenario } from './types.ts';
 
 const SCENARIOS: readonly Scenario[] = [
@@ -29,6 +30,7 @@ const SCENARIOS: readonly Scenario[] = [
   sourceLoad,
   wan,
   watch,
+  zookeeper,
   slowLink,
   big,
   growth,

@@ -10,7 +10,9 @@ import { watchOver } from '../test/kit/fallen.ts';
 import type { FaultLink } from '../test/kit/fault-link.ts';
 import { freePort } from '../test/kit/ports.ts';
 import { ReplicaPair } from '../test/kit/replica-pair.ts';
-import { Syncer } from '../test/kit/syncer.ts';
+import { Syncer, type SyncerOptions } from '../test/kit/syncer.ts';
+import type { Ensemble } from '../test/zookeeper/kit/ensemble.ts';
+import { ROOMY } from './clusters.ts';
 
 const SEAT_TRIES = 60;
 /** What is kept of what a program said, for errors. */
@@ -21,6 +23,12 @@ export interface Replica extends AsyncDisposable {
   readonly pid: number;
   /** Client URL where what was copied can be read: the destination's, or the learner's own. */
   readonly readAt: string;
+  /** True for a learner of etcd, which serves no watches. */
+  readonly isLearner?: true;
+}
+
+interface OurReplica extends Replica {
+  readonly syncer: Syncer;
 }
 
 /** How etcd-syncer is reached and reaches others, where that is not directly. */
@@ -37,23 +45,16 @@ export async function startSyncer(
   destination: EtcdCluster,
   profileDir?: string,
   { destination: destinationProxy, peer }: Detours = {},
-): Promise<Replica & { readonly syncer: Syncer }> {
+): Promise<OurReplica> {
   const args = [
     `--source-endpoints=${source.endpoints.join(',')}`,
     `--dest-endpoints=${destinationProxy?.url ?? destination.endpoints.join(',')}`,
     ...(peer === undefined ? [] : [`--initial-advertise-peer-urls=${peer.url}`]),
   ];
-  const profiled = `exec "$0" --cpu-prof --cpu-prof-dir='${profileDir}' "$@"`;
-  const syncer = await Syncer.create(
-    args,
-    profileDir === undefined ? {} : { launcher: ['/bin/sh', '-c', profiled] },
-  );
+  const syncer = await Syncer.create(args, profiling(profileDir));
   if (peer !== undefined) peer.target = syncer.peerUrl;
   const id = await addSeat(source, peer?.url ?? syncer.peerUrl);
-  syncer.start();
-  const mayEnd = watchOver(() =>
-    syncer.isRunning ? undefined : `etcd-syncer has ended:\n${syncer.output.slice(-SAID)}`,
-  );
+  const mayEnd = startWatched(syncer);
   return {
     syncer,
     get pid() {
@@ -71,25 +72,25 @@ export async function startSyncer(
 }
 
 /** etcd-syncer that watches the source, without a seat there. */
-export async function startWatcher(
-  source: EtcdCluster,
-  destination: EtcdCluster,
-): Promise<Replica & { readonly syncer: Syncer }> {
-  const syncer = await Syncer.create([
-    '--source=watch',
-    `--source-endpoints=${source.endpoints.join(',')}`,
-    `--dest-endpoints=${destination.endpoints.join(',')}`,
-  ]);
-  syncer.start();
-  const mayEnd = watchOver(() =>
-    syncer.isRunning ? undefined : `etcd-syncer has ended:\n${syncer.output.slice(-SAID)}`,
-  );
+export function startWatcher(source: EtcdCluster, destination: EtcdCluster): Promise<OurReplica> {
+  const from = ['--source=watch', `--source-endpoints=${source.endpoints.join(',')}`];
+  return startSeatless(from, destination);
+}
+
+/** etcd-syncer as an observer of a ZooKeeper ensemble. */
+export function startObserver(ensemble: Ensemble, destination: EtcdCluster): Promise<OurReplica> {
+  return startSeatless([...ensemble.flags(), '--prefix=/dubbo'], destination);
+}
+
+async function startSeatless(args: readonly string[], to: EtcdCluster): Promise<OurReplica> {
+  const syncer = await Syncer.create([...args, `--dest-endpoints=${to.endpoints.join(',')}`]);
+  const mayEnd = startWatched(syncer);
   return {
     syncer,
     get pid() {
       return syncer.pid;
     },
-    readAt: destination.endpoints[0] ?? '',
+    readAt: to.endpoints[0] ?? '',
     async [Symbol.asyncDispose]() {
       mayEnd();
       await syncer[Symbol.asyncDispose]();
@@ -97,19 +98,31 @@ export async function startWatcher(
   };
 }
 
+/** Starts etcd-syncer. Its end fails the bench, until the returned function is called. */
+function startWatched(syncer: Syncer): () => void {
+  syncer.start();
+  return watchOver(() =>
+    syncer.isRunning ? undefined : `etcd-syncer has ended:\n${syncer.output.slice(-SAID)}`,
+  );
+}
+
+/** Options by which etcd-syncer writes a CPU profile into a folder, if there is one. */
+function profiling(dir: string | undefined): SyncerOptions {
+  const command = `exec "$0" --cpu-prof --cpu-prof-dir='${dir}' "$@"`;
+  return dir === undefined ? {} : { launcher: ['/bin/sh', '-c', command] };
+}
+
 /** etcd-syncer with --mode=replica, and a standby of its own with as many members as the source. */
 export async function startReplicaMode(
   source: EtcdCluster,
   programs: EtcdBinaries,
+  profileDir?: string,
 ): Promise<Replica> {
   const size = source.members.length;
-  const standbyFlags = [`--quota-backend-bytes=${16 * 1024 ** 3}`];
-  const pair = await ReplicaPair.start({ programs, source, size, standbyFlags });
+  const options = { standbyFlags: [ROOMY], syncerOptions: profiling(profileDir) };
+  const pair = await ReplicaPair.start({ programs, source, size, ...options });
   const { syncer } = pair;
-  syncer.start();
-  const mayEnd = watchOver(() =>
-    syncer.isRunning ? undefined : `etcd-syncer has ended:\n${syncer.output.slice(-SAID)}`,
-  );
+  const mayEnd = startWatched(syncer);
   return {
     get pid() {
       return syncer.pid;
@@ -118,6 +131,7 @@ export async function startReplicaMode(
     async [Symbol.asyncDispose]() {
       mayEnd();
       const { source: seat } = await syncer.status();
+      await syncer.kill('SIGTERM');
       await pair[Symbol.asyncDispose]();
       if (seat.member_id !== undefined) await source.etcdctl(['member', 'remove', seat.member_id]);
     },
@@ -125,17 +139,41 @@ export async function startReplicaMode(
 }
 
 /** `etcdctl make-mirror` of the source's release. */
-export async function startMirror(
+export function startMirror(
   source: EtcdCluster,
   destination: EtcdCluster,
   proxy?: FaultLink,
 ): Promise<Replica> {
   const target = (proxy?.url ?? destination.endpoints[0] ?? '').replace('http://', '');
-  const child = spawn(
-    source.programs.etcdctl,
-    [`--endpoints=${source.endpoints.join(',')}`, 'make-mirror', target],
-    { stdio: ['ignore', 'ignore', 'pipe'], env: { PATH: process.env.PATH, ETCDCTL_API: '3' } },
-  );
+  const args = [`--endpoints=${source.endpoints.join(',')}`, 'make-mirror', target];
+  return startRival('make-mirror', source.programs.etcdctl, args, destination);
+}
+
+/** zk2etcd 1.3.0 for /dubbo, by itself: without Kubernetes, Redis and a later full comparison. */
+export function startZk2etcd(
+  program: string,
+  ensemble: Ensemble,
+  destination: EtcdCluster,
+): Promise<Replica> {
+  const args = [
+    'sync',
+    '--leader-elect=false',
+    '--log-level=error',
+    '--fullsync-interval=0s',
+    `--zookeeper-servers=${ensemble.clients}`,
+    `--etcd-servers=${destination.endpoints.join(',')}`,
+  ];
+  return startRival('zk2etcd', program, args, destination);
+}
+
+async function startRival(
+  name: string,
+  program: string,
+  args: readonly string[],
+  destination: EtcdCluster,
+): Promise<Replica> {
+  const env = { PATH: process.env.PATH, ETCDCTL_API: '3' };
+  const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'], env });
   let said = '';
   child.stderr.on('data', (chunk: Buffer) => {
     said = (said + chunk.toString('utf8')).slice(-SAID);
@@ -144,7 +182,7 @@ export async function startMirror(
   const mayEnd = watchOver(() =>
     child.exitCode === null && child.signalCode === null
       ? undefined
-      : `make-mirror has ended:\n${said}`,
+      : `${name} has ended:\n${said}`,
   );
   return {
     get pid() {
@@ -183,6 +221,7 @@ export async function startLearner(
       return member.pid;
     },
     readAt: member.clientUrl,
+    isLearner: true,
     async [Symbol.asyncDispose]() {
       await source.etcdctl(['member', 'remove', id]);
       await member.stop('SIGKILL');

@@ -131,7 +131,7 @@ export async function meanDurations(syncer: Syncer): Promise<Figures> {
 }
 
 /** Of one that answers nobody before it has caught up: its rate is that of the whole. */
-export async function wholly(
+async function wholly(
   source: EtcdCluster,
   backlog: Backlog,
   start: () => Promise<Replica>,
@@ -163,7 +163,7 @@ export async function mirror(
 }
 
 /** Waits for the first and the last key: entries arrive in order, so with the last one all are there. */
-async function drained(
+export async function drained(
   source: EtcdCluster,
   replica: Replica,
   { entries, first: firstKey, last: lastKey, keys }: Backlog,

@@ -1,49 +1,79 @@
-import { putsOnly } from '../backlog.ts';
-import { startSource } from '../clusters.ts';
+import { performance } from 'node:perf_hooks';
+import type { ByteString } from '../../src/model/bytes.ts';
+import type { EtcdCluster } from '../../test/kit/cluster.ts';
+import { type Backlog, putsOnly } from '../backlog.ts';
+import { startDestination, startSource } from '../clusters.ts';
+import { benchValue, RawClient } from '../raw-client.ts';
 import { startLearner, startMirror, startReplicaMode, startSyncer } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
-import type { Scenario, ScenarioOptions } from '../types.ts';
-import { fill, syncer, WHOLE_LOG, wholly } from './catch-up.ts';
-import { measure, NATIVE_WARM_UP } from './steady.ts';
+import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
+import { until } from '../until.ts';
+import { drained, fill, WHOLE_LOG } from './catch-up.ts';
+import { measure, NATIVE_WARM_UP, type Start } from './steady.ts';
 
 const BACKLOG = 300_000;
 /** Puts a second. */
 const RATES = [100, 300];
+/** A key outside the backlog's prefix: a replica that has it follows the log. */
+const FIRST_KEY = '/follows' as ByteString;
 
 export const replicaMode: Scenario = {
   name: 'replica-mode',
-  what: 'A standby that applies the log of the source itself, beside mirror mode, make-mirror and a learner of etcd: a backlog as in `catch-up`, and lags as in `steady`.',
+  what: 'A standby that applies the log of the source itself, beside mirror mode, make-mirror and a learner of etcd: a backlog of single puts that has gathered while the replica was frozen, and lags as in `steady`.',
+  ratio: { figure: 'rate_per_s', of: 'native learner, backlog' },
   run,
 };
 
 async function run(options: ScenarioOptions): Promise<void> {
-  const { destination: programs } = options;
   const backlog = putsOnly(Math.max(1_000, Math.round(BACKLOG * options.scale)));
-  {
-    await using source = await startSource(options, WHOLE_LOG);
-    await fill(options, source, backlog);
-    await rounds(options, {
-      'replica mode, backlog': () =>
-        wholly(source, backlog, () => startReplicaMode(source, programs)),
-      'mirror mode, backlog': () => syncer(options, source, backlog),
-      'native learner, backlog': () =>
-        wholly(source, backlog, () => startLearner(source, WHOLE_LOG)),
-    });
-  }
-  const variants = RATES.flatMap(
+  const replica: Start = from => startReplicaMode(from, options.destination, options.profileDir);
+  const learner: Start = from => startLearner(from, WHOLE_LOG);
+  const lags = RATES.flatMap(
     rate =>
       [
-        [
-          `replica mode, ${rate}/s`,
-          () => measure(options, rate, from => startReplicaMode(from, programs)),
-        ],
+        [`replica mode, ${rate}/s`, () => measure(options, rate, replica)],
         [`mirror mode, ${rate}/s`, () => measure(options, rate, startSyncer)],
         [`make-mirror, ${rate}/s`, () => measure(options, rate, startMirror, NATIVE_WARM_UP)],
-        [
-          `native learner, ${rate}/s`,
-          () => measure(options, rate, from => startLearner(from, []), NATIVE_WARM_UP),
-        ],
+        [`native learner, ${rate}/s`, () => measure(options, rate, learner, NATIVE_WARM_UP)],
       ] as const,
   );
-  await rounds(options, Object.fromEntries(variants));
+  await rounds(options, {
+    'replica mode, backlog': () => catchUp(options, backlog, replica),
+    'mirror mode, backlog': () => catchUp(options, backlog, startSyncer),
+    'native learner, backlog': () => catchUp(options, backlog, learner),
+    ...Object.fromEntries(lags),
+  });
+}
+
+/**
+ * Freezes a replica that follows, fills the source, and counts from the thaw. A new replica would not do: in replica
+ * mode it gets a database, and none of the log.
+ */
+async function catchUp(options: ScenarioOptions, backlog: Backlog, start: Start): Promise<Figures> {
+  await using source = await startSource(options, WHOLE_LOG);
+  await using destination = await startDestination(options);
+  await using replica = await start(source, destination);
+  await untilFollowing(source, replica.readAt);
+  process.kill(replica.pid, 'SIGSTOP');
+  try {
+    await fill(options, source, backlog);
+  } finally {
+    process.kill(replica.pid, 'SIGCONT');
+  }
+  const figures = await drained(source, replica, backlog, performance.now(), {});
+  const { whole_s = Number.NaN, replica_cpu_s = Number.NaN } = figures;
+  const { entries } = backlog;
+  return { ...figures, rate_per_s: entries / whole_s, entry_us: (1e6 * replica_cpu_s) / entries };
+}
+
+async function untilFollowing(source: EtcdCluster, readAt: string): Promise<void> {
+  const original = new RawClient(source.endpoints[0] ?? '');
+  const copy = new RawClient(readAt);
+  try {
+    await original.put(FIRST_KEY, benchValue(0));
+    await until(() => copy.has(FIRST_KEY));
+  } finally {
+    original.close();
+    copy.close();
+  }
 }

@@ -41,7 +41,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   await rounds(options, Object.fromEntries(variants));
 }
 
-type Start = (source: EtcdCluster, destination: EtcdCluster) => Promise<Replica>;
+export type Start = (source: EtcdCluster, destination: EtcdCluster) => Promise<Replica>;
 
 export async function measure(
   options: ScenarioOptions,
@@ -86,7 +86,7 @@ export async function measureLags(
   const client = new RawClient(source.endpoints[0] ?? '');
   let sight: Sight | undefined;
   try {
-    const seeing = await lookAt(replica, destination);
+    const seeing = await lookAt(replica);
     sight = seeing;
     await forEachNumber(0, warmUp, WARM_UP_IN_FLIGHT, number =>
       client.put(benchKey(number), benchValue(number)),
@@ -109,16 +109,15 @@ export async function measureLags(
   }
 }
 
-/** A copy that is read elsewhere than at the destination is a learner, which may still be starting. */
-async function lookAt({ readAt }: Replica, destination: EtcdCluster): Promise<Sight> {
-  if (destination.endpoints.includes(readAt)) return await watchKeys(destination.endpoints);
+/** Begins to note when keys arrive, once the copy answers: its member may still be starting. */
+async function lookAt({ readAt, isLearner }: Replica): Promise<Sight> {
   const client = new RawClient(readAt);
   try {
     await until(async () => (await client.revision()) > 0);
   } finally {
     client.close();
   }
-  return await askForRevision(readAt);
+  return isLearner ? await askForRevision(readAt) : await watchKeys([readAt]);
 }
 
 /** What load-worker.ts prints. */

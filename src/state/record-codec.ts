@@ -22,8 +22,8 @@ export function encodeKeyRecord(record: KeyRecord, room?: Buffer): Buffer {
   putUint48(bytes, 6, record.modRevision);
   putUint48(bytes, 12, record.version);
   // Most keys are bound to no lease, and a bigint is dear to write.
-  if (record.lease === 0n) bytes.fill(0, LEASE_AT, KEY_FIELDS_BYTES);
-  else bytes.writeBigInt64BE(record.lease, LEASE_AT);
+  if (record.lease !== 0n) bytes.writeBigInt64BE(record.lease, LEASE_AT);
+  else for (let at = LEASE_AT; at < KEY_FIELDS_BYTES; at += 1) bytes[at] = 0;
   bytes.set(record.value, KEY_FIELDS_BYTES);
   return bytes;
 }

@@ -147,7 +147,7 @@ export class Page {
     for (let i = 0; i < count; i += 1) {
       const nextStart = this.keyStart(i);
       const nextEnd = nextStart + this.keySize(i);
-      if (i > 0 && bytes.compare(bytes, start, end, nextStart, nextEnd) <= 0) {
+      if (i > 0 && !isBelow(bytes, start, end, nextStart, nextEnd)) {
         return `key ${i} is not above the one before`;
       }
       [start, end] = [nextStart, nextEnd];
@@ -158,6 +158,22 @@ export class Page {
     }
     return undefined;
   }
+}
+
+/** True when the first range of bytes sorts before the second. Keys are short: a call of Buffer.compare costs more than this loop. */
+function isBelow(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  next: number,
+  nextEnd: number,
+): boolean {
+  const common = Math.min(end - start, nextEnd - next);
+  for (let i = 0; i < common; i += 1) {
+    const difference = (bytes[start + i] as number) - (bytes[next + i] as number);
+    if (difference !== 0) return difference < 0;
+  }
+  return end - start < nextEnd - next;
 }
 
 function elementAt(index: number): number {

@@ -1,0 +1,121 @@
+import { networkInterfaces } from 'node:os';
+import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Etcd3 } from 'etcd3';
+import { MemorySampler } from '../../test/drills/memory.ts';
+import type { EtcdCluster } from '../../test/kit/cluster.ts';
+import {
+  BIG_ENSEMBLE,
+  fillRegistry,
+  nodesOf,
+  providersOf,
+} from '../../test/zookeeper/kit/big-registry.ts';
+import { Ensemble } from '../../test/zookeeper/kit/ensemble.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../test/zookeeper/kit/jars.ts';
+import { Shell } from '../../test/zookeeper/kit/java-client.ts';
+import { startDestination } from '../clusters.ts';
+import { Meter } from '../measure.ts';
+import { type Replica, startObserver, startZk2etcd } from '../replicas.ts';
+import { rounds } from '../rounds.ts';
+import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
+import { until } from '../until.ts';
+import { lagFigures } from './steady.ts';
+
+const SESSIONS = 2_000;
+/** New providers whose lag is measured, one for each service. */
+const SAMPLES = 100;
+const SAMPLE_GAP_MS = 100;
+/** Pause between two counts of the keys: a count costs the destination a walk through all of them. */
+const COUNT_MS = 250;
+/** The CPU that a replica may use in a second and still count as at rest, in seconds. */
+const AT_REST_CPU_S = 0.1;
+
+type Start = (ensemble: Ensemble, destination: EtcdCluster) => Promise<Replica>;
+
+export const zookeeper: Scenario = {
+  name: 'zookeeper',
+  what: 'A Dubbo registry with 100 providers in each session: the time from the start until all are in etcd, then the lag from the answer of ZooKeeper until a watch sees a new provider.',
+  ratio: { figure: 'whole_s', of: 'etcd-syncer' },
+  run,
+};
+
+async function run(options: ScenarioOptions): Promise<void> {
+  const lack = whyNoZooKeeper(NEWEST_ZOOKEEPER);
+  if (lack !== undefined) {
+    options.progress(`not run: ${lack}`);
+    return;
+  }
+  const rival = findZk2etcd(options);
+  const zk2etcd: Start = (from, to) => startZk2etcd(rival ?? '', from, to);
+  await rounds(options, {
+    'etcd-syncer': () => measure(options, startObserver),
+    ...(rival === undefined ? {} : { zk2etcd: () => measure(options, zk2etcd) }),
+  });
+}
+
+/** The program that ZK2ETCD names. It serves profiles on port 80 of every address, so it runs only where there is loopback alone. */
+function findZk2etcd({ progress }: ScenarioOptions): string | undefined {
+  const program = process.env.ZK2ETCD;
+  const addresses = Object.values(networkInterfaces()).flat();
+  if (program === undefined) progress('zk2etcd is not run: ZK2ETCD does not name its program');
+  else if (addresses.every(address => address?.internal)) return program;
+  else progress('zk2etcd is not run: it needs a network namespace, see docs/zookeeper.md');
+  return undefined;
+}
+
+/** Each run has an ensemble of its own: the sessions of the registry end after ten minutes. */
+async function measure(options: ScenarioOptions, start: Start): Promise<Figures> {
+  const sessions = Math.max(1, Math.round(SESSIONS * options.scale));
+  await using ensemble = await Ensemble.start(BIG_ENSEMBLE);
+  using _sessions = await fillRegistry(ensemble, sessions);
+  await using destination = await startDestination(options);
+  const started = performance.now();
+  await using replica = await start(ensemble, destination);
+  const meter = new Meter({ replica: replica.pid });
+  const memory = new MemorySampler(() => replica.pid);
+  const client = new Etcd3({ hosts: destination.endpoints });
+  try {
+    await until(async () => {
+      await sleep(COUNT_MS);
+      return (await client.getAll().prefix('/dubbo').count()) === nodesOf(sessions);
+    });
+    const whole_s = (performance.now() - started) / 1_000;
+    await untilAtRest(replica);
+    const lags = lagFigures(await sampleLags(ensemble, client));
+    return { whole_s, ...lags, ...meter.read(), anonymous_mb: memory.max.anonymous / 1024 ** 2 };
+  } finally {
+    memory.stop();
+    client.close();
+  }
+}
+
+/** Waits for the end of the start: zk2etcd sets its watches after its first copy, and misses what changes before. */
+async function untilAtRest({ pid }: Replica): Promise<void> {
+  await until(async () => {
+    const meter = new Meter({ replica: pid });
+    await sleep(1_000);
+    return (meter.read().replica_cpu_s ?? 0) < AT_REST_CPU_S;
+  });
+}
+
+/** Milliseconds from ZooKeeper's answer to the destination's event, for each new provider. */
+async function sampleLags(ensemble: Ensemble, client: Etcd3): Promise<number[]> {
+  const seenMs = new Map<string, number>();
+  const answeredMs = new Map<string, number>();
+  const watcher = await client.watch().prefix('/dubbo/').create();
+  watcher.on('put', ({ key }) => seenMs.set(key.toString(), performance.now()));
+  await using shell = new Shell(ensemble);
+  try {
+    await shell.run('open a 30000');
+    for (let service = 0; service < SAMPLES; service += 1) {
+      const path = `${providersOf(service)}/new`;
+      await shell.run(`create a EPHEMERAL ${path} 1`);
+      answeredMs.set(path, performance.now());
+      await sleep(SAMPLE_GAP_MS);
+    }
+    await until(async () => [...answeredMs.keys()].every(path => seenMs.has(path)));
+  } finally {
+    await watcher.cancel();
+  }
+  return [...answeredMs].map(([path, atMs]) => Math.max(0, (seenMs.get(path) ?? 0) - atMs));
+}
