@@ -425,7 +425,7 @@ export class StandbyNode {
       const share = log.sizeBytes / maxLogBytes;
       if (share > FULL_SHARE) {
         // A full log stalls all members. A member that hangs, or is slow to take its database, gets a new database.
-        await log.trim(this.leader.confirmed);
+        await log.trim(this.leader.dispensable);
       } else if (share > TIDY_SHARE && this.#isSettled) {
         await log.trim(this.leader.neededFrom - 1);
       }

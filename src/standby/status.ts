@@ -60,7 +60,7 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
       ...empty.destination,
       cluster_id: fed.cluster.clusterId.toString(16),
       endpoint: fed.cluster.real[0]?.peerUrls[0] ?? '',
-      blocked: !isFed || lacksMajority,
+      blocked: !leader.isLeading || lacksMajority,
     },
     log_bytes: fed.log.sizeBytes,
     replica: {

@@ -74,6 +74,9 @@ function judge(status: Status): Judgement {
   if (phase === 'standby') return standby(status.ha);
   if (phase === 'promoted') return promoted(status.promotion);
   if (phase === 'promoting') return promoting(status.promotion);
+  if (phase === 'catching-up' && status.replica?.members.some(awaitsDatabase)) {
+    return { kind: 'database', state: 'warning', text: SEEDING, detail: '', side: 'destination' };
+  }
   if (phase !== 'replicating') {
     return { kind: phase, state: 'warning', text: PHASE_TEXT[phase], detail: '', side: 'source' };
   }
@@ -169,6 +172,12 @@ function following(status: Status): Judgement {
         action: first.action,
       };
 }
+
+function awaitsDatabase({ state }: { readonly state: string }): boolean {
+  return state === 'behind' || state === 'installing';
+}
+
+const SEEDING = 'A database of the source is being brought to the members of the standby';
 
 const LOW_REVISION =
   'Its revision is low for clients that keep revisions, as Kubernetes: `etcd-syncer explain DEST_REVISION_LOW`.';

@@ -199,6 +199,33 @@ test('a member whose disk was lost is told of nothing that it has not, and gets 
   expect(life.events).toEqual(['leading']);
 });
 
+describe('nothing counts as confirmed', () => {
+  test('before the first database has arrived', () => {
+    const standby = new ModelStandby(3, new Dice(1), true);
+    const life = standby.start(directoryOf(standby));
+    standby.goOn(life, 60, { losesDatabases: true });
+    expect(life.leader.takesEntries).toBe(true);
+    expect(life.leader.confirmed).toBe(0);
+    standby.goOn(life, 20);
+    expect(life.leader.confirmed).toBe(standby.source);
+  });
+
+  test('while a majority has lost its disks', () => {
+    const { standby, life } = settled();
+    const lose = (id: bigint): void => {
+      standby.loseDisk(standby.member(id));
+      standby.startMember(standby.member(id));
+      standby.goOn(life, 20, { losesDatabases: true });
+    };
+    lose(1n);
+    expect(life.leader.confirmed).toBe(standby.source);
+    lose(2n);
+    expect(life.leader.confirmed).toBe(0);
+    standby.goOn(life, 20);
+    expect(life.leader.confirmed).toBe(standby.source);
+  });
+});
+
 describe('of three members', () => {
   test('one vote is not enough to lead', () => {
     const standby = new ModelStandby(3, new Dice(1), true);

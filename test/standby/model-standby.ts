@@ -263,12 +263,12 @@ export class ModelStandby {
   }
 
   /** So many rounds in which all that is sent arrives. Members that are up dial us. */
-  goOn(life: Life, rounds: number): void {
+  goOn(life: Life, rounds: number, { losesDatabases = false } = {}): void {
     for (let round = 0; round < rounds; round += 1) {
       this.pass(50);
       life.hold(this.source);
       life.write();
-      life.install(this.source, false);
+      life.install(this.source, losesDatabases);
       for (const { id } of this.members) {
         if (life.links.get(id)?.isUp !== true) this.connect(life, id);
         life.pump(id, 50);

@@ -48,6 +48,13 @@ describe('the verdict', () => {
     expect(verdictOf({ ...fine, ...change }).state).toBe(state);
   });
 
+  test('in replica mode, says that members wait for a database', () => {
+    const members = [{ id: 'a', state: 'installing', index: 0 }];
+    const replica = { term: 1, leading: true, index: 9, committed: 0, compared: 0, members };
+    const { state, text } = verdictOf({ ...fine, phase: 'catching-up', replica });
+    expect([state, text]).toEqual(['warning', expect.stringContaining('A database')]);
+  });
+
   test('tells of keys that are not replicated by design, and is good all the same', () => {
     const { state, detail } = verdictOf({ ...fine, v2_keys: { writes: 1 } });
     expect([state, detail]).toEqual(['good', expect.stringContaining('v2 API')]);

@@ -57,6 +57,12 @@ export class Followers {
     return this.all.filter(({ state }) => state !== 'away');
   }
 
+  /** True when half of the members or more wait for a database: no majority can serve clients then. */
+  get needDatabases(): boolean {
+    const waiting = this.all.filter(({ state }) => state === 'behind' || state === 'installing');
+    return 2 * waiting.length >= this.#members.size;
+  }
+
   get(id: bigint): Progress | undefined {
     return this.#members.get(id);
   }

@@ -176,8 +176,14 @@ export class Leader {
     return this.#followers.commit;
   }
 
-  /** The last entry of the source that a majority has applied, or is about to. */
+  /** The last entry of the source that a majority has applied, or is about to; 0 while it waits for a database. */
   get confirmed(): number {
+    const isSeeded = this.commit >= (this.#places?.base.index ?? 0);
+    return isSeeded && !this.#followers.needDatabases ? this.dispensable : 0;
+  }
+
+  /** The last entry of the source that a majority does not need from our log: it has it, or gets it with a database. */
+  get dispensable(): number {
     return this.#places?.sourceAt(this.commit) ?? 0;
   }
 
