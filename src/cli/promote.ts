@@ -118,7 +118,10 @@ async function promote(
     await refuseOtherPair(config, running.url, await fetchStatus(running), logger);
   } catch (error) {
     if (!isRefused(error)) throw error;
-    logger.info({ url: running.url }, 'no etcd-syncer runs there: promoting with --data-dir');
+    logger.info(
+      { url: running.url },
+      'no etcd-syncer runs there: promoting with --data-dir; a silent source is given some seconds to answer',
+    );
     const status = await byOurselves(config, request, logger);
     return { status: answerOf(status, {}, request.dryRun) };
   }

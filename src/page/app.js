@@ -1,5 +1,14 @@
 import { Chart } from './chart.js';
-import { ago, bytes, bytesParts, count, exact, seconds, secondsParts } from './format.js';
+import {
+  ago,
+  bytes,
+  bytesParts,
+  count,
+  entriesWord,
+  exact,
+  seconds,
+  secondsParts,
+} from './format.js';
 
 const STATUS_MS = 2_000;
 /** While nobody looks at the page its title is still seen. */
@@ -131,7 +140,7 @@ function render(status) {
     'lag-about',
     isUnheard ? 'nothing is heard of the source' : 'age of the oldest entry that waits',
   );
-  figure('lag-entries', count(lag.entries), 'entries');
+  figure('lag-entries', count(lag.entries), entriesWord(lag.entries));
   put('lag-bytes', bytes(lag.bytes));
   figure('rate-entries', count(throughput.entries_per_second), 'entries/s');
   const [amount, unit] = bytesParts(throughput.bytes_per_second);
@@ -292,7 +301,9 @@ function writerRows(ha) {
     ['this replica', `${ha.replica}, ${ha.role}`],
     ['writer', writer],
     .../** @type {[string, string][]} */ (
-      ha.standby === undefined ? [] : [['behind it', `${count(ha.standby.lag_entries)} entries`]]
+      ha.standby === undefined
+        ? []
+        : [['behind it', `${count(ha.standby.lag_entries)} ${entriesWord(ha.standby.lag_entries)}`]]
     ),
   ];
 }

@@ -34,6 +34,11 @@ export function bytes(value) {
   return bytesParts(value).join(' ');
 }
 
+/** @param {number} value */
+export function entriesWord(value) {
+  return value === 1 ? 'entry' : 'entries';
+}
+
 /**
  * Whole below ten thousand, then 12.3k.
  * @param {number} value
