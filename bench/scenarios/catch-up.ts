@@ -8,6 +8,7 @@ import type { FaultLink } from '../../test/kit/fault-link.ts';
 import type { Syncer } from '../../test/kit/syncer.ts';
 import { type Backlog, putsOnly, putsThenMixed } from '../backlog.ts';
 import { pidsOf, startDestination, startSource } from '../clusters.ts';
+import { Http2Puts } from '../http2-puts.ts';
 import { Meter, type Metered } from '../measure.ts';
 import { forEachNumber, RawClient } from '../raw-client.ts';
 import { type Detours, type Replica, startLearner, startMirror, startSyncer } from '../replicas.ts';
@@ -55,9 +56,10 @@ export async function fill(
 ): Promise<void> {
   options.progress(`filling the source with ${entries} entries`);
   const client = new RawClient(source.endpoints[0] ?? '');
+  const puts = new Http2Puts(source.endpoints[0] ?? '');
   const write = async (number: number): Promise<void> => {
     const { key, value } = operation(number);
-    if (value !== undefined) await client.put(key, value);
+    if (value !== undefined) await puts.put(key, value);
     else await client.call('KV/DeleteRange', new Writer().byteStringField(1, key).finish());
   };
   let from = 0;
@@ -65,6 +67,7 @@ export async function fill(
     await forEachNumber(from, to, FILL_IN_FLIGHT, write);
     from = to;
   }
+  puts.close();
   client.close();
 }
 

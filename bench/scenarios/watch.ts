@@ -14,6 +14,8 @@ import { measure } from './steady.ts';
 
 const KEYS = 1_000_000;
 const VALUE_BYTES = 128;
+/** Pause between two looks for the last key: each look makes the destination copy its buffer of recent writes. */
+const LOOK_MS = 100;
 
 export const watch: Scenario = {
   name: 'watch',
@@ -51,9 +53,11 @@ async function firstCopy(
       destination: pidsOf(destination),
     });
     const { last } = putsOnly(keys, VALUE_BYTES);
-    await until(async () => (await client.has(last)) && (await client.count()) === keys);
+    await until(() => client.has(last), LOOK_MS);
     const ended = performance.now();
     const figures = meter.read();
+    const count = await client.count();
+    if (count !== keys) throw new Error(`${count} of ${keys} keys are there with the last one`);
     await replica.syncer.caughtUp();
     await expectCopied(source, destination, keys);
     const rate_per_s = (1_000 * keys) / (ended - started);

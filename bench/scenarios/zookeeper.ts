@@ -75,10 +75,8 @@ async function measure(options: ScenarioOptions, start: Start): Promise<Figures>
   const memory = new MemorySampler(() => replica.pid);
   const client = new Etcd3({ hosts: destination.endpoints });
   try {
-    await until(async () => {
-      await sleep(COUNT_MS);
-      return (await client.getAll().prefix('/dubbo').count()) === nodesOf(sessions);
-    });
+    const count = (): Promise<number> => client.getAll().prefix('/dubbo').count();
+    await until(async () => (await count()) === nodesOf(sessions), COUNT_MS);
     const whole_s = (performance.now() - started) / 1_000;
     await untilAtRest(replica);
     const lags = lagFigures(await sampleLags(ensemble, client));
