@@ -1,8 +1,10 @@
 import { errorText, SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
+import { formatCount } from '../ops/units.ts';
 import type { Phase } from '../pipeline/phase.ts';
 import type { PromotionRequest, PromotionStatus, Remark, Step } from '../promote/types.ts';
+import type { LostRevisions } from './raise-revision.ts';
 
 const ASK_MS = 5_000;
 const LOOK_MS = 5;
@@ -43,8 +45,8 @@ export interface LedStandby {
   writesAfter(index: number): Promise<number | undefined>;
   holdWrites(): void;
   releaseWrites(): void;
-  /** @param isSourceLost true = the source may have given out revisions that never came: they are skipped */
-  end(isSourceLost: boolean, signal: AbortSignal): Promise<void>;
+  /** @param isSourceLost true = the source may have given out revisions that never came: they are skipped, and returned */
+  end(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined>;
   /** Resolves when a real member leads, and ours are gone. */
   giveAway(signal: AbortSignal): Promise<void>;
   /** Gives up the seat at the source, and notes that all is done; false = the seat was not seen to go. */
@@ -75,6 +77,7 @@ export class StandbyCutOver {
   #isSourceWritten = false;
   /** Writes that the source took between the end of replication and the removal of our seat; undefined = not known. */
   #missed: number | undefined;
+  #lost: LostRevisions | undefined;
   #seat: string | undefined;
   #hindrances: readonly Remark[] = [];
   #error: SyncerError | undefined;
@@ -130,10 +133,13 @@ export class StandbyCutOver {
   }
 
   get #warnings(): readonly Remark[] {
+    const { skipped = 0, beyond = 0 } = this.#lost ?? {};
     const texts = [
       this.#isSourceWritten && 'the source is still written to: what comes from now on is lost',
       (this.#missed ?? 0) > 0 &&
         `the source took ${this.#missed} more writes before the seat was given up: they are not here`,
+      beyond > 0 &&
+        `only ${formatCount(skipped)} revisions were left out, and a source that went on serving may have given out ${formatCount(skipped + beyond)}: restart clients that kept revisions of it`,
     ];
     return texts.filter(text => text !== false).map(text => ({ text }));
   }
@@ -160,7 +166,7 @@ export class StandbyCutOver {
         signal.throwIfAborted();
         this.#step = 'ending replication';
         standby.holdWrites();
-        await standby.end(!this.#isSourceAnswering || this.#isSourceWritten, until);
+        this.#lost = await standby.end(!this.#isSourceAnswering || this.#isSourceWritten, until);
       }
       this.#step = 'ending replication';
       await standby.giveAway(until);

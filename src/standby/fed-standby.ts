@@ -24,7 +24,7 @@ import { noteDiverged, notePromoted } from './end-notes.ts';
 import { HashWatch } from './hash-watch.ts';
 import { MembersWatch } from './members-watch.ts';
 import { StandbyLink } from './peer/standby-link.ts';
-import { revisionsToSkip, skipRevisions } from './raise-revision.ts';
+import { type LostRevisions, lostRevisions, skipRevisions } from './raise-revision.ts';
 import { readRecord, writeRecord } from './record-file.ts';
 import { ReleaseWatch } from './release-watch.ts';
 import { Seeder } from './seeding/seeder.ts';
@@ -302,10 +302,11 @@ export class FedStandby implements LedStandby {
     this.node.releaseWrites();
   }
 
-  async end(isSourceLost: boolean, signal: AbortSignal): Promise<void> {
+  async end(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined> {
     if (isSourceLost && !this.isLeading) await this.#cutOff();
-    const owed = isSourceLost ? await this.#revisionsToSkip() : 0;
-    await this.node.end(owed, AbortSignal.any([signal, this.#end.signal]));
+    const lost = isSourceLost ? await this.#lostRevisions() : undefined;
+    await this.node.end(lost?.skipped ?? 0, AbortSignal.any([signal, this.#end.signal]));
+    return lost;
   }
 
   /**
@@ -322,13 +323,13 @@ export class FedStandby implements LedStandby {
     this.node.committed(storage.log.lastIndex);
   }
 
-  /** Returns how many revisions to skip; if this process has not heard the source, by what a former one noted. */
-  async #revisionsToSkip(): Promise<number> {
+  /** Estimates by the source's last rate; if this process has not heard the source, by what a former one noted. */
+  async #lostRevisions(): Promise<LostRevisions> {
     const { rate, sinceLevelMs } = this.link.leaderCommit;
-    if (sinceLevelMs !== undefined) return revisionsToSkip(rate, sinceLevelMs / 1_000);
+    if (sinceLevelMs !== undefined) return lostRevisions(rate, sinceLevelMs / 1_000);
     const { sourceLevel } = this.#options.config.dataDir;
     const sinceMs = (await sourceLevel.sinceMs()) ?? 0;
-    return revisionsToSkip(await sourceLevel.rate(), sinceMs / 1_000);
+    return lostRevisions(await sourceLevel.rate(), sinceMs / 1_000);
   }
 
   async #skipRevisions(count: number): Promise<readonly Uint8Array[]> {

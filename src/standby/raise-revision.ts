@@ -7,15 +7,23 @@ const MOST = 100_000;
 /** The user of these requests, in case auth is on. The highest auth revision is never refused as too old. */
 const ROOT = { name: 'root', authRevision: Number.MAX_SAFE_INTEGER };
 
+/** The revisions that a lost source may have given out without us. */
+export interface LostRevisions {
+  readonly skipped: number;
+  /** Revisions beyond the most that are skipped, which the standby will give out a second time. */
+  readonly beyond: number;
+}
+
 /**
- * Returns how many revisions to skip after the loss of a source: twice what it may have given out since we last had all
- * its entries.
+ * Estimates the revisions that a lost source has given out since we last had all its entries: twice what its rate makes
+ * in that time.
  *
  * @param rate entries a second; undefined = not known
  * @param silentSeconds time since we were last known to have all its entries
  */
-export function revisionsToSkip(rate = 0, silentSeconds = 0): number {
-  return Math.min(MOST, Math.max(LEAST, Math.ceil(2 * rate * (silentSeconds + 1))));
+export function lostRevisions(rate = 0, silentSeconds = 0): LostRevisions {
+  const estimate = Math.max(LEAST, Math.ceil(2 * rate * (silentSeconds + 1)));
+  return { skipped: Math.min(MOST, estimate), beyond: Math.max(0, estimate - MOST) };
 }
 
 export interface SkippedRevisions {

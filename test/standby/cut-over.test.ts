@@ -15,6 +15,7 @@ class LevelStandby implements LedStandby {
   readonly isSafe = true;
   readonly isLevel = true;
   hasEnded = false;
+  lost = { skipped: 1_000, beyond: 0 };
   readonly endedAt = 50;
   readonly done: string[] = [];
   readonly isLeading: boolean;
@@ -42,9 +43,10 @@ class LevelStandby implements LedStandby {
     this.done.push('release');
   }
 
-  async end(isSourceLost: boolean): Promise<void> {
+  async end(isSourceLost: boolean) {
     this.done.push(isSourceLost ? 'end without a source' : 'end');
     this.hasEnded = true;
+    return isSourceLost ? this.lost : undefined;
   }
 
   async giveAway(): Promise<void> {
@@ -84,6 +86,14 @@ test('a standby that we do not lead yet, since the source has died before, is pr
   expect(await promote(standby, true)).toMatchObject({ step: 'done' });
   const gap = Object.assign(new LevelStandby(0, false), { isWhole: false });
   expect(await promote(gap, true)).toMatchObject({ error: { code: 'PROMOTE_INCONSISTENT' } });
+});
+
+test('a source that may have given out more revisions than are left out is warned of', async () => {
+  expect((await promote(new LevelStandby(0), true)).warnings).toEqual([]);
+  const standby = new LevelStandby(0);
+  standby.lost = { skipped: 100_000, beyond: 20_000 };
+  const { warnings } = await promote(standby, true);
+  expect(warnings).toEqual([{ text: expect.stringContaining('given out 120,000') }]);
 });
 
 test('writes that the source takes behind the end are told as lost', async () => {

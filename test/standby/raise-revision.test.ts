@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { revisionsToSkip, skipRevisions } from '../../src/standby/raise-revision.ts';
+import { lostRevisions, skipRevisions } from '../../src/standby/raise-revision.ts';
 import { decodePayload } from '../../src/wire/internal-raft-request.ts';
 
 test('twice what the source may have given out is left out, within bounds', () => {
-  expect(revisionsToSkip()).toBe(1_000);
-  expect(revisionsToSkip(200, 9)).toBe(4_000);
-  expect(revisionsToSkip(10_000, 3_600)).toBe(100_000);
+  expect(lostRevisions()).toEqual({ skipped: 1_000, beyond: 0 });
+  expect(lostRevisions(200, 9)).toEqual({ skipped: 4_000, beyond: 0 });
+  expect(lostRevisions(100, 599)).toEqual({ skipped: 100_000, beyond: 20_000 });
 });
 
 test('each request takes one revision, and the last compacts what was before', () => {
