@@ -201,8 +201,11 @@ describe('a snapshot on its way', () => {
         const compactions = (): number =>
           (pair.source.members[0]?.log() ?? '').split(/compacted raft log/i).length;
         const before = compactions();
-        await outgrowLog(pair.source, release);
-        await until(async () => compactions() > before, 'the source trims its log');
+        // The leader may have sent a second snapshot at once, and trims nothing in the seconds until that is refused.
+        await until(async () => {
+          await outgrowLog(pair.source, release);
+          return compactions() > before;
+        }, 'the source trims its log');
       }
       expect(pair.syncer.isRunning).toBe(true);
       disk.resize(ROOMY_MIB);
