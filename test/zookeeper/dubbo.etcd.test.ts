@@ -56,7 +56,7 @@ class DubboProcess implements AsyncDisposable {
 }
 
 test.runIf(RUNS_ALL_LINES && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
-  'a consumer of Dubbo on etcd finds a provider on ZooKeeper, keeps him while that is away, and sees him go',
+  'a consumer of Dubbo on etcd finds a provider on ZooKeeper, keeps him while that is away, sees him go, and can move back',
   async () => {
     const jars = await dubboJars();
     await using pair = await RegistryPair.start({ args: ['--prefix=/dubbo'], tickTime: 1_000 });
@@ -79,5 +79,12 @@ test.runIf(RUNS_ALL_LINES && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
     await syncer.caughtUp();
     await provider.leave();
     await consumer.says('told empty://');
+    consumer.output = '';
+    await using again = new DubboProcess(jars, ensemble.dir, 'register', zooKeeper, PROVIDER);
+    await again.says('ready');
+    await consumer.says('told dubbo://10.0.0.5:20880/');
+    await consumer.leave();
+    await using back = new DubboProcess(jars, ensemble.dir, 'subscribe', zooKeeper, CONSUMER);
+    await back.says('told dubbo://10.0.0.5:20880/');
   },
 );
