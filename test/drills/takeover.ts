@@ -8,6 +8,8 @@ import { type Drill, type Findings, spread } from './findings.ts';
 
 const RATE = 1_000;
 const TICK_MS = 10;
+/** Puts under way at most. Without a limit a busy machine only makes more of them, and the drill sees nothing else any more. */
+const MOST_UNDER_WAY = 500;
 const KEYS = 5_000;
 const VALUE = 'x'.repeat(100);
 /** Between the first batch of a new writer and the next blow. */
@@ -203,7 +205,9 @@ class SteadyWrites {
 
   #tick(): void {
     const now = performance.now();
-    for (; this.#dueMs < now; this.#dueMs += 1_000 / RATE) this.#put();
+    for (; this.#dueMs < now; this.#dueMs += 1_000 / RATE) {
+      if (this.#underWay.size < MOST_UNDER_WAY) this.#put();
+    }
   }
 
   #put(): void {
