@@ -1,3 +1,4 @@
+import { formatEntries } from '../ops/units.ts';
 import type { PromotionStatus, Remark } from '../promote/types.ts';
 
 const ENDED =
@@ -34,7 +35,7 @@ export function promotionText(status: PromotionStatus, url?: string): string {
     ['confirmed', `${status.confirmed}, at the destination (source revision ${status.revision})`],
     [
       'not applied',
-      status.unapplied === 0 ? 'nothing' : `${status.unapplied} entries not known committed`,
+      status.unapplied === 0 ? 'nothing' : `${formatEntries(status.unapplied)} not known committed`,
     ],
     [
       'revisions',

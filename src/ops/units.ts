@@ -16,6 +16,11 @@ export function formatCount(count: number): string {
   return count.toLocaleString('en-US');
 }
 
+/** "1 entry", "1,234 entries". */
+export function formatEntries(count: number): string {
+  return `${formatCount(count)} ${count === 1 ? 'entry' : 'entries'}`;
+}
+
 /** "0 s", "3 ms", "12.4 s", "3.1 min", "5.0 h", "2.5 days". */
 export function formatSeconds(seconds: number): string {
   if (seconds === 0) return '0 s';

@@ -1,5 +1,5 @@
 import { stepsBetween } from '../model/position.ts';
-import { formatCount } from '../ops/units.ts';
+import { formatCount, formatEntries } from '../ops/units.ts';
 import { quote } from '../wire/describe.ts';
 import { revisionRemarks, unapplied } from './revisions.ts';
 import type { PromotionRequest, Remark, Standing, Verdict } from './types.ts';
@@ -58,7 +58,7 @@ function hindrancesOf(standing: Standing, request: PromotionRequest): Remark[] {
   if (isSourceAnswering && missing(standing) > 0 && !request.acceptLoss) {
     found.push({
       code: 'PROMOTE_BEHIND',
-      text: `${missing(standing)} entries that the source has committed have not come: the last errors in \`etcd-syncer status\` say why`,
+      text: `${formatEntries(missing(standing))} that the source has committed did not come: the last errors in \`etcd-syncer status\` say why`,
     });
   }
   if (lateWrites > 0 && !request.acceptLoss) {
@@ -117,7 +117,7 @@ function lossWarnings(standing: Standing, { acceptLoss }: PromotionRequest): Rem
   }
   if (missing(standing) > 0) {
     found.push({
-      text: `${missing(standing)} entries that the source has committed never came: they are lost`,
+      text: `${formatEntries(missing(standing))} that the source has committed never came: that is lost`,
     });
   }
   if (lateWrites > 0) {

@@ -1,5 +1,5 @@
 import type { HaStatus } from '../ha/ha-status.ts';
-import { formatBytes, formatCount } from '../ops/units.ts';
+import { formatBytes, formatCount, formatEntries } from '../ops/units.ts';
 import { describeProgress } from '../pipeline/phase.ts';
 import type { PromotionStatus } from '../promote/types.ts';
 import { describeStep } from '../promote/types.ts';
@@ -162,7 +162,7 @@ function isDialed({ source: { peers } }: Status): boolean {
 }
 
 function describeLag({ lag }: Status): string {
-  return `${formatCount(lag.entries)} entries, ${formatBytes(lag.bytes)}, ${lag.seconds.toFixed(3)} s`;
+  return `${formatEntries(lag.entries)}, ${formatBytes(lag.bytes)}, ${lag.seconds.toFixed(3)} s`;
 }
 
 function describeThroughput({ throughput }: Status): string {
@@ -221,7 +221,7 @@ function describeReplica({ role, replica, writer, standby, standbys }: HaStatus)
   const who = writer === undefined ? 'nobody writes' : `${writer.name} writes (${writer.url})`;
   if (standby === undefined) return `${replica}, ${role}: ${who}`;
   const { warm, durable, lag_entries } = standby;
-  const held = warm ? `${lag_entries} entries behind it` : 'does not follow it';
+  const held = warm ? `${formatEntries(lag_entries)} behind it` : 'does not follow it';
   return `${replica}, ${role}: ${who}, ${held}, log up to ${durable}`;
 }
 

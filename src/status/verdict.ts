@@ -1,5 +1,5 @@
 import { ERROR_CODES, isErrorCode, isOfSource } from '../ops/error-codes.ts';
-import { formatBytes, formatCount, formatSeconds } from '../ops/units.ts';
+import { formatBytes, formatCount, formatEntries, formatSeconds } from '../ops/units.ts';
 import { describeStep } from '../promote/types.ts';
 import type { Status, Verdict } from './status.ts';
 
@@ -118,7 +118,7 @@ function judge(status: Status): Judgement {
       side: 'destination',
       state: lag.seconds > BAD_SECONDS ? 'bad' : 'warning',
       text: `The destination is ${formatSeconds(lag.seconds)} behind the source`,
-      detail: `${formatCount(lag.entries)} entries wait, ${formatBytes(lag.bytes)}.`,
+      detail: `${formatEntries(lag.entries)} ${lag.entries === 1 ? 'waits' : 'wait'}, ${formatBytes(lag.bytes)}.`,
       action: 'Wait if it is catching up. Else: EtcdSyncerLagging in docs/runbooks.md.',
     };
   }
@@ -268,8 +268,7 @@ function promoted(promotion: Status['promotion']): Judgement {
 
 function behind({ entries, seconds }: Status['lag']): string {
   if (entries === 0) return 'all that the source is known to have committed is at the destination';
-  const waiting = entries === 1 ? 'entry is' : 'entries are';
-  return `${formatCount(entries)} ${waiting} on the way, the oldest for ${formatSeconds(seconds)}`;
+  return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} on the way, the oldest for ${formatSeconds(seconds)}`;
 }
 
 function capital(words: string): string {
