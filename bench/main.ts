@@ -1,6 +1,8 @@
-// npm run bench -- [--scenario catch-up] [--variant etcd-syncer] [--rounds 3] [--scale 1] [--members 1] [--apart] [--out FILE] [--source 3.5.30] [--destination 3.5.30]
+// npm run bench: see "Method" in docs/performance.md.
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
+import { basename, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { binariesFor } from '../test/kit/binaries.ts';
 import { pairedRatios, summarise, table } from './report.ts';
@@ -18,7 +20,7 @@ import { steady } from './scenarios/steady.ts';
 import { wan } from './scenarios/wan.ts';
 import { watch } from './scenarios/watch.ts';
 import { zookeeper } from './scenarios/zookeeper.ts';
-import type { Sample, Scenario } from './types.ts';
+import type { Build, Sample, Scenario } from './types.ts';
 
 const SCENARIOS: readonly Scenario[] = [
   catchUp,
@@ -48,6 +50,8 @@ const { values } = parseArgs({
     destination: { type: 'string', default: '3.5.30' },
     members: { type: 'string', default: '1' },
     apart: { type: 'boolean', default: false },
+    checkout: { type: 'string', multiple: true, default: [] },
+    node: { type: 'string', multiple: true, default: [] },
     'cpu-prof': { type: 'string' },
   },
 });
@@ -68,6 +72,13 @@ const [source, destination] = [
 ];
 const profileDir = values['cpu-prof'];
 if (profileDir !== undefined) mkdirSync(profileDir, { recursive: true });
+const builds = new Map<string, Build>();
+for (const dir of values.checkout) {
+  builds.set(basename(resolve(dir)), { main: resolve(dir, 'dist/cli/main.js') });
+}
+for (const node of values.node) {
+  builds.set(`Node.js ${execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()}`, { node });
+}
 
 const results = [];
 for (const scenario of SCENARIOS.filter(({ name }) => wanted.includes(name))) {
@@ -82,6 +93,7 @@ for (const scenario of SCENARIOS.filter(({ name }) => wanted.includes(name))) {
       rounds,
       scale,
       variants: values.variant,
+      builds,
       profileDir,
       progress,
       members,

@@ -13,6 +13,7 @@ import { ReplicaPair } from '../test/kit/replica-pair.ts';
 import { Syncer, type SyncerOptions } from '../test/kit/syncer.ts';
 import type { Ensemble } from '../test/zookeeper/kit/ensemble.ts';
 import { ROOMY } from './clusters.ts';
+import type { Build } from './types.ts';
 
 const SEAT_TRIES = 60;
 /** What is kept of what a program said, for errors. */
@@ -45,13 +46,14 @@ export async function startSyncer(
   destination: EtcdCluster,
   profileDir?: string,
   { destination: destinationProxy, peer }: Detours = {},
+  build?: Build,
 ): Promise<OurReplica> {
   const args = [
     `--source-endpoints=${source.endpoints.join(',')}`,
     `--dest-endpoints=${destinationProxy?.url ?? destination.endpoints.join(',')}`,
     ...(peer === undefined ? [] : [`--initial-advertise-peer-urls=${peer.url}`]),
   ];
-  const syncer = await Syncer.create(args, profiling(profileDir));
+  const syncer = await Syncer.create(args, { ...profiling(profileDir), ...build });
   if (peer !== undefined) peer.target = syncer.peerUrl;
   const id = await addSeat(source, peer?.url ?? syncer.peerUrl);
   const mayEnd = startWatched(syncer);

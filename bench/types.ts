@@ -10,6 +10,9 @@ export interface Sample {
   readonly figures: Figures;
 }
 
+/** etcd-syncer of another checkout, or on another Node.js. */
+export type Build = { readonly main: string } | { readonly node: string };
+
 export interface ScenarioOptions {
   readonly source: EtcdBinaries;
   readonly destination: EtcdBinaries;
@@ -20,6 +23,8 @@ export interface ScenarioOptions {
   readonly scale: number;
   /** Variants to run; undefined = all. */
   readonly variants: readonly string[] | undefined;
+  /** By name; they take turns with this checkout's etcd-syncer (`catch-up`, `steady`). */
+  readonly builds: ReadonlyMap<string, Build>;
   /** Each side on a processor of its own, as on hosts of their own (`source-load`). */
   readonly apart: boolean;
   /** Where `--cpu-prof` files of etcd-syncer go; undefined = no profile. */

@@ -14,7 +14,7 @@ import { forEachNumber, RawClient } from '../raw-client.ts';
 import { type Detours, type Replica, startLearner, startMirror, startSyncer } from '../replicas.ts';
 import { rounds } from '../rounds.ts';
 import { runWorker } from '../run-worker.ts';
-import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
+import type { Build, Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
 
 const BACKLOG = 300_000;
@@ -40,9 +40,13 @@ async function run(options: ScenarioOptions): Promise<void> {
   await using source = await startSource(options, WHOLE_LOG);
   const backlog = putsOnly(keys);
   await fill(options, source, backlog);
+  const builds = [...options.builds].map(
+    ([name, build]) => [name, () => syncer(options, source, backlog, undefined, build)] as const,
+  );
   await rounds(options, {
     limit: () => limit(options, keys),
     'etcd-syncer': () => syncer(options, source, backlog),
+    ...Object.fromEntries(builds),
     'native learner': () => wholly(source, backlog, () => startLearner(source, WHOLE_LOG)),
     'make-mirror': () => mirror(options, source),
   });
@@ -97,11 +101,18 @@ export async function syncer(
   source: EtcdCluster,
   backlog: Backlog,
   detours: (destination: EtcdCluster) => Detours = () => ({}),
+  build?: Build,
 ): Promise<Figures> {
   await using destination = await startDestination(options);
   const started = performance.now();
   const { profileDir } = options;
-  await using replica = await startSyncer(source, destination, profileDir, detours(destination));
+  await using replica = await startSyncer(
+    source,
+    destination,
+    profileDir,
+    detours(destination),
+    build,
+  );
   const figures = await drained(source, replica, backlog, started, {
     destination: pidsOf(destination),
   });

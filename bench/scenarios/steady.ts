@@ -7,7 +7,7 @@ import { type Replica, startLearner, startMirror, startSyncer } from '../replica
 import { rounds } from '../rounds.ts';
 import { runWorker } from '../run-worker.ts';
 import { askForRevision, type Sight, watchKeys } from '../sight.ts';
-import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
+import type { Build, Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
 
 /** Puts a second; 0 = as many as 32 at once give. */
@@ -28,12 +28,16 @@ export const steady: Scenario = {
 };
 
 async function run(options: ScenarioOptions): Promise<void> {
-  const syncer: Start = (from, to) => startSyncer(from, to, options.profileDir);
+  const syncer = (rate: number, build?: Build) =>
+    measure(options, rate, (from, to) => startSyncer(from, to, options.profileDir, {}, build));
   const native = (rate: number, start: Start) => measure(options, rate, start, NATIVE_WARM_UP);
   const variants = RATES.flatMap(rate => {
     const at = rate === 0 ? 'at most' : `${rate}/s`;
     return [
-      [`etcd-syncer, ${at}`, () => measure(options, rate, syncer)],
+      [`etcd-syncer, ${at}`, () => syncer(rate)],
+      ...[...options.builds].map(
+        ([name, build]) => [`${name}, ${at}`, () => syncer(rate, build)] as const,
+      ),
       [`make-mirror, ${at}`, () => native(rate, startMirror)],
       [`native learner, ${at}`, () => native(rate, from => startLearner(from, []))],
     ] as const;

@@ -24,6 +24,10 @@ export interface SyncerOptions {
   readonly dataDir?: string;
   /** What starts the program: a command and its arguments before those of Node.js. */
   readonly launcher?: readonly string[];
+  /** In place of the Node.js that runs the test. */
+  readonly node?: string;
+  /** In place of this checkout's program. */
+  readonly main?: string;
 }
 
 /** A seat for the compiled program: its ports and data directory stay the same over restarts. */
@@ -64,13 +68,13 @@ export class Syncer {
   /** @param extraArgs flags of this run only, in place of those of the same name */
   start(extraArgs: readonly string[] = []): void {
     const replaced = new Set(extraArgs.map(flagName));
-    const { launcher = [], env = {} } = this.#options;
-    const [program = '', ...rest] = [...launcher, process.execPath];
+    const { launcher = [], env = {}, node = process.execPath, main = mainFile() } = this.#options;
+    const [program = '', ...rest] = [...launcher, node];
     const child = spawn(
       program,
       [
         ...rest,
-        mainFile(),
+        main,
         'run',
         `--listen-peer-urls=${this.peerUrl}`,
         `--http-listen=${this.#http}`,
