@@ -1,87 +1,76 @@
 import { parseArgs } from 'node:util';
+import { quantile } from '../../bench/measure.ts';
 import { KubernetesProgram } from '../drills/kubernetes-clients.ts';
 import { binariesFor } from '../kit/binaries.ts';
-import { type HostileResult, runHostile } from './hostile-run.ts';
+import { runHostile } from './hostile-run.ts';
 import { movePlanned, moveUnplanned } from './moves.ts';
 
 /*
- * npx tsx test/standby/campaign.ts [--lines 3.5,3.6,3.7] [--minutes 10] [--operations 20000] [--seed 1] [--moves 0]
- *
- * Runs of test/standby/hostile-run.ts one after the other, each with a pair and a seed of its own, single members and three in turn, until the time is
- * over. Prints a line for each, and ends with exit code 1 at the first difference. Before them so many moves of each kind of test/standby/moves.ts,
- * which need Go.
+ * Long runs of replica mode: see "Campaigns" in docs/internals/standby.md. Prints a line for each move and run, and ends
+ * with exit code 1 if one of them went wrong.
  */
 
 const { values } = parseArgs({
   options: {
     lines: { type: 'string', default: '3.5,3.6,3.7' },
-    minutes: { type: 'string', default: '10' },
-    operations: { type: 'string', default: '20000' },
-    seed: { type: 'string', default: '1' },
+    members: { type: 'string', default: '1,3' },
     moves: { type: 'string', default: '0' },
+    runs: { type: 'string', default: '6' },
+    operations: { type: 'string', default: '20000' },
+    kills: { type: 'string', default: '20' },
+    seed: { type: 'string', default: '1' },
   },
 });
-
-const [operations, first] = [Number(values.operations), Number(values.seed)];
-const untilMs = Date.now() + Number(values.minutes) * 60_000;
 const lines = values.lines.split(',');
-const totals = new Map<string, HostileResult & { readonly runs: number }>();
+const sizes = values.members.split(',').map(Number);
 
-if (Number(values.moves) > 0) {
+/** The release and the number of members for a turn: all lines with the first size, then all with the next. */
+async function pairOf(turn: number) {
+  const programs = await binariesFor(lines[turn % lines.length] ?? '');
+  return { programs, size: sizes[Math.floor(turn / lines.length) % sizes.length] ?? 1 };
+}
+
+function print(facts: object): void {
+  process.stdout.write(`${JSON.stringify(facts)}\n`);
+}
+
+async function move(count: number): Promise<void> {
   using kubernetes = await KubernetesProgram.build();
-  for (let i = 0; i < Number(values.moves); i += 1) {
-    const programs = await binariesFor(lines[i % lines.length] ?? '');
-    const size = i % 2 === 0 ? 1 : 3;
+  const pauses: number[] = [];
+  for (let turn = 0; turn < count; turn += 1) {
+    const { programs, size } = await pairOf(turn);
     const planned = await movePlanned(programs, size, kubernetes);
     const unplanned = await moveUnplanned(programs, size);
-    const facts = { version: programs.version, size, planned, unplanned };
-    process.stdout.write(`${JSON.stringify(facts)}\n`);
+    print({ version: programs.version, size, planned, unplanned });
+    pauses.push(planned.pauseMs);
     const { lost, missed, twice, miscounted, wrongInKubernetes } = planned;
     const isRight = lost + missed + twice + miscounted + wrongInKubernetes === 0;
     if (!isRight || unplanned.next <= unplanned.known || !unplanned.isRefused) process.exitCode = 1;
   }
-}
-
-for (let i = 0; Date.now() < untilMs; i += 1) {
-  const programs = await binariesFor(lines[i % lines.length] ?? '');
-  const seed = first + i;
-  const isLarge = Math.floor(i / lines.length) % 2 === 1;
-  const [size, sourceSize] = isLarge ? [3, 3] : [1, 1];
-  const startedMs = Date.now();
-  const kills = Math.ceil(operations / 1_000);
-  const result = await runHostile({ programs, seed, operations, kills, size, sourceSize });
-  const seconds = Math.round((Date.now() - startedMs) / 1_000);
-  const { requests, killed, compared, rows } = result;
-  const facts = {
-    version: programs.version,
-    seed,
-    size,
-    seconds,
-    requests,
-    killed,
-    compared,
-    rows,
-  };
-  process.stdout.write(`${JSON.stringify({ ...facts, differences: result.differences.length })}\n`);
-  if (result.differences.length > 0) {
-    process.stdout.write(`${result.differences.slice(0, 50).join('\n')}\n`);
-    process.exitCode = 1;
-    break;
-  }
-  const before = totals.get(programs.version);
-  totals.set(programs.version, {
-    runs: (before?.runs ?? 0) + 1,
-    requests: requests + (before?.requests ?? 0),
-    compared: compared + (before?.compared ?? 0),
-    rows: rows + (before?.rows ?? 0),
-    killed: [0, 1, 2].map(n => (killed[n] ?? 0) + (before?.killed[n] ?? 0)) as [
-      number,
-      number,
-      number,
-    ],
-    differences: [],
+  print({
+    moves: count,
+    medianPauseMs: quantile(pauses, 0.5),
+    longestPauseMs: quantile(pauses, 1),
   });
 }
-for (const [version, total] of totals) {
-  process.stdout.write(`${version}: ${JSON.stringify(total)}\n`);
+
+async function attack(runs: number): Promise<void> {
+  const [operations, kills] = [Number(values.operations), Number(values.kills)];
+  for (let turn = 0; turn < runs; turn += 1) {
+    const { programs, size } = await pairOf(turn);
+    const seed = Number(values.seed) + turn;
+    const startedMs = Date.now();
+    const onProgress = (requests: number): void => {
+      process.stderr.write(`seed ${seed}: equal after ${requests} requests\n`);
+    };
+    const run = { programs, seed, operations, kills, size, sourceSize: size, onProgress };
+    const result = await runHostile(run);
+    const seconds = Math.round((Date.now() - startedMs) / 1_000);
+    const differences = result.differences.slice(0, 50);
+    print({ version: programs.version, seed, size, seconds, ...result, differences });
+    if (differences.length > 0) process.exitCode = 1;
+  }
 }
+
+if (Number(values.moves) > 0) await move(Number(values.moves));
+await attack(Number(values.runs));

@@ -16,6 +16,7 @@ import { OracleLoad } from '../oracle/load.ts';
 import type { Operation } from '../oracle/operations.ts';
 import { plainJson } from '../oracle/regression.ts';
 import { readAll } from '../snapshot/file.ts';
+import { compareCompactions } from './compaction-hashes.ts';
 
 const WORKERS = 8;
 /** Kills between two comparisons of the hashes, for which the load rests. */
@@ -31,6 +32,8 @@ export interface HostileOptions {
   readonly sourceSize?: number;
   /** SIGKILLs on the way, of us, of a member of the standby and of the source's leader in turn. */
   readonly kills: number;
+  /** Called each time that the hashes were equal on the way. */
+  readonly onProgress?: (requests: number) => void;
 }
 
 export interface HostileResult {
@@ -39,8 +42,10 @@ export interface HostileResult {
   readonly killed: readonly [number, number, number];
   /** Times that the hashes of both sides were compared on the way. */
   readonly compared: number;
+  /** Compactions whose hashes were compared. */
+  readonly compactions: number;
   readonly rows: number;
-  /** Of the databases of the standby's members from that of the source. */
+  /** Of the standby's members from the source: in the hash of a compaction, or in the database at the end. */
   readonly differences: readonly string[];
 }
 
@@ -152,9 +157,13 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
       if (part > 0) await ways[(part - 1) % ways.length]?.();
       mayRaiseAlarms ||= part === kills;
       await running;
+      // Nothing is replayed from these lists, and a long run would fill the memory with them.
+      load.sent.length = 0;
+      load.recent.length = 0;
       if (part % KILLS_BETWEEN_HASHES !== 0) continue;
       for (const member of members) await untilSameHash(asked, member);
       compared += 1;
+      options.onProgress?.(load.answers.total());
     }
     await syncer.until(({ phase, lag }) => phase === 'replicating' && lag.entries === 0);
     if (sourceSize > 1) {
@@ -194,6 +203,13 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
     await member.stop('SIGTERM');
     found.push(...differences(theirs.contents, (await contentsOf(member)).contents));
   }
-  const requests = load.answers.total();
-  return { requests, killed, compared, rows: theirs.rows, differences: found };
+  const hashes = compareCompactions(asked, members);
+  return {
+    requests: load.answers.total(),
+    killed,
+    compared,
+    compactions: hashes.compared,
+    rows: theirs.rows,
+    differences: [...hashes.differences, ...found],
+  };
 }

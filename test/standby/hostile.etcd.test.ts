@@ -16,6 +16,7 @@ test.each(releases)(
     const result = await runHostile({ programs, seed: 1, operations: 2_100, kills: 2 });
     expect(result.differences).toEqual([]);
     expect(result.compared).toBe(1);
+    expect(result.compactions).toBeGreaterThan(0);
     expect(result.killed).toEqual([1, 1, 0]);
   },
 );
