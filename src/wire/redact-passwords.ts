@@ -1,5 +1,6 @@
 import { bytesOutsideOfHeap } from '../model/bytes.ts';
 import { Reader, WireError, WireType, Writer } from './cursor.ts';
+import { decodeUserAdd } from './requests/auth.ts';
 import { type Entry, EntryType } from './types.ts';
 
 /*
@@ -20,6 +21,8 @@ const HASHES: ReadonlyMap<number, number> = new Map([
   [1100, 4],
   [1103, 3],
 ]);
+
+const USER_ADD = 1100;
 
 /** The most bytes of a password that bcrypt uses. */
 export const MAX_PASSWORD_BYTES = 72;
@@ -108,12 +111,28 @@ function redactRequest(
 ): Uint8Array | undefined {
   const secrets = SECRETS.get(field);
   if (secrets === undefined) return undefined;
+  const needsHash = HASHES.has(field) && !(field === USER_ADD && addsWithoutPassword(bytes));
   return redactFields(bytes, (inner, secret) => {
     if (!secrets.has(inner) || secret.length === 0) return undefined;
-    if (HASHES.has(field)) onPassword(copyOutsideOfHeap(secret));
+    if (needsHash) onPassword(copyOutsideOfHeap(secret));
     secret.fill(0);
     return asterisks(secret.length > MAX_PASSWORD_BYTES ? MAX_PASSWORD_BYTES + 1 : 1);
   });
+}
+
+/**
+ * True for a user with `no_password`. Members of all lines leave its password in the request and ignore it, and a hash
+ * would hold up the log for some tenths of a second.
+ */
+function addsWithoutPassword(request: Uint8Array): boolean {
+  try {
+    const decoded = decodeUserAdd(new Reader(request));
+    return decoded.kind === 'user-add' && decoded.noPassword === true;
+  } catch (error) {
+    // Options that can't be read must not keep the password from being wiped.
+    if (error instanceof WireError) return false;
+    throw error;
+  }
 }
 
 function asterisks(count: number): Uint8Array {

@@ -131,6 +131,20 @@ describe('secrets in requests', () => {
     expect(redactPasswords(data)).toEqual(data);
   });
 
+  test('the password of a user that is to have none is wiped, and not given out to be hashed', () => {
+    const given: string[] = [];
+    const added = (noPassword: number): Uint8Array =>
+      redactPasswords(
+        request(1100, [
+          [2, `${SECRET}${noPassword}`],
+          [3, message([[1, noPassword]])],
+        ]),
+        password => given.push(Buffer.from(password).toString()),
+      );
+    expect([added(0), added(1)].some(data => has(data, SECRET))).toBe(false);
+    expect(given).toEqual([`${SECRET}0`]);
+  });
+
   test('each of several is replaced, wherever it stands', () => {
     const user = message([
       [2, SECRET],
