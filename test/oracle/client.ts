@@ -2,6 +2,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
+import { Http2Calls } from '../kit/http2-calls.ts';
 
 /** Requests and answers as protobufjs makes them of etcd3's .proto files: 64-bit numbers as text. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -43,32 +44,22 @@ function codecOf(method: string): Codec {
 
 /** One member, spoken to directly: no retries, no balancing, the token of each call given with it. */
 export class MemberClient {
+  readonly #calls: Http2Calls;
+  /** For streams. */
   readonly #client: Client;
 
   constructor(url: string) {
+    this.#calls = new Http2Calls(url);
     this.#client = new Client(new URL(url).host, credentials.createInsecure(), {
       'grpc.max_receive_message_length': -1,
       'grpc.max_reconnect_backoff_ms': 500,
     });
   }
 
-  /** Errors: ServiceError. */
-  call(method: string, request: Fields, token?: string): Promise<Fields> {
+  /** Errors: see `refusalOf`. */
+  async call(method: string, request: Fields, token?: string): Promise<Fields> {
     const { path, encode, decode } = codecOf(method);
-    return new Promise((resolve, reject) => {
-      this.#client.makeUnaryRequest(
-        path,
-        encode,
-        decode,
-        request,
-        metadataOf(token),
-        { deadline: Date.now() + DEADLINE_MS },
-        (error, answer) => {
-          if (error !== null || answer === undefined) reject(error ?? new Error('no answer'));
-          else resolve(answer);
-        },
-      );
-    });
+    return decode(await this.#calls.call(path, encode(request), token, DEADLINE_MS));
   }
 
   /** The first answer of a stream of requests to one request. Errors: ServiceError. */
@@ -108,6 +99,7 @@ export class MemberClient {
   }
 
   close(): void {
+    this.#calls.close();
     this.#client.close();
   }
 }

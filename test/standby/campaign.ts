@@ -2,6 +2,7 @@ import { parseArgs } from 'node:util';
 import { quantile } from '../../bench/measure.ts';
 import { KubernetesProgram } from '../drills/kubernetes-clients.ts';
 import { binariesFor } from '../kit/binaries.ts';
+import joinProgram from '../kit/joined-program.ts';
 import { runHostile } from './hostile-run.ts';
 import { movePlanned, moveUnplanned } from './moves.ts';
 
@@ -72,5 +73,10 @@ async function attack(runs: number): Promise<void> {
   }
 }
 
-if (Number(values.moves) > 0) await move(Number(values.moves));
-await attack(Number(values.runs));
+const removeProgram = await joinProgram();
+try {
+  if (Number(values.moves) > 0) await move(Number(values.moves));
+  await attack(Number(values.runs));
+} finally {
+  removeProgram();
+}
