@@ -8,6 +8,7 @@ import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdMember } from '../kit/cluster.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
+import type { Fields } from '../oracle/client.ts';
 import { Dice } from '../oracle/dice.ts';
 import { differences } from '../oracle/differences.ts';
 import { leaderOf, moveLeader } from '../oracle/disturbances.ts';
@@ -75,6 +76,16 @@ async function untilSameHash(source: EtcdMember, member: EtcdMember): Promise<vo
     if (theirs === ours) return true;
     throw new Error(`${ours}, and the source ${theirs}`);
   }, `${member.name} to have the hash of the source`);
+}
+
+/**
+ * Clears the alarms that the load has left raised, when the request that was to clear one overtook it or was refused.
+ * CORRUPT would refuse all requests from then on, and let keepalives hang.
+ */
+async function clearAlarms(load: OracleLoad): Promise<void> {
+  const ask = (request: Fields) => load.ask(0, 'clear alarms', 'Maintenance/Alarm', request);
+  const { alarms } = await ask({ action: 'Get' });
+  for (const alarm of alarms as Fields[]) await ask({ ...alarm, action: 'Deactivate' });
 }
 
 /** Asks the metrics, which need no login. */
@@ -160,6 +171,7 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
       // Nothing is replayed from these lists, and a long run would fill the memory with them.
       load.sent.length = 0;
       load.recent.length = 0;
+      if (part < kills) await clearAlarms(load);
       if (part % KILLS_BETWEEN_HASHES !== 0) continue;
       for (const member of members) await untilSameHash(asked, member);
       compared += 1;
