@@ -16,7 +16,10 @@ const LEVEL_MS = 30_000;
 const STRAGGLER_MS = 10_000;
 /** The wait for members that are behind, while clients' writes are held. */
 const HELD_MS = 200;
+/** How long the source may take to remove our seat. */
 const LEAVE_MS = 15_000;
+/** The wait for that when the source has just been silent for ASK_MS: operators move their clients when `promote` ends. */
+const SILENT_LEAVE_MS = 1_000;
 
 /** The standby and the source as a promotion uses them; the methods are in the order of use. */
 export interface LedStandby {
@@ -157,8 +160,10 @@ export class StandbyCutOver {
     const { standby, logger } = this.#options;
     const signal = AbortSignal.any([until, this.#calledOff.signal]);
     try {
+      let leaveMs = LEAVE_MS;
       if (!standby.hasEnded) {
         await this.#level(signal);
+        if (!this.#isSourceAnswering) leaveMs = SILENT_LEAVE_MS;
         if (this.request.dryRun) {
           this.#step = 'done';
           return;
@@ -167,6 +172,8 @@ export class StandbyCutOver {
         this.#step = 'ending replication';
         standby.holdWrites();
         this.#lost = await standby.end(!this.#isSourceAnswering || this.#isSourceWritten, until);
+        // If we die now, the process that finishes the promotion does not know of these.
+        for (const { text } of this.#warnings) logger.warn(text);
       }
       this.#step = 'ending replication';
       await standby.giveAway(until);
@@ -174,7 +181,7 @@ export class StandbyCutOver {
       this.#promotedAt = new Date();
       this.#seconds = (performance.now() - this.#startedMs) / 1_000;
       logger.info({ seconds: this.#seconds }, 'the standby leads itself: clients may come');
-      this.#seat = await this.#leave(until);
+      this.#seat = await this.#leave(leaveMs, until);
       await this.#countMissed();
       this.#step = 'done';
     } catch (error) {
@@ -196,10 +203,10 @@ export class StandbyCutOver {
   }
 
   /** Gives up our seat in the source, and says how that went. Never rejects: clients are at the standby by now. */
-  async #leave(until: AbortSignal): Promise<string> {
+  async #leave(timeoutMs: number, until: AbortSignal): Promise<string> {
     const { standby, logger } = this.#options;
     try {
-      if (await standby.leave(LEAVE_MS, until)) return 'given up';
+      if (await standby.leave(timeoutMs, until)) return 'given up';
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'the end of the promotion was not noted');
     }

@@ -53,7 +53,8 @@ class LevelStandby implements LedStandby {
     this.done.push('give away');
   }
 
-  async leave(): Promise<boolean> {
+  async leave(timeoutMs: number): Promise<boolean> {
+    this.done.push(`leave within ${timeoutMs} ms`);
     return true;
   }
 }
@@ -79,6 +80,17 @@ test.each([1, 2])('one that dies after %i answers is a lost one', async answers 
   const lost = new LevelStandby(answers);
   expect(await promote(lost, true)).toMatchObject({ complete: false, source_answers: false });
   expect(lost.done).toContain('end without a source');
+});
+
+test('a source that was silent is not waited for a second time', async () => {
+  const [answering, silent] = [new LevelStandby(3), new LevelStandby(0)];
+  const resumed = Object.assign(new LevelStandby(0), { hasEnded: true });
+  for (const standby of [answering, silent, resumed]) await promote(standby, true);
+  expect([answering, silent, resumed].map(({ done }) => done.at(-1))).toEqual([
+    'leave within 15000 ms',
+    'leave within 1000 ms',
+    'leave within 15000 ms',
+  ]);
 });
 
 test('a standby that we do not lead yet, since the source has died before, is promoted all the same', async () => {
