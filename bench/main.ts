@@ -56,7 +56,8 @@ const { values } = parseArgs({
   },
 });
 
-const wanted = values.scenario ?? SCENARIOS.map(({ name }) => name);
+const wanted =
+  values.scenario?.flatMap(names => names.split(',')) ?? SCENARIOS.map(({ name }) => name);
 const unknown = wanted.filter(name => SCENARIOS.every(scenario => scenario.name !== name));
 const rounds = positive('rounds', values.rounds);
 const scale = positive('scale', values.scale);
