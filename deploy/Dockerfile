@@ -9,7 +9,8 @@
 #   --health-cmd='etcd-syncer status'
 #   --health-cmd='etcd-syncer status --http-url=https://HOST:9380 --http-server-ca-file=/tls/ca.crt'
 # lmdb brings a compiled part for glibc, so a base with musl (alpine) does not do.
-ARG NODE_IMAGE=node:22-bookworm-slim
+# Node.js 24 catches up fastest: see docs/performance.md.
+ARG NODE_IMAGE=node:24-bookworm-slim
 
 FROM ${NODE_IMAGE} AS build
 WORKDIR /build
