@@ -22,12 +22,10 @@ export function effectsOf(
   const effects: Effect[] = [];
   // Leases granted by this same entry: some sources report a lease together with the first key bound to it.
   let granted: bigint[] | undefined;
-  const hasLease = (id: bigint): boolean =>
-    state.getLease(id) !== undefined || granted?.includes(id) === true;
   for (const change of applied.changes) {
     if (change.kind === 'lease-grant') granted = [...(granted ?? []), change.id];
     if (change.kind === 'revision') ({ revision } = change);
-    const effect = effectOf(change, filter, hasLease);
+    const effect = effectOf(change, filter, state, granted);
     if (effect !== undefined) effects.push(effect);
   }
   const all = { position, revision, effects, entry };
@@ -37,7 +35,8 @@ export function effectsOf(
 function effectOf(
   change: Change,
   filter: KeyFilter,
-  hasLease: (id: bigint) => boolean,
+  state: Pick<StateReader, 'getLease'>,
+  granted: readonly bigint[] | undefined,
 ): Effect | undefined {
   switch (change.kind) {
     case 'put': {
@@ -45,7 +44,8 @@ function effectOf(
       if (key === undefined) return undefined;
       const { value, lease } = change.record;
       // A record may name a lease that is gone: the destination would refuse it for ever.
-      const isBound = lease !== 0n && hasLease(lease);
+      const isBound =
+        lease !== 0n && (state.getLease(lease) !== undefined || granted?.includes(lease) === true);
       const put = { kind: 'put', key, value, lease: isBound ? lease : 0n } as const;
       return filter.sharesKeys ? { ...put, was: change.previousLease } : put;
     }
