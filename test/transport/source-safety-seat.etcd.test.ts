@@ -183,7 +183,9 @@ describe.each(releases)('a seat in a source of three (etcd $version)', programs 
         ({ path, method, status }) => path === '/version' && method === 'GET' && status === 200,
       )
       .map(({ answer }) => answer?.body.toString());
-    expect(new Set(relayed)).toEqual(new Set([own]));
+    // A young cluster has no version yet: its members say so, and we with them.
+    const young = own.replace(/"etcdcluster":"[^"]*"/, '"etcdcluster":"not_decided"');
+    expect(new Set(relayed.filter(answer => answer !== young))).toEqual(new Set([own]));
   });
 
   test('what we say of ourselves is the ID and the URL that the source has', () => {
