@@ -23,7 +23,7 @@ export interface ScenarioOptions {
   readonly scale: number;
   /** Variants to run; undefined = all. */
   readonly variants: readonly string[] | undefined;
-  /** By name; they take turns with this checkout's etcd-syncer (`catch-up`, `steady`). */
+  /** Other builds by name, which take turns with this checkout's etcd-syncer (`catch-up`, `steady`). */
   readonly builds: ReadonlyMap<string, Build>;
   /** Each side on a processor of its own, as on hosts of their own (`source-load`). */
   readonly apart: boolean;

@@ -24,9 +24,9 @@ export interface SyncerOptions {
   readonly dataDir?: string;
   /** What starts the program: a command and its arguments before those of Node.js. */
   readonly launcher?: readonly string[];
-  /** In place of the Node.js that runs the test. */
+  /** The Node.js to start; unless given, the one that runs the test. */
   readonly node?: string;
-  /** In place of this checkout's program. */
+  /** The program's main file; unless given, that of this checkout. */
   readonly main?: string;
 }
 

@@ -45,7 +45,7 @@ function codecOf(method: string): Codec {
 /** One member, spoken to directly: no retries, no balancing, the token of each call given with it. */
 export class MemberClient {
   readonly #calls: Http2Calls;
-  /** For streams. */
+  /** gRPC's own client, which serves the streaming calls. */
   readonly #client: Client;
 
   constructor(url: string) {

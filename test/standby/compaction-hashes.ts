@@ -3,7 +3,7 @@ import type { EtcdMember } from '../kit/cluster.ts';
 /** What a member logs when it has compacted: the hash of the history that it went through. */
 const STORED = /"storing new hash","hash":(\d+),"revision":(\d+),"compact-revision":(-?\d+)/g;
 
-/** By the revisions that a hash covers. A member has none of a compaction that its death or the next one interrupted. */
+/** Returns a member's hashes, keyed by the revisions that each covers. An interrupted compaction leaves no hash. */
 function hashesOf(member: EtcdMember): Map<string, string> {
   const stored = [...member.log().matchAll(STORED)];
   return new Map(stored.map(([, hash = '', to, from]) => [`${from} to ${to}`, hash]));

@@ -46,7 +46,7 @@ export interface HostileResult {
   /** Compactions whose hashes were compared. */
   readonly compactions: number;
   readonly rows: number;
-  /** Of the standby's members from the source: in the hash of a compaction, or in the database at the end. */
+  /** Differences between a member of the standby and the source: in a compaction's hash, or in the final database. */
   readonly differences: readonly string[];
 }
 
