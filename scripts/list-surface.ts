@@ -1,89 +1,66 @@
-// Writes what a released version offers to testdata/surface.json, which test/surface.test.ts holds later ones to:
-//   git worktree add /tmp/released COMMIT && (cd /tmp/released && npm ci)
-//   npx tsx scripts/list-surface.ts /tmp/released
-import { execFileSync, spawn } from 'node:child_process';
+// Writes the public surface of a release to testdata/surface.json; test/surface.test.ts holds later versions to it.
+//   git worktree add ../released COMMIT && (cd ../released && npm ci)
+//   npx tsx scripts/list-surface.ts ../released && npm run format
+// A release has passed that test itself, so its surface includes that of the releases before it.
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { type HelpSurface, routesOf, surfaceOfHelp, surfaceOfPages } from './surface.ts';
+import { join, resolve } from 'node:path';
+import { runCommand } from '../test/kit/run-command.ts';
+import {
+  listCommands,
+  listRoutes,
+  programOf,
+  readDeploySurface,
+  readDocumentedSurface,
+} from './surface.ts';
 
-const HTTP = '127.0.0.1:29380';
-/** Nobody listens there: the process says what it can without a source. */
-const NOBODY = 'http://127.0.0.1:9';
+const [given] = process.argv.slice(2);
+if (given === undefined) throw new Error('usage: list-surface.ts BUILT_CHECKOUT');
+const checkout = resolve(given);
+const surface = {
+  commit: (await runCommand('git', ['rev-parse', '--short=7', 'HEAD'], { cwd: checkout })).trim(),
+  commands: await listCommands(programOf(checkout)),
+  ...readDocumentedSurface(checkout),
+  ...readDeploySurface(checkout),
+  routes: await listRoutes(programOf(checkout)),
+  status: Object.fromEntries(statusFields().map(field => [field, true])),
+};
+const path = join(import.meta.dirname, '../testdata/surface.json');
+writeFileSync(path, `${JSON.stringify(surface, null, 2)}\n`);
 
-const [root = ''] = process.argv.slice(2);
-const program = join(root, 'dist/cli/main.js');
-const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-surface-'));
-try {
-  const surface = {
-    commands: Object.fromEntries(helpOf([])),
-    ...surfaceOfPages(join(root, 'docs')),
-    routes: await routes(),
-    status: Object.fromEntries(statusFields().map(field => [field, true])),
-  };
-  const path = join(import.meta.dirname, '../testdata/surface.json');
-  writeFileSync(path, `${JSON.stringify(surface, null, 2)}\n`);
-} finally {
-  rmSync(dataDir, { recursive: true });
-}
-
-function helpOf(names: readonly string[]): [string, HelpSurface][] {
-  const help = execFileSync('node', [program, ...names, '--help'], { encoding: 'utf8' });
-  const [, commands = ''] = /^Commands:\n((?: .*\n)*)/m.exec(help) ?? [];
-  const below = [...commands.matchAll(/^ {2}([a-z-]+)/gm)].flatMap(([, name = '']) =>
-    name === 'help' ? [] : helpOf([...names, name]),
-  );
-  return [[names.join(' '), surfaceOfHelp(help)], ...below];
-}
-
-/** With --ha, which has routes of its own. */
-async function routes(): Promise<Record<string, string>> {
-  const tokenFile = join(dataDir, 'token');
-  writeFileSync(tokenFile, 'of-nobody-at-all');
-  const flags = {
-    'source-endpoints': NOBODY,
-    'dest-endpoints': NOBODY,
-    'http-listen': HTTP,
-    'http-token-file': tokenFile,
-    'data-dir': join(dataDir, 'data'),
-  };
-  const given = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-  const child = spawn('node', [program, 'run', '--ha', '--join', ...given], { stdio: 'inherit' });
-  try {
-    for (let left = 100; ; left -= 1) {
-      try {
-        return await routesOf(`http://${HTTP}`);
-      } catch (error) {
-        if (left === 0 || child.exitCode !== null) throw error;
-        await new Promise(resolve => setTimeout(resolve, 100));
-      }
-    }
-  } finally {
-    child.kill();
-  }
-}
-
-/** Types are gone when a program runs: the compiler names the fields in an error. */
+/** Lists every field that /status can have. Types do not exist at run time, so the compiler names them in an error. */
 function statusFields(): string[] {
-  const src = join(root, 'src');
+  const src = join(checkout, 'src');
   const file = readdirSync(src, { recursive: true, encoding: 'utf8' })
     .filter(name => name.endsWith('status.ts'))
     .find(name => readFileSync(join(src, name), 'utf8').includes('export interface Status '));
-  const asked = join(src, 'fields-of-status.ts');
-  const fields = readFileSync(join(import.meta.dirname, 'fields-of.ts'), 'utf8');
-  const question = `import type { Status } from './${file}';\nexport const all: never = '' as unknown as FieldsOf<Status>;\n`;
-  writeFileSync(asked, question + fields);
+  if (file === undefined) throw new Error(`${src} has no interface Status`);
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-surface-'));
   try {
-    execFileSync('npx', ['tsc', '-p', 'tsconfig.json', '--noEmit', '--noErrorTruncation'], {
-      cwd: root,
-      encoding: 'utf8',
-    });
-  } catch (error) {
-    const { stdout } = error as { stdout: string };
+    const lines = [
+      `import type { Status } from ${JSON.stringify(join(src, file))};`,
+      "export const all: never = '' as unknown as FieldsOf<Status>;",
+      readFileSync(join(import.meta.dirname, 'fields-of.ts'), 'utf8'),
+    ];
+    writeFileSync(join(dir, 'fields.mts'), lines.join('\n'));
+    const config = {
+      extends: join(checkout, 'tsconfig.json'),
+      compilerOptions: {
+        rootDir: '/',
+        rewriteRelativeImportExtensions: false,
+        typeRoots: [join(checkout, 'node_modules/@types')],
+      },
+      include: ['fields.mts'],
+    };
+    writeFileSync(join(dir, 'tsconfig.json'), JSON.stringify(config));
+    const tsc = join(checkout, 'node_modules/.bin/tsc');
+    const { stdout } = spawnSync(tsc, ['-p', dir, '--noErrorTruncation'], { encoding: 'utf8' });
     const [line = ''] = stdout.split('\n');
-    return [...line.matchAll(/"([\w.]+)"/g)].map(([, field = '']) => field);
+    const fields = [...line.matchAll(/"([\w.]+)"/g)].map(([, field = '']) => field);
+    if (!fields.includes('phase')) throw new Error(`the compiler did not list fields: ${stdout}`);
+    return fields;
   } finally {
-    rmSync(asked);
+    rmSync(dir, { recursive: true });
   }
-  throw new Error('the compiler has named no fields');
 }

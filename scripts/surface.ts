@@ -1,47 +1,62 @@
-// What users can rely on, as it can be seen from outside: flags, variables, codes, metrics, routes.
-import { readFileSync } from 'node:fs';
+// Reads the public surface of a built checkout from outside: its generated pages, its deploy files and its program.
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parse } from 'yaml';
+import { freePort } from '../test/kit/ports.ts';
+import { runCommand } from '../test/kit/run-command.ts';
+import { Syncer } from '../test/kit/syncer.ts';
 
-/** What the pages say that are made from tables of the code. */
-export interface PageSurface {
-  /** Flags without dashes, which are the keys of the configuration file as well. */
+export interface DocumentedSurface {
+  /** Flags without dashes, which are also the keys of the configuration file. */
   readonly options: Readonly<
     Record<string, { readonly default: string; readonly commands: string }>
   >;
   readonly variables: readonly string[];
-  /** By code: whether it ends the process, is retried or reported. */
+  /** By code: whether it is retried, only reported, or ends the process, and with which exit code. */
   readonly errors: Readonly<Record<string, string>>;
   /** By name: the kind and the labels. */
   readonly metrics: Readonly<Record<string, string>>;
 }
 
-export interface HelpSurface {
+export interface DeploySurface {
+  /** By path, such as `tls.peer.secret`: the default as JSON. */
+  readonly helmValues: Readonly<Record<string, string>>;
+  readonly alerts: readonly string[];
+}
+
+export interface CommandSurface {
   readonly flags: readonly string[];
   readonly exitCodes: readonly string[];
 }
 
-/** @param dir a folder with the pages errors.md, metrics.md and options.md */
-export function surfaceOfPages(dir: string): PageSurface {
+/** By path: the HTTP methods. */
+export type Routes = Readonly<Record<string, string>>;
+
+export function programOf(checkout: string): string {
+  return join(checkout, 'dist/cli/main.js');
+}
+
+/** Reads the pages that are generated from the tables of options, error codes and metrics. */
+export function readDocumentedSurface(checkout: string): DocumentedSurface {
   const [errors = '', metrics = '', options = ''] = ['errors', 'metrics', 'options'].map(name =>
-    readFileSync(join(dir, `${name}.md`), 'utf8'),
+    readFileSync(join(checkout, 'docs', `${name}.md`), 'utf8'),
   );
+  const effects =
+    /^#+ ([A-Z\d_]+)\n[\s\S]*?^- etcd-syncer (goes on trying|stops, exit \d|goes on)/gm;
   return {
     options: Object.fromEntries(
-      rowsOf(options).map(([flag = '', , byDefault = '', commands = '']) => [
+      tableRows(options).map(([flag = '', , byDefault = '', commands = '']) => [
         flag.replace(/^`--([\w-]+).*/, '$1'),
         { default: byDefault.replaceAll('`', ''), commands },
       ]),
     ),
     variables: [...new Set(options.match(/ETCD_SYNCER_[A-Z_]+/g))],
     errors: Object.fromEntries(
-      [
-        ...errors.matchAll(
-          /^#+ ([A-Z\d_]+)\n[\s\S]*?^- etcd-syncer (goes on trying|stops|goes on)/gm,
-        ),
-      ].map(([, code = '', effect = '']) => [code, effect]),
+      [...errors.matchAll(effects)].map(([, code = '', effect = '']) => [code, effect]),
     ),
     metrics: Object.fromEntries(
-      rowsOf(metrics).map(([name = '', kind = '', labels = '']) => [
+      tableRows(metrics).map(([name = '', kind = '', labels = '']) => [
         name.replaceAll('`', ''),
         `${kind} ${labels}`.trim(),
       ]),
@@ -49,33 +64,93 @@ export function surfaceOfPages(dir: string): PageSurface {
   };
 }
 
-/** What the help of a command names. */
-export function surfaceOfHelp(help: string): HelpSurface {
-  const [, codes = ''] = /Exit code (0:[\s\S]*)/.exec(help) ?? [];
+function tableRows(page: string): string[][] {
+  return [...page.matchAll(/^\| (`.*) \|$/gm)].map(([, row = '']) => row.split(' | '));
+}
+
+export function readDeploySurface(checkout: string): DeploySurface {
+  const read = (path: string): string => readFileSync(join(checkout, 'deploy', path), 'utf8');
+  const alerts = read('prometheus/alerts.yaml').matchAll(/- alert: (\w+)/g);
   return {
-    flags: [...help.matchAll(/^ {2}(?:-\w, )?(--[\w-]+)/gm)].map(([, flag = '']) => flag),
-    exitCodes: [...codes.matchAll(/\b(\d):/g)].map(([, code = '']) => code),
+    helmValues: Object.fromEntries(leavesOf(parse(read('helm/etcd-syncer/values.yaml')), [])),
+    alerts: [...alerts].map(([, name = '']) => name),
   };
 }
 
-/** The paths of a running process with their methods, as it tells them whoever asks for something else. */
-export async function routesOf(url: string): Promise<Record<string, string>> {
-  const paths = (await refusal(`${url}/-`, 'GET')).split('there is ').at(-1) ?? '';
-  // The files of the status page are its own affair.
-  const offered = paths.split(' ').filter(path => !path.startsWith('/page/'));
-  const methods = offered.map(async path => {
-    const takes = await refusal(`${url}${path}`, 'DELETE');
-    return [path, takes.split(' takes ').at(-1) ?? ''] as const;
-  });
-  return Object.fromEntries(await Promise.all(methods));
+function leavesOf(value: unknown, path: readonly string[]): [string, string][] {
+  const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
+  const entries = isMap ? Object.entries(value) : [];
+  if (entries.length === 0) return [[path.join('.'), JSON.stringify(value)]];
+  return entries.flatMap(([key, child]) => leavesOf(child, [...path, key]));
 }
 
-async function refusal(url: string, method: string): Promise<string> {
-  const { message } = (await (await fetch(url, { method })).json()) as { message: string };
-  return message;
+/** Lists a command and its subcommands from their help. The program itself has the name ''. */
+export async function listCommands(
+  program: string,
+  names: readonly string[] = [],
+): Promise<Record<string, CommandSurface>> {
+  const help = await runCommand(process.execPath, [program, ...names, '--help']);
+  const [, codes = ''] = /Exit code (0:[\s\S]*)/.exec(help) ?? [];
+  const [, listed = ''] = /^Commands:\n((?: .*\n)*)/m.exec(help) ?? [];
+  const own: CommandSurface = {
+    flags: [...help.matchAll(/^ {2}(?:-\w, )?(--[\w-]+)/gm)].map(([, flag = '']) => flag),
+    exitCodes: [...codes.matchAll(/\b(\d):/g)].map(([, code = '']) => code),
+  };
+  const below = [...listed.matchAll(/^ {2}([a-z-]+)/gm)]
+    .filter(([, name]) => name !== 'help')
+    .map(([, name = '']) => listCommands(program, [...names, name]));
+  return Object.assign({ [names.join(' ')]: own }, ...(await Promise.all(below)));
 }
 
-/** The cells of all tables of a page. */
-function rowsOf(page: string): string[][] {
-  return [...page.matchAll(/^\| (`.*) \|$/gm)].map(([, row = '']) => row.split(' | '));
+/** Lists the routes of every configuration. No cluster is needed: the HTTP port opens before either side answers. */
+export async function listRoutes(program: string): Promise<Record<string, Routes>> {
+  const unused = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
+  const [source, destination] = [await unused(), await unused()];
+  const mirror = [`--source-endpoints=${source}`, `--dest-endpoints=${destination}`];
+  const configurations = {
+    raft: ['--join', ...mirror],
+    'raft --ha': ['--ha', '--join', ...mirror],
+    watch: ['--source=watch', ...mirror],
+    'watch --ha': ['--ha', '--source=watch', ...mirror],
+    zookeeper: ['--source=zookeeper', ...mirror],
+    'zookeeper --ha': ['--ha', '--source=zookeeper', ...mirror],
+    replica: [
+      '--mode=replica',
+      `--source-endpoints=${source}`,
+      `--standby-peers=http://${destination}`,
+      `--standby-listen-peer-urls=http://${await unused()},http://${await unused()}`,
+    ],
+  };
+  const routes: Record<string, Routes> = {};
+  for (const [name, flags] of Object.entries(configurations)) {
+    routes[name] = await routesWith(program, flags);
+  }
+  return routes;
+}
+
+async function routesWith(program: string, flags: readonly string[]): Promise<Routes> {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-surface-'));
+  try {
+    const tokenFile = join(dir, 'token');
+    writeFileSync(tokenFile, 'a-token-of-the-tests', { mode: 0o600 });
+    await using syncer = await Syncer.create([...flags, `--http-token-file=${tokenFile}`], {
+      main: program,
+    });
+    syncer.start();
+    await syncer.until(() => true);
+    // The message of a 404 lists all paths, and that of a 405 the methods of one path.
+    const errorOf = async (path: string): Promise<string> => {
+      const response = await fetch(`http://${syncer.httpAddress}${path}`, { method: 'DELETE' });
+      return ((await response.json()) as { message: string }).message;
+    };
+    const routes: Record<string, string> = {};
+    for (const path of (await errorOf('/-')).match(/(?<= )\/[\w/-]*/g) ?? []) {
+      // The files of the status page are not public.
+      if (path.startsWith('/page/')) continue;
+      routes[path] = ((await errorOf(path)).match(/\b(GET|POST)\b/g) ?? []).join(' ');
+    }
+    return routes;
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
 }

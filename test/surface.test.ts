@@ -1,120 +1,99 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Command } from 'commander';
 import { describe, expect, test } from 'vitest';
 import type { FieldsOf } from '../scripts/fields-of.ts';
-import { type HelpSurface, routesOf, surfaceOfHelp, surfaceOfPages } from '../scripts/surface.ts';
-import { COMMANDS } from '../src/cli/commands.ts';
-import { loadConfig } from '../src/config/load.ts';
-import { createLogger } from '../src/ops/logger.ts';
+import {
+  listCommands,
+  listRoutes,
+  type Routes,
+  readDeploySurface,
+  readDocumentedSurface,
+} from '../scripts/surface.ts';
 import type { Status } from '../src/status/status.ts';
-import { MirrorMode } from '../src/syncer/mirror-mode.ts';
-// What commit 719d9bc offers, written by scripts/list-surface.ts.
-import promised from '../testdata/surface.json' with { type: 'json' };
-import { freePort } from './kit/ports.ts';
-import { until } from './kit/until.ts';
+// Written by scripts/list-surface.ts.
+import released from '../testdata/surface.json' with { type: 'json' };
+import { MAIN } from './kit/main-file.ts';
 
-const pages = surfaceOfPages(join(import.meta.dirname, '../docs'));
+const ROOT = join(import.meta.dirname, '..');
+const documented = readDocumentedSurface(ROOT);
+const deploy = readDeploySurface(ROOT);
 
-/** What was changed on purpose, and keeps its promise all the same. */
-const CHANGED: readonly string[] = [
-  // JSON still, but for people on a terminal.
-  'log-format',
-  // A pair that goes round destroys data: it is refused, where it was only told of.
-  'PAIR_REVERSED',
-];
+/** Names whose default or effect was changed on purpose since the release, each with its reason. They must still exist. */
+const CHANGED: readonly string[] = [];
 
-/** What of `before` is not there any more, or is another thing now. */
+/** Describes each entry of `before` that is missing now, or is no longer compatible. */
 function lost<Value>(
   before: Readonly<Record<string, Value>>,
   now: Readonly<Record<string, Value>>,
-  isKept: (before: Value, now: Value) => boolean,
+  isCompatible: (before: Value, now: Value) => boolean = Object.is,
 ): string[] {
   return Object.entries(before).flatMap(([name, value]) => {
     const today = now[name];
-    const isSame = today !== undefined && (CHANGED.includes(name) || isKept(value, today));
-    if (isSame) return [];
+    if (today !== undefined && (CHANGED.includes(name) || isCompatible(value, today))) return [];
     return [`${name}: ${JSON.stringify(value)}, now ${JSON.stringify(today)}`];
   });
 }
 
 const words = (text: string): string[] => text.split(/\W+/).filter(Boolean);
-const hasAll = (before: readonly string[], now: readonly string[]): boolean =>
-  before.every(one => now.includes(one));
+const missing = (before: readonly string[], now: readonly string[]): string[] =>
+  before.filter(one => !now.includes(one));
+const hasAllWords = (before: string, now: string): boolean =>
+  missing(words(before), words(now)).length === 0;
 
-describe('what was offered is still there', () => {
+describe(`the surface of release ${released.commit} is kept`, () => {
   test('options, as flags and keys of the file, with their defaults', () => {
     expect(
-      lost(promised.options, pages.options, (before, now) => {
-        return (
-          before.default === now.default && hasAll(words(before.commands), words(now.commands))
-        );
-      }),
+      lost(
+        released.options,
+        documented.options,
+        (before, now) =>
+          before.default === now.default && hasAllWords(before.commands, now.commands),
+      ),
     ).toEqual([]);
   });
 
-  test('variables of the environment', () => {
-    expect(promised.variables.filter(name => !pages.variables.includes(name))).toEqual([]);
+  test('environment variables', () => {
+    expect(missing(released.variables, documented.variables)).toEqual([]);
   });
 
-  test('error codes, with what follows from them', () => {
-    expect(lost(promised.errors, pages.errors, (before, now) => before === now)).toEqual([]);
+  test('error codes, with their effects and exit codes', () => {
+    expect(lost(released.errors, documented.errors)).toEqual([]);
   });
 
-  test('metrics with their labels', () => {
-    const isKept = (before: string, now: string) => hasAll(words(before), words(now));
-    expect(lost(promised.metrics, pages.metrics, isKept)).toEqual([]);
+  test('metrics, with their kinds and labels', () => {
+    expect(lost(released.metrics, documented.metrics, hasAllWords)).toEqual([]);
   });
 
-  test('commands with their flags and exit codes', async () => {
-    const program = new Command('etcd-syncer').version('');
-    for (const load of Object.values(COMMANDS)) (await load())(program);
-    const isKept = (before: HelpSurface, now: HelpSurface) =>
-      hasAll(before.flags, now.flags) && hasAll(before.exitCodes, now.exitCodes);
-    expect(lost(promised.commands, Object.fromEntries(helpOf(program, '')), isKept)).toEqual([]);
+  test('Helm values, with their defaults', () => {
+    expect(lost(released.helmValues, deploy.helmValues)).toEqual([]);
   });
 
-  test('paths of the HTTP port', async () => {
-    const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-surface-'));
-    const tokenFile = join(dir, 'token');
-    writeFileSync(tokenFile, 'of-nobody-at-all');
-    const nobody = `http://127.0.0.1:${await freePort()}`;
-    const httpListen = `127.0.0.1:${await freePort()}`;
-    const sides = { sourceEndpoints: nobody, destEndpoints: nobody };
-    const own = { httpListen, httpTokenFile: tokenFile, dataDir: join(dir, 'data') };
-    const config = loadConfig({ ha: true, join: true, ...sides, ...own }, {});
-    const logger = createLogger({ level: 'silent', format: 'json' });
-    const syncer = new MirrorMode(config, {}, logger);
-    const ended = syncer.run();
-    try {
-      let routes: Record<string, string> = {};
-      const ask = async (): Promise<boolean> => {
-        routes = await routesOf(`http://${httpListen}`);
-        return true;
-      };
-      await until(ask, 'it listens');
-      const isKept = (before: string, now: string) => hasAll(words(before), words(now));
-      expect(lost(promised.routes, routes, isKept)).toEqual([]);
-    } finally {
-      syncer.stop();
-      await ended;
-      rmSync(dir, { recursive: true });
-    }
+  test('alert names', () => {
+    expect(missing(released.alerts, deploy.alerts)).toEqual([]);
   });
+
+  test('commands, with their flags and exit codes', async () => {
+    const commands = await listCommands(MAIN);
+    const losses = Object.entries(released.commands).flatMap(([name, { flags, exitCodes }]) => {
+      const now = commands[name];
+      if (now === undefined) return [name];
+      const gone = [...missing(flags, now.flags), ...missing(exitCodes, now.exitCodes)];
+      return gone.map(item => `${name}: ${item}`);
+    });
+    expect(losses).toEqual([]);
+  }, 120_000);
+
+  test('HTTP routes of every configuration', async () => {
+    const routes = await listRoutes(MAIN);
+    const losses = Object.entries<Routes>(released.routes).flatMap(([name, before]) =>
+      lost(before, routes[name] ?? {}, hasAllWords).map(loss => `${name}: ${loss}`),
+    );
+    expect(losses).toEqual([]);
+  }, 120_000);
 
   test('fields of /status', () => {
-    // The compiler names here what is missing: types are gone when tests run.
-    const missing: [Exclude<keyof typeof promised.status, FieldsOf<Status>>] extends [never]
-      ? 'nothing'
-      : Exclude<keyof typeof promised.status, FieldsOf<Status>> = 'nothing';
-    expect(missing).toBe('nothing');
+    // Checked by `npm run typecheck`, whose error names the missing fields.
+    type Missing = Exclude<keyof typeof released.status, FieldsOf<Status>>;
+    const gone: [Missing] extends [never] ? 'nothing' : Missing = 'nothing';
+    expect(gone).toBe('nothing');
   });
 });
-
-function helpOf(command: Command, names: string): [string, HelpSurface][] {
-  let help = '';
-  command.configureOutput({ writeOut: text => (help += text) }).outputHelp();
-  const below = command.commands.flatMap(next => helpOf(next, `${names} ${next.name()}`.trim()));
-  return [[names, surfaceOfHelp(help)], ...below];
-}
