@@ -154,15 +154,15 @@ export class Contender<Has> {
   }
 
   /** @param silentMs since the source was heard; undefined = never, or there is no seat */
-  isDeaf(silentMs: number | undefined): boolean {
+  isDeaf(silentMs: number | undefined, heartbeatMs = 0): boolean {
     const ledMs = this.#term === undefined ? 0 : performance.now() - this.#term.seatDueMs;
-    return isDeaf({ ledMs, silentMs }, this.#options.heardEachMs);
+    return isDeaf({ ledMs, silentMs }, Math.max(this.#options.heardEachMs, heartbeatMs));
   }
 
   /** Answers a standby that wants to write: stands back and returns true if we do not hear the source. */
-  standBack(silentMs: number | undefined): boolean {
+  standBack(silentMs: number | undefined, heartbeatMs?: number): boolean {
     const term = this.#term;
-    if (term === undefined || !this.isDeaf(silentMs)) return false;
+    if (term === undefined || !this.isDeaf(silentMs, heartbeatMs)) return false;
     const text = 'the source is not heard here, and another replica reaches it';
     term.lost.abort(new SyncerError('SOURCE_UNHEARD', text, { silent_ms: silentMs }));
     return true;

@@ -112,6 +112,9 @@ export const METRICS = {
   etcd_syncer_zookeeper_unproven_total: counter(
     'With --source=zookeeper: transactions that came without a digest, as up to 3.5.',
   ),
+  etcd_syncer_zookeeper_digest_mismatches_total: counter(
+    "With --source=zookeeper: transactions after which the leader's digest differed from that of our copy. While it rises, the copy is not proven.",
+  ),
   etcd_syncer_zookeeper_snapshots_total: counter(
     'With --source=zookeeper: snapshots that the ensemble has sent us. One at each start is usual.',
   ),

@@ -104,7 +104,8 @@ export class SourceStandby implements Follower<KeptSource> {
   /** The source is heard here. */
   get hearsSource(): boolean {
     const silentMs = this.#stream?.silentMs;
-    return silentMs !== undefined && silentMs < HEARD_MS && !this.#options.source.hasFailed;
+    const limitMs = Math.max(HEARD_MS, 2 * (this.#stream?.heartbeatMs ?? 0));
+    return silentMs !== undefined && silentMs < limitMs && !this.#options.source.hasFailed;
   }
 
   get doubtsWriter(): boolean {

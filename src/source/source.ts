@@ -92,6 +92,8 @@ export interface SourceStatus {
   readonly term: number;
   /** Seconds since the source's leader was heard; 0 when nothing is followed. */
   readonly silent_seconds: number;
+  /** See SourceStream.heartbeatMs. */
+  readonly heartbeat_seconds?: number;
   readonly peers: readonly SourcePeer[];
 }
 
@@ -154,6 +156,10 @@ export interface ZooKeeperStatus {
   readonly closed_nodes: number;
   /** Transactions after which our copy had the digest that the leader sent with them. */
   readonly digests_equal: number;
+  /** Transactions after which the leader's digest differed from ours. */
+  readonly digest_mismatches: number;
+  /** The digests differed after the last transaction: the copy is not proven at the moment. */
+  readonly digest_differs: boolean;
   /** Transactions that came without one. */
   readonly without_digest: number;
   /** How many snapshots the ensemble has sent us. */
@@ -199,6 +205,8 @@ export interface SourceStream {
   readonly stand: SourceStand;
   /** Milliseconds since anything was heard of it; undefined = nothing yet. */
   readonly silentMs: number | undefined;
+  /** The interval at which an idle source sends something, if its configuration decides that; undefined = 5 s or less. */
+  readonly heartbeatMs?: number | undefined;
   /** A picture of the whole is on its way here. */
   readonly isPictureComing: boolean;
   /** The progress of that picture; undefined = none is coming, or its progress is not known. */

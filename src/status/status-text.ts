@@ -150,8 +150,9 @@ export function formatStatusLine(status: Status): string {
 }
 
 /** Warns of a silent leader. Open streams prove nothing: other members have them too, and send nothing on them. */
-function describeSilence({ silent_seconds: silent }: Status['source']): string[] {
-  return silent < LONG_SILENCE_SECONDS
+function describeSilence(source: Status['source']): string[] {
+  const { silent_seconds: silent, heartbeat_seconds: heartbeat = 0 } = source;
+  return silent < Math.max(LONG_SILENCE_SECONDS, 2 * heartbeat)
     ? []
     : [`NOTHING heard of the source for ${silent.toFixed(0)} s`];
 }
@@ -191,8 +192,9 @@ function describeZooKeeper(ensemble: ZooKeeperStatus): string {
     return `${nodes} nodes, ${sessions} sessions, followed as a client: NO digest proves the copy`;
   }
   const unproven = without_digest === 0 ? '' : `, ${without_digest} came without one`;
+  const differs = ensemble.digest_differs ? ', DIFFERS now: the copy is not proven' : '';
   const closed = closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, NOT replicated`;
-  return `${nodes} nodes, ${sessions} sessions, digest equal after ${digests_equal} transactions${unproven}${closed}`;
+  return `${nodes} nodes, ${sessions} sessions, digest equal after ${digests_equal} transactions${unproven}${differs}${closed}`;
 }
 
 function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus): string {

@@ -90,7 +90,7 @@ function judge(status: Status): Judgement {
       action: CUT_OVER,
     };
   }
-  if (source.silent_seconds > SILENT_SECONDS) {
+  if (source.silent_seconds > Math.max(SILENT_SECONDS, 2 * (source.heartbeat_seconds ?? 0))) {
     return {
       kind: 'silent',
       seconds: source.silent_seconds,
@@ -154,6 +154,7 @@ function following(status: Status): Judgement {
   const { revision_state = 'high' } = destination;
   const notes = [
     ...(v2_keys === undefined ? [] : ['Keys of the v2 API are not replicated.']),
+    ...(status.zookeeper?.digest_differs === true ? [DIGEST_DIFFERS] : []),
     ...(revision_state === 'high' ? [] : [LOW_REVISION]),
   ];
   const [first, ...others] = doubts;
@@ -178,6 +179,9 @@ function awaitsDatabase({ state }: { readonly state: string }): boolean {
 }
 
 const SEEDING = 'A database of the source is being brought to the members of the standby';
+
+const DIGEST_DIFFERS =
+  "The leader's digest differs, so the copy is not proven: `etcd-syncer explain ZOOKEEPER_DIGEST_MISMATCH`.";
 
 const LOW_REVISION =
   'Its revision is low for clients that keep revisions, as Kubernetes: `etcd-syncer explain DEST_REVISION_LOW`.';

@@ -218,7 +218,8 @@ export class MirrorMode {
    */
   #standBack(): boolean {
     if (this.#cutOvers.phase !== undefined) return false;
-    return this.#replica?.standBack(this.#pipeline?.silentMs) === true;
+    const source = this.#pipeline?.source;
+    return this.#replica?.standBack(source?.silentMs, source?.heartbeatMs) === true;
   }
 
   async #withDataDir(work: () => Promise<void>): Promise<void> {

@@ -11,7 +11,7 @@ import {
   REVISION,
   secondsOf,
 } from './keys.ts';
-import type { Operation, Transaction } from './transaction.ts';
+import { isTtl, type Operation, type Transaction } from './transaction.ts';
 
 /**
  * Returns the changes that a transaction makes to the keys. A path is a key; a session is a lease, to which its ephemeral
@@ -32,8 +32,12 @@ export function changesOf(transaction: Transaction, before: StateReader): Applie
     for (const operation of transaction.operations) change(keys, operation);
     return applied(finished(keys));
   }
-  if (before.getLease(id) === undefined) return applied([]);
   keys.deleteLeased(id);
+  if (before.getLease(id) === undefined) {
+    // Nodes that outlived their session are bound to no lease, so only the list names them all.
+    for (const path of closes.paths ?? []) change(keys, { kind: 'delete', path });
+    return applied(finished(keys));
+  }
   return applied([...finished(keys), { kind: 'lease-revoke', id }]);
 }
 
@@ -83,12 +87,14 @@ function change(keys: WriteTxn, operation: Operation): void {
   if (operation.kind === 'delete' || isEmptyRoot(key, operation.data))
     keys.deleteRange(key, successor(key));
   else if (operation.kind === 'set') keys.put(key, operation.data, keys.get(key)?.lease ?? 0n);
-  else {
-    // A node that outlives its session through a server's fault stays for good, and so does its key.
-    const lease = leaseOf(operation.owner);
-    const isBound = lease !== 0n && keys.state.getLease(lease) !== undefined;
-    keys.put(key, operation.data, isBound ? lease : 0n);
-  }
+  // The record names the session even if that has ended: it marks the key as ephemeral, and is written without a lease.
+  else keys.put(key, operation.data, leaseOfOwner(operation.owner, keys.state));
+}
+
+/** The owner of a TTL node is no session, unless server 255 has opened one that looks the same. */
+function leaseOfOwner(owner: bigint, state: StateReader): bigint {
+  const lease = leaseOf(owner);
+  return isTtl(owner) && state.getLease(lease) === undefined ? 0n : lease;
 }
 
 function applied(changes: readonly Change[]): Applied {

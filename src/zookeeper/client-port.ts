@@ -21,6 +21,8 @@ export class ClientPort implements Port {
   readonly way = 'client';
   readonly #access: Omit<ZooKeeperClientOptions, 'signal'>;
   readonly #scope: Scope;
+  /** The server of the previous session, which has failed. */
+  #previous: string | undefined;
 
   constructor(access: Omit<ZooKeeperClientOptions, 'signal'>, scope: Scope) {
     this.#access = access;
@@ -32,7 +34,9 @@ export class ClientPort implements Port {
     // An earlier process ended its readings at other zxids, so only a picture newer than the checkpoint can continue
     // them.
     await listener.meetDestination();
-    const client = await ZooKeeperClient.open({ ...this.#access, signal: listener.signal });
+    const { signal } = listener;
+    const client = await ZooKeeperClient.open({ ...this.#access, after: this.#previous, signal });
+    this.#previous = client.server;
     const watcher = new Watcher(client, this.#scope, listener);
     try {
       await watcher.begin();

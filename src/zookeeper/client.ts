@@ -1,8 +1,12 @@
 import { type ByteString, toByteString } from '../model/bytes.ts';
 import { errorText, SyncerError, toSyncerError } from '../ops/errors.ts';
-import { type Address, Connection, explain } from './connection.ts';
-import { CutOff, JuteError, JuteReader, JuteWriter } from './jute.ts';
+import { pause } from '../ops/pause.ts';
+import { formatBytes } from '../ops/units.ts';
+import { type Address, Connection, describeAddress, explain } from './connection.ts';
+import { CutOff, JuteError, JuteReader, JuteWriter, MAX_LENGTH } from './jute.ts';
 import { ROOT } from './keys.ts';
+import { resolveAll } from './resolve.ts';
+import { Code, serverError } from './server-errors.ts';
 import type { SeenNode } from './tree.ts';
 
 /** How long a server keeps our session without a word of ours; it may grant less. */
@@ -29,15 +33,10 @@ const EVENT = -1;
 const PING = -2;
 const AUTH = -4;
 
-/** The values of KeeperException.Code that we handle specially. */
-const Code = {
-  Ok: 0,
-  Marshalling: -5,
-  Unimplemented: -6,
-  NoNode: -101,
-  NoAuth: -102,
-  AuthFailed: -115,
-} as const;
+/** The largest list of children that is read. It takes about three times its size in memory while it is parsed. */
+const MAX_LIST_BYTES = 256 * 1024 * 1024;
+/** Pauses before a throttled request is sent again. A new session would have to read every node again. */
+const THROTTLED_PAUSES_MS = [100, 200, 400, 800, 1_600, 3_200];
 
 /** Flags of a new node (CreateMode.java). */
 const EPHEMERAL = 1;
@@ -70,6 +69,8 @@ export interface ZooKeeperClientOptions {
   /** The servers' client ports; the first that serves us is used. */
   readonly addresses: readonly Address[];
   readonly login: { readonly user: string | undefined; readonly password: string | undefined };
+  /** The `server` of a session that failed; it is tried last, so that one faulty server does not block the others. */
+  readonly after?: string | undefined;
   /** Ends the connection. */
   readonly signal: AbortSignal;
 }
@@ -81,6 +82,8 @@ interface Answer {
 
 interface Question {
   readonly number: number;
+  /** The parent, if the answer is a list of children. */
+  readonly listOf: ByteString | undefined;
   readonly resolve: (answer: Answer) => void;
   readonly reject: (error: SyncerError) => void;
 }
@@ -89,7 +92,7 @@ interface Question {
  * A session with a ZooKeeper server, as any client has one. It ends with its connection: whoever needs more than that opens
  * another one and begins anew. Many questions may be under way at a time; they are answered in order.
  *
- * Errors of all methods: SOURCE_UNREACHABLE; SOURCE_PERMISSION where an ACL keeps us out; SOURCE_REFUSED.
+ * All methods throw SOURCE_UNREACHABLE when the connection ends; see serverError for the errors that a server returns.
  */
 export class ZooKeeperClient {
   readonly #connection: Connection;
@@ -112,10 +115,13 @@ export class ZooKeeperClient {
   static async open({
     addresses,
     login,
+    after,
     signal,
   }: ZooKeeperClientOptions): Promise<ZooKeeperClient> {
     const errors: SyncerError[] = [];
-    for (const address of addresses) {
+    const all = await resolveAll(addresses, signal);
+    const first = all.findIndex(address => describeAddress(address) === after) + 1;
+    for (const address of [...all.slice(first), ...all.slice(0, first)]) {
       try {
         return await ZooKeeperClient.#meet(address, login, signal);
       } catch (error) {
@@ -150,6 +156,11 @@ export class ZooKeeperClient {
   /** The last transaction that the server had applied when it answered last. */
   get zxid(): number {
     return this.#zxid;
+  }
+
+  /** Identifies the server of this session. */
+  get server(): string {
+    return describeAddress(this.#connection.address);
   }
 
   get connection(): Pick<Connection, 'name' | 'heardMs' | 'received'> {
@@ -252,16 +263,15 @@ export class ZooKeeperClient {
   async #authenticate(user: string, password: string): Promise<void> {
     const login = (body: JuteWriter): JuteWriter =>
       body.int(0).text('digest').text(`${user}:${password}`);
-    const { code } = await this.#send(Op.Auth, login, AUTH);
-    if (code === Code.Ok) return;
-    throw new SyncerError('SOURCE_UNAUTHORISED', `${this.#connection.name} refuses our user`);
+    const { code } = await this.#send(Op.Auth, login, undefined, AUTH);
+    if (code !== Code.Ok) throw serverError(code, this.server, 'log in');
   }
 
   async #create(type: number, path: ByteString, data: Uint8Array, flags: number): Promise<void> {
     const write = (body: JuteWriter): JuteWriter =>
       body.buffer(data).int(1).int(ALL).text('world').text('anyone').int(flags);
     if (await this.#ask({ type, what: 'create', path, write }, () => true)) return;
-    throw new SyncerError('SOURCE_REFUSED', `ZooKeeper has no node above ${JSON.stringify(path)}`);
+    throw serverError(Code.NoNode, this.server, `create ${quoted(path)}`);
   }
 
   /** undefined = there is no such node. */
@@ -270,29 +280,33 @@ export class ZooKeeperClient {
     read: (reader: JuteReader) => T,
   ): Promise<T | undefined> {
     const bytes = Buffer.from(path, 'latin1');
-    const { code, reader } = await this.#send(type, body => write(body.buffer(bytes)));
+    const listOf = type === Op.GetChildren ? path : undefined;
+    const send = (): Promise<Answer> => this.#send(type, body => write(body.buffer(bytes)), listOf);
+    let answer = await send();
+    for (const pauseMs of THROTTLED_PAUSES_MS) {
+      if (answer.code !== Code.Throttled) break;
+      await pause(pauseMs, this.#signal);
+      answer = await send();
+    }
+    const { code, reader } = answer;
     if (code === Code.Ok) return readSafely(this.#connection, reader, read);
     if (code === Code.NoNode) return undefined;
     if (type === Op.AddWatch && (code === Code.Unimplemented || code === Code.Marshalling)) {
       const text = `${this.#connection.name} has no recursive watches`;
       throw new SyncerError('ZOOKEEPER_NO_WATCH', text);
     }
-    const name = JSON.stringify(bytes.toString());
-    if (code === Code.NoAuth) {
-      const text = `ZooKeeper does not let us ${what} ${name}: its ACL names others than --source-user`;
-      throw new SyncerError('SOURCE_PERMISSION', text);
-    }
-    throw new SyncerError('SOURCE_REFUSED', `ZooKeeper does not ${what} ${name}: error ${code}`);
+    throw serverError(code, this.server, `${what} ${quoted(path)}`);
   }
 
   async #send(
     type: number,
     write: (body: JuteWriter) => JuteWriter,
+    listOf?: ByteString,
     number = (this.#asked++ % LAST_NUMBER) + 1,
   ): Promise<Answer> {
     if (this.#failure !== undefined) throw this.#failure;
     return await new Promise((resolve, reject) => {
-      this.#questions.push({ number, resolve, reject });
+      this.#questions.push({ number, listOf, resolve, reject });
       this.#connection.send(framed(write(new JuteWriter().int(number).int(type)).finish()));
     });
   }
@@ -301,7 +315,7 @@ export class ZooKeeperClient {
     const connection = this.#connection;
     try {
       for (;;) {
-        const frame = connection.readHere(readFrame);
+        const frame = connection.readHere(this.#readAnswer);
         if (frame === undefined) await connection.more();
         else this.#take(frame);
       }
@@ -311,6 +325,27 @@ export class ZooKeeperClient {
       );
     }
   }
+
+  /** Reads a frame. Only the answer to a request for children may exceed the usual limit: `jute.maxbuffer` does not bound it. */
+  readonly #readAnswer = (reader: JuteReader): Buffer => {
+    const start = reader.pos;
+    const length = reader.int();
+    const question = this.#questions[0];
+    if (
+      length <= MAX_LENGTH ||
+      question?.listOf === undefined ||
+      reader.int() !== question.number
+    ) {
+      reader.pos = start;
+      return readFrame(reader);
+    }
+    if (length > MAX_LIST_BYTES) {
+      const text = `could not list the children of ${quoted(question.listOf)}: their names take ${formatBytes(length)}, and a client reads at most ${formatBytes(MAX_LIST_BYTES)}`;
+      throw new SyncerError('ZOOKEEPER_LIST_TOO_LARGE', text);
+    }
+    reader.skip(length - 4);
+    return reader.bytes.subarray(start + 4, reader.pos);
+  };
 
   #take(frame: Buffer): void {
     const reader = new JuteReader(frame);
@@ -340,6 +375,10 @@ export class ZooKeeperClient {
     this.#connection.close();
     for (const { reject } of this.#questions.splice(0)) reject(this.#failure);
   }
+}
+
+function quoted(path: ByteString): string {
+  return JSON.stringify(Buffer.from(path, 'latin1').toString());
 }
 
 /** Bytes with their length before them, which is how a buffer is written. */

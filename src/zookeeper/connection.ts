@@ -6,7 +6,7 @@ import { ByteFeed } from './byte-feed.ts';
 import type { JuteReader } from './jute.ts';
 
 const CONNECT_MS = 5_000;
-/** A leader pings at each half tick, which is a second unless somebody has set `tickTime`. */
+/** The read timeout, unless `expectHeartbeat` raises it. */
 const SILENT_MS = 20_000;
 /** Unread bytes above which the server has to wait: its snapshots may come faster than our disk writes. */
 const MAX_UNREAD = 2 * 1024 * 1024;
@@ -15,6 +15,8 @@ const MAX_UNREAD = 2 * 1024 * 1024;
 export interface Address {
   readonly host: string;
   readonly port: number;
+  /** One of the addresses of `host`, which is dialed in its place; see resolveAll. */
+  readonly ip?: string;
   /** undefined = without TLS. */
   readonly tls: Pick<TlsSource, 'material' | 'explain'> | undefined;
 }
@@ -24,7 +26,9 @@ export class Connection {
   readonly address: Address;
   readonly #socket: Socket;
   readonly #feed = new ByteFeed();
-  readonly #silence: NodeJS.Timeout;
+  #silence: NodeJS.Timeout;
+  #silentMs = SILENT_MS;
+  #hasTimedOut = false;
   #unread = 0;
   #received = 0;
   #heardMs = performance.now();
@@ -37,9 +41,7 @@ export class Connection {
     socket.setNoDelay(true);
     // The socket's own timeout begins anew with each write, so our pings would hide a server that hangs.
     socket.setTimeout(0);
-    this.#silence = setTimeout(() => {
-      this.#fail(`said nothing for ${SILENT_MS / 1_000} seconds`);
-    }, SILENT_MS);
+    this.#silence = this.#startReadTimeout();
     socket.on('data', chunk => this.#take(chunk));
     socket.on('error', error => this.#fail(`broke the connection: ${errorText(error)}`));
     socket.on('close', () => this.#fail('closed the connection'));
@@ -48,11 +50,11 @@ export class Connection {
   /** Errors: SOURCE_UNREACHABLE, TLS_*, the signal's reason. */
   static async open(address: Address, signal: AbortSignal): Promise<Connection> {
     signal.throwIfAborted();
-    const { host, port, tls } = address;
+    const { host, port, tls, ip = host } = address;
     const socket =
       tls === undefined
-        ? connect({ host, port })
-        : connectTls({ host, port, ...tls.material, servername: serverName(host) });
+        ? connect({ host: ip, port })
+        : connectTls({ host: ip, port, ...tls.material, servername: serverName(host) });
     const abort = (): void => {
       socket.destroy();
     };
@@ -69,7 +71,7 @@ export class Connection {
       socket.on('error', () => undefined);
       socket.destroy();
       signal.throwIfAborted();
-      const text = `${host}:${port}: ${errorText(error)}`;
+      const text = `${describeAddress(address)}: ${errorText(error)}`;
       const failure = new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause: error });
       throw (await explain(address, error)) ?? failure;
     } finally {
@@ -89,6 +91,19 @@ export class Connection {
 
   get name(): string {
     return `${this.address.host}:${this.address.port}`;
+  }
+
+  get hasTimedOut(): boolean {
+    return this.#hasTimedOut;
+  }
+
+  /** Sets the read timeout for a server that sends something at least every `intervalMs`. */
+  expectHeartbeat(intervalMs: number): void {
+    const silentMs = Math.max(SILENT_MS, 2 * intervalMs);
+    if (silentMs === this.#silentMs || this.#failure !== undefined) return;
+    this.#silentMs = silentMs;
+    clearTimeout(this.#silence);
+    this.#silence = this.#startReadTimeout();
   }
 
   /** The next record. Errors: SOURCE_UNREACHABLE when the connection ends before, JuteError. */
@@ -137,12 +152,25 @@ export class Connection {
     this.#wake();
   }
 
+  #startReadTimeout(): NodeJS.Timeout {
+    return setTimeout(() => {
+      this.#hasTimedOut = true;
+      this.#fail(`said nothing for ${Math.round(this.#silentMs / 1_000)} seconds`);
+    }, this.#silentMs);
+  }
+
   #fail(what: string): void {
-    this.#failure ??= new SyncerError('SOURCE_UNREACHABLE', `${this.name} ${what}`);
+    const text = `${describeAddress(this.address)} ${what}`;
+    this.#failure ??= new SyncerError('SOURCE_UNREACHABLE', text);
     clearTimeout(this.#silence);
     this.#wake();
     this.#socket.destroy();
   }
+}
+
+/** Identifies one server, also among several that share a DNS name. */
+export function describeAddress({ host, port, ip }: Address): string {
+  return ip === undefined ? `${host}:${port}` : `${host}:${port} (${ip})`;
 }
 
 /** Why a connection has failed, where TLS is the cause. */

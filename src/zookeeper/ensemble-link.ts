@@ -4,7 +4,10 @@ import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
 import { retry } from '../ops/retry.ts';
+import type { PictureProgress } from '../source/source.ts';
+import { DigestPolicy } from './digest-policy.ts';
 import { BrokenHistory, History } from './history.ts';
+import { hex } from './packets.ts';
 import { PictureIntake, type PictureIntakeOptions } from './picture-intake.ts';
 import { ReadingStep, TransactionStep, type ZooKeeperStep } from './steps.ts';
 import type { Port, Visit } from './visit.ts';
@@ -15,6 +18,8 @@ const BETWEEN_SNAPSHOTS_MS = 10_000;
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 const LOOK_MS = 500;
 const MAX_DELAY_MS = 2_000;
+/** The longest pause after a server has accepted the connection and then dropped it: it may be shedding load. */
+const MAX_TURNED_AWAY_MS = 15_000;
 
 export interface EnsembleLinkOptions extends Omit<PictureIntakeOptions, 'history'> {
   readonly port: Port;
@@ -32,6 +37,8 @@ export interface EnsembleLinkOptions extends Omit<PictureIntakeOptions, 'history
   readonly onSettled: () => void;
   /** The last transaction that the leader has proposed. */
   readonly onPing: (zxid: number) => void;
+  /** The ensemble has this transaction, which cannot be applied until a snapshot has arrived. */
+  readonly onAhead: (zxid: number) => void;
 }
 
 /**
@@ -42,7 +49,10 @@ export class EnsembleLink {
   readonly history = new History();
   readonly #options: EnsembleLinkOptions;
   readonly #picture: PictureIntake;
+  readonly #digests = new DigestPolicy();
   #visit: Visit | undefined;
+  /** The current connection got as far as a ping, so the server did not turn us away. */
+  #wasPinged = false;
   #epoch = 0;
   #heardMs: number | undefined;
   #receivedBefore = 0;
@@ -56,6 +66,24 @@ export class EnsembleLink {
 
   get isPictureComing(): boolean {
     return this.#picture.isComing;
+  }
+
+  /**
+   * True while the connection is alive and is expected to deliver the source's position: waiting is worthwhile.
+   *
+   * @param silentLimitMs the silence after which the connection counts as dead
+   */
+  isResponsive(silentLimitMs: number): boolean {
+    const isHeard = this.#visit !== undefined && (this.silentMs ?? 0) < silentLimitMs;
+    return isHeard && !this.#picture.isBlocked;
+  }
+
+  /** The progress of a snapshot that is being received. */
+  get progress(): PictureProgress | undefined {
+    const { tree, zxid, isSettled } = this.history;
+    if (!this.#picture.isGathering || isSettled) return undefined;
+    const seconds = (performance.now() - this.#snapshotMs) / 1_000;
+    return { step: 'reading', index: zxid, done: tree.size, total: 0, seconds };
   }
 
   /** The address of the server that we follow; undefined = none. */
@@ -89,18 +117,16 @@ export class EnsembleLink {
    */
   async run(): Promise<never> {
     const { signal, logger, errors } = this.#options;
+    const options = { logger, signal, onRetry: (error: SyncerError) => errors.note(error) };
+    const joinAndFollow = async (): Promise<void> => {
+      await this.#mayJoin();
+      const what = 'join the ZooKeeper ensemble';
+      const visit = await retry(() => this.#join(), { ...options, what, maxDelayMs: MAX_DELAY_MS });
+      await this.#follow(visit);
+    };
     try {
-      for (;;) {
-        await this.#mayJoin();
-        const visit = await retry(() => this.#join(), {
-          logger,
-          signal,
-          what: 'join the ZooKeeper ensemble',
-          maxDelayMs: MAX_DELAY_MS,
-          onRetry: error => errors.note(error),
-        });
-        await this.#follow(visit);
-      }
+      const what = 'sync with the ZooKeeper ensemble';
+      for (;;) await retry(joinAndFollow, { ...options, what, maxDelayMs: MAX_TURNED_AWAY_MS });
     } finally {
       await this.#leave();
       await this.#picture.idle();
@@ -122,8 +148,9 @@ export class EnsembleLink {
 
   /** Errors: those of the port. */
   async #join(): Promise<Visit> {
-    const { port, signal, onPing } = this.#options;
+    const { port, signal, onPing, onAhead } = this.#options;
     const picture = this.#picture;
+    this.#wasPinged = false;
     try {
       this.#visit = await port.visit({
         history: this.history,
@@ -134,9 +161,11 @@ export class EnsembleLink {
           this.#snapshots += 1;
           this.#options.onSnapshot();
           await picture.begin();
+          onAhead(this.history.zxid);
         },
         onNodes: nodes => picture.take(nodes),
         onTransaction: (transaction, isNew) => {
+          this.#checkDigest();
           if (picture.isGathering) picture.follow(transaction);
           else if (isNew) this.#pass(new TransactionStep(transaction));
         },
@@ -148,7 +177,13 @@ export class EnsembleLink {
           picture.settle();
           this.#options.onSettled();
         },
-        onPing,
+        onPing: zxid => {
+          this.#wasPinged = true;
+          onPing(zxid);
+          // A postponed snapshot is also due on an idle ensemble.
+          this.#checkDigest();
+        },
+        onWarning: warning => this.#warn(warning),
       });
     } catch (error) {
       await this.#leave();
@@ -158,6 +193,7 @@ export class EnsembleLink {
     return this.#visit;
   }
 
+  /** Returns when a working connection has ended. Throws if it never worked, so that the caller backs off. */
   async #follow(visit: Visit): Promise<void> {
     const { signal, errors, logger } = this.#options;
     const { server } = this;
@@ -171,12 +207,37 @@ export class EnsembleLink {
       signal.throwIfAborted();
       const error = toSyncerError(cause);
       if (!isRetried(error.code)) throw error;
-      if (cause instanceof BrokenHistory) this.history.forget();
+      if (cause instanceof BrokenHistory) {
+        this.#options.onAhead(this.history.zxid);
+        this.history.forget();
+      } else if (!this.#wasPinged) throw error;
       errors.note(error);
       logger.warn({ code: error.code, server, error }, 'left the ZooKeeper ensemble');
     } finally {
       await this.#leave();
     }
+  }
+
+  /** Acts on a digest mismatch. A complete snapshot is never dropped for it: transactions are applied meanwhile. */
+  #checkDigest(): void {
+    const { digestDiffers, zxid } = this.history;
+    const nowMs = performance.now();
+    const canSnapshot = !this.#picture.isComing && nowMs - this.#snapshotMs >= BETWEEN_SNAPSHOTS_MS;
+    const action = this.#digests.decide(digestDiffers, canSnapshot, nowMs);
+    if (action === 'none') return;
+    const text = `after transaction ${hex(zxid)} the leader's digest differs from that of our copy`;
+    if (action === 'snapshot') throw new BrokenHistory(`${text}: requesting a snapshot`);
+    const advice =
+      'replication continues without the digest as proof. Run `etcd-syncer check` to verify the destination';
+    this.#warn(
+      new SyncerError('ZOOKEEPER_DIGEST_MISMATCH', `${text}, even after a new snapshot: ${advice}`),
+    );
+  }
+
+  #warn(warning: SyncerError): void {
+    const { errors, logger } = this.#options;
+    errors.note(warning);
+    logger.warn({ code: warning.code }, warning.message);
   }
 
   #pass(step: ZooKeeperStep): void {

@@ -31,6 +31,11 @@ export class History {
   #proven = 0;
   /** Transactions came without a digest. */
   #unproven = 0;
+  #mismatches = 0;
+  /** The outcome for the last transaction since the snapshot; undefined = there was none. */
+  #proof: 'equal' | 'differs' | 'absent' | undefined;
+  /** The current connection continues the tree of an earlier one, so only the digest shows that the ensemble is the same. */
+  #isResumed = false;
 
   get tree(): DataTree {
     return this.#tree;
@@ -64,12 +69,32 @@ export class History {
     return this.#unproven;
   }
 
+  /** Transactions after which the leader's digest differed from ours. */
+  get mismatches(): number {
+    return this.#mismatches;
+  }
+
+  /** The digests differed after the last transaction. */
+  get digestDiffers(): boolean {
+    return this.#proof === 'differs';
+  }
+
+  /**
+   * The zxid after which the next server should continue; 0 requests a snapshot. Without a matching digest, another
+   * ensemble at the same address would go unnoticed: only a snapshot can be compared with our state.
+   */
+  get resumeAfter(): number {
+    return this.#proof === undefined || this.#proof === 'equal' ? this.#zxid : 0;
+  }
+
   /** A snapshot follows, which is taken while transactions go on from `zxid`. */
   begin(zxid: number): void {
     // Use a new seed, in case the hashes of two paths have collided.
     this.#tree = new DataTree(Math.floor(Math.random() * 2 ** 32));
     this.#zxid = zxid;
     this.#isSettled = false;
+    this.#isResumed = false;
+    this.#proof = undefined;
   }
 
   /** An ensemble without a transaction sends no snapshot: each server begins with these (DataTree.java). */
@@ -89,6 +114,7 @@ export class History {
   /** Another leader is met, whom the ensemble may not follow in the end. */
   meet(): void {
     this.#isLed = false;
+    this.#isResumed = true;
   }
 
   /** The ensemble follows its leader, and all that was under way while a snapshot was taken has come. */
@@ -118,22 +144,34 @@ export class History {
    * which only a snapshot helps.
    */
   take(transaction: Transaction): boolean {
-    const { zxid, digest } = transaction;
+    const { zxid } = transaction;
     const isNew = zxid > this.#zxid;
     if (isNew ? !follows(zxid, this.#zxid) : this.#isSettled) {
       throw new BrokenHistory(`behind transaction ${hex(this.#zxid)} came ${hex(zxid)}`);
     }
     this.#tree.apply(transaction);
     if (isNew) this.#zxid = zxid;
+    if (this.#isSettled) this.#compareDigest(transaction);
     if (this.#isLed) this.#committed = Math.max(this.#committed, zxid);
-    if (!this.#isSettled) return isNew;
-    if (digest === undefined) this.#unproven += isVoid(transaction) ? 0 : 1;
-    else if (digest === this.#tree.digest) this.#proven += 1;
-    else {
-      const text = `after transaction ${hex(zxid)} the ensemble has the digest ${hex(digest)}, our copy ${hex(this.#tree.digest)}`;
-      throw new BrokenHistory(text);
+    return isNew;
+  }
+
+  #compareDigest(transaction: Transaction): void {
+    const { zxid, digest } = transaction;
+    if (digest === this.#tree.digest) {
+      this.#proven += 1;
+      this.#proof = 'equal';
+      return;
     }
-    return true;
+    if (digest === undefined && isVoid(transaction)) return;
+    if (digest === undefined) this.#unproven += 1;
+    else this.#mismatches += 1;
+    this.#proof = digest === undefined ? 'absent' : 'differs';
+    if (!this.#isResumed) return;
+    const reason = digest === undefined ? 'has no digest' : 'has another digest than our copy';
+    throw new BrokenHistory(
+      `after a reconnect, transaction ${hex(zxid)} ${reason}: requesting a snapshot to verify the ensemble`,
+    );
   }
 }
 

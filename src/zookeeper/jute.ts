@@ -4,7 +4,7 @@
  */
 
 /** No string, buffer or list of a sane ensemble is larger: `jute.maxbuffer` is 1 MB unless somebody raised it. */
-const MAX_LENGTH = 64 * 1024 * 1024;
+export const MAX_LENGTH = 64 * 1024 * 1024;
 
 /** Bytes that are not what their grammar says. */
 export class JuteError extends Error {

@@ -36,11 +36,14 @@ export interface ObserverOptions extends ObserverEvents {
   readonly history: History;
   /** Our server ID, which must not be in the ensemble's configuration. */
   readonly serverId: bigint;
+  /** Called with the ensemble's configuration at the start, and after each `reconfig`. ZooKeeper 3.4 sends ''. */
+  readonly onConfiguration?: (configuration: string) => void;
 }
 
 const EMPTY = Buffer.alloc(0);
 /** The first eight bytes of an INFORMANDACTIVATE name a server. */
 const LEADER_BYTES = 8;
+const CONFIG_NODE = Buffer.from('/zookeeper/config');
 
 /**
  * Follows an ensemble as an observer: a server that gets every transaction when it is committed, and has no say. Leaders let
@@ -54,6 +57,10 @@ export class Observer {
   /** Proposals that are committed at the leader, and whose COMMIT packet is still to come. */
   readonly #proposed: Buffer[] = [];
   #epoch = 0;
+  /** The zxid after which the server was asked to continue. */
+  #resumeAfter = 0;
+  /** The server has begun to send data. */
+  #isAdmitted = false;
 
   constructor(options: ObserverOptions) {
     this.#options = options;
@@ -81,7 +88,8 @@ export class Observer {
       const text = `its leader is number ${this.#epoch}, and we have had transaction ${hex(history.zxid)}`;
       throw new BrokenHistory(text);
     }
-    connection.send(ackEpoch(history.zxid));
+    this.#resumeAfter = history.resumeAfter;
+    connection.send(ackEpoch(this.#resumeAfter));
   }
 
   /**
@@ -92,9 +100,13 @@ export class Observer {
     try {
       for (;;) await this.#next();
     } catch (error) {
-      if (!(error instanceof JuteError)) throw error;
-      const { name } = this.#options.connection;
-      throw new SyncerError('ZOOKEEPER_UNKNOWN', `${name}: ${error.message}`);
+      if (error instanceof JuteError) {
+        const { name } = this.#options.connection;
+        throw new SyncerError('ZOOKEEPER_UNKNOWN', `${name}: ${error.message}`);
+      }
+      if (this.#isAdmitted) throw error;
+      const text = `${errorText(error)} before sending any data: it may be limiting concurrent syncs (maxConcurrentSnapSyncs, maxConcurrentDiffSyncs), or losing its leadership`;
+      throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause: error });
     }
   }
 
@@ -105,6 +117,7 @@ export class Observer {
       await connection.more();
       return;
     }
+    this.#isAdmitted = true;
     const handling = this.#handle(packet);
     if (handling !== undefined) await handling;
   }
@@ -132,7 +145,7 @@ export class Observer {
         this.#options.onPing(zxid);
         return undefined;
       case Packet.Diff:
-        if (history.zxid > 0) return undefined;
+        if (this.#resumeAfter > 0) return undefined;
         history.beginEmpty();
         return this.#options.onSnapshot();
       case Packet.Truncate:
@@ -142,7 +155,7 @@ export class Observer {
       case Packet.Snapshot:
         return this.#snapshot(zxid);
       case Packet.NewLeader:
-        this.#refuseOwnId(data);
+        this.#takeConfiguration(data);
         connection.send(encodePacket(Packet.Ack, zxid));
         return undefined;
       case Packet.UpToDate:
@@ -174,13 +187,23 @@ export class Observer {
     const transaction = decodeTransaction(data);
     const isNew = this.#options.history.take(transaction);
     this.#options.onTransaction(transaction, isNew);
+    const [first] = transaction.operations;
+    if (isNew && first?.kind === 'set' && first.path.equals(CONFIG_NODE)) {
+      this.#takeConfiguration(first.data);
+    }
     return transaction.zxid;
   }
 
+  #takeConfiguration(data: Buffer): void {
+    const configuration = data.toString('latin1');
+    this.#refuseOwnId(configuration);
+    this.#options.onConfiguration?.(configuration);
+  }
+
   /** A server of the configuration counts for the quorum. Errors: ZOOKEEPER_SERVER_ID. */
-  #refuseOwnId(configuration: Buffer): void {
+  #refuseOwnId(configuration: string): void {
     const { serverId, connection } = this.#options;
-    const ids = [...configuration.toString('latin1').matchAll(/^server\.(\d+)=/gm)];
+    const ids = [...configuration.matchAll(/^server\.(\d+)=/gm)];
     if (!ids.some(([, id]) => BigInt(id ?? 0) === serverId)) return;
     throw new SyncerError(
       'ZOOKEEPER_SERVER_ID',

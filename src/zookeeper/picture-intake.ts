@@ -68,6 +68,11 @@ export class PictureIntake {
     return this.#gathering !== undefined;
   }
 
+  /** The picture has failed, or is held back until the ensemble is further ahead than it is now. */
+  get isBlocked(): boolean {
+    return this.#hasFailed || (this.isGathering && this.#options.history.isSettled);
+  }
+
   /** Waits for the destination's checkpoint; no picture is older than that afterwards. Errors: the signal's reason. */
   async meetDestination(): Promise<void> {
     const { checkpoint, signal } = this.#options;

@@ -9,7 +9,7 @@ import type { Logger } from '../ops/logger.ts';
 import { retry } from '../ops/retry.ts';
 import type { Picture } from '../snapshot/snapshot-file.ts';
 import { hex } from './packets.ts';
-import { isAccountedFor } from './same-history.ts';
+import { isAccountedFor, Survivors } from './same-history.ts';
 import type { DataTree } from './tree.ts';
 
 export interface DestinationLook {
@@ -35,6 +35,7 @@ export async function findForeign(
   const client = await openDestinationClient(config, environment, logger);
   const filter = keyFilterOf(config);
   const there = new Set<number>();
+  const survivors = new Survivors();
   try {
     const pages = targetPages({
       client: client.many,
@@ -50,6 +51,7 @@ export async function findForeign(
         if (node !== undefined) there.add(node.place);
         // Others write beside us: only what is missing says something.
         if (lease !== 0n || keepsForeign) continue;
+        survivors.count(node, index);
         const isOurs =
           node === undefined
             ? isAccountedFor(path, tree, index)
@@ -61,7 +63,7 @@ export async function findForeign(
   } finally {
     client.close();
   }
-  return await findMissing(snapshot, tree, index, filter, there);
+  return survivors.divergence(index) ?? (await findMissing(snapshot, tree, index, filter, there));
 }
 
 async function findMissing(

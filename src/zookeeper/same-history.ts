@@ -4,7 +4,7 @@ import { successor } from '../model/ranges.ts';
 import { yieldTurn } from '../ops/yield-turn.ts';
 import type { Picture } from '../snapshot/snapshot-file.ts';
 import { hex } from './packets.ts';
-import type { DataTree } from './tree.ts';
+import type { DataTree, PlacedNode } from './tree.ts';
 
 /** Keys that are looked at in one turn of the event loop: some milliseconds. */
 const TURN_KEYS = 1_000;
@@ -18,8 +18,11 @@ export type KnownState = Pick<StateReader, 'getKeyHead' | 'scanKeys'> & {
 /**
  * Returns the reason why a snapshot can't be a later state of the ensemble that our state is of; undefined = it can.
  * ZooKeeper has no cluster ID, and the zxids of any two ensembles look alike. But a node written by a transaction that we
- * have applied has to be the same in both, and a node deleted since has left its mark on its parent. This exposes another
- * ensemble, or one restored from a backup; a divergence that does not show changes no key.
+ * have applied has to be the same in both, a node deleted since has left its mark on its parent, and some node has to
+ * be left from that time. This exposes another ensemble, or one restored from a backup.
+ *
+ * An ephemeral node that appears or vanishes proves nothing. One server may keep it after its session has ended
+ * (ZOOKEEPER-2355), and a new leader removes such nodes without a transaction (ZooKeeperServer.loadData).
  *
  * @param tree of the snapshot, or later
  * @param isCommon tells whether a path was read for both the snapshot and the state
@@ -32,12 +35,12 @@ export async function findDivergence(
 ): Promise<string | undefined> {
   for await (const rows of snapshot.rows()) {
     for (const { key, record } of rows) {
-      if (record === undefined || !isCommon(key)) continue;
+      if (record === undefined || record.lease !== 0n || !isCommon(key)) continue;
       const { index } = known.resolved;
       // A node that was written or deleted since proves nothing.
       if (record.modRevision > index || !isCurrent(tree, key, record)) continue;
       const before = known.getKeyHead(key);
-      if (before?.modRevision === record.modRevision) continue;
+      if (before?.modRevision === record.modRevision || (before?.lease ?? 0n) !== 0n) continue;
       const had = before === undefined ? 'none' : hex(before.modRevision);
       return `${JSON.stringify(key)} is of transaction ${hex(record.modRevision)}, and at ${hex(index)} it was of ${had}`;
     }
@@ -45,19 +48,28 @@ export async function findDivergence(
   return await findLost(tree, known, isCommon);
 }
 
-/** A key that was there, and went without a deletion. */
+/** Checks that the persistent keys of the state are unchanged or accounted for, and that they were not all replaced. */
 async function findLost(
   tree: DataTree,
   known: KnownState,
   isCommon: (path: ByteString) => boolean,
 ): Promise<string | undefined> {
+  const survivors = new Survivors();
   let from: ByteString | undefined = '' as ByteString;
   while (from !== undefined) {
     let [last, count]: [ByteString | undefined, number] = [undefined, 0];
     const { index } = known.resolved;
-    for (const [key] of known.scanKeys(from, undefined)) {
-      if (isCommon(key) && !isAccountedFor(Buffer.from(key, 'latin1'), tree, index)) {
-        return `${JSON.stringify(key)}, which was there at ${hex(index)}, has gone without a deletion`;
+    for (const [key, record] of known.scanKeys(from, undefined)) {
+      if (record.lease === 0n && isCommon(key)) {
+        const path = Buffer.from(key, 'latin1');
+        const node = tree.find(path);
+        if (node === undefined && !isAccountedFor(path, tree, index)) {
+          return `${JSON.stringify(key)}, which was there at ${hex(index)}, has gone without a deletion`;
+        }
+        if (node?.modified === record.modRevision && !tree.holds(path, record.value)) {
+          return `${JSON.stringify(key)} has another value than transaction ${hex(node.modified)} gave it`;
+        }
+        survivors.count(node, record.modRevision);
       }
       last = key;
       count += 1;
@@ -66,7 +78,29 @@ async function findLost(
     from = count === TURN_KEYS && last !== undefined ? successor(last) : undefined;
     await yieldTurn();
   }
-  return undefined;
+  return survivors.divergence(known.resolved.index);
+}
+
+/**
+ * Looks for one node that links the snapshot to what was replicated. If all nodes of another ensemble have higher zxids
+ * than ours, nothing contradicts our state: it only looks as if everything had been deleted.
+ */
+export class Survivors {
+  #expected = 0;
+  #found = 0;
+
+  /** Counts a replicated persistent node that existed at `zxid`; `node` is what the snapshot has at its path. */
+  count(node: PlacedNode | undefined, zxid: number): void {
+    // The root is in every ensemble, and no transaction created it.
+    if (node?.created === 0) return;
+    this.#expected += 1;
+    if (node !== undefined && node.created <= zxid) this.#found += 1;
+  }
+
+  divergence(index: number): string | undefined {
+    if (this.#expected === 0 || this.#found > 0) return undefined;
+    return `none of the ${this.#expected} persistent nodes that it had at ${hex(index)} is left: it is another ensemble, or they were all deleted while etcd-syncer was disconnected`;
+  }
 }
 
 /**

@@ -74,7 +74,7 @@ const Op = {
   CloseSession: -11,
 } as const;
 
-/** Version 2 and eight bytes, behind a transaction. */
+/** A version and eight bytes, behind a transaction. */
 const DIGEST_BYTES = 12;
 const DIGEST_VERSION = 2;
 
@@ -203,10 +203,17 @@ function closedPaths(reader: JuteReader): readonly Buffer[] | undefined {
   return paths;
 }
 
-/** Returns true when only a digest is left. A list with these bytes would be two empty paths, which can't occur. */
-function isDigest(reader: JuteReader): boolean {
-  return reader.rest === DIGEST_BYTES && reader.bytes.readInt32BE(reader.pos) === DIGEST_VERSION;
+/**
+ * Returns true when only a digest is left, of whatever version. The only list of that size is one path of four bytes,
+ * such as "/abc".
+ */
+function isDigest({ rest, bytes, pos }: JuteReader): boolean {
+  if (rest !== DIGEST_BYTES) return false;
+  return !bytes.subarray(pos, pos + ONE_SHORT_PATH.length).equals(ONE_SHORT_PATH);
 }
+
+/** A count of 1, a length of 4, and a slash. */
+const ONE_SHORT_PATH = Buffer.from('00000001000000042f', 'hex');
 
 function digestOf(reader: JuteReader): bigint | undefined {
   if (reader.rest === 0) return undefined;

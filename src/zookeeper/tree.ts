@@ -106,7 +106,7 @@ export class DataTree {
     return this.#places.size;
   }
 
-  /** Nodes that not everybody may read and write. */
+  /** Nodes that not everybody may read and write, apart from ZooKeeper's own. */
   get closed(): number {
     return this.#closed;
   }
@@ -291,6 +291,8 @@ export class DataTree {
 
   #mark(node: Buffer, isOpen: boolean): void {
     const flags = node[FLAGS] as number;
+    // /zookeeper/config is read-only on every ensemble, and is not replicated.
+    if ((flags & IS_SYSTEM) !== 0) return;
     if ((flags & IS_CLOSED) !== 0) this.#closed -= 1;
     if (!isOpen) this.#closed += 1;
     node[FLAGS] = isOpen ? flags & ~IS_CLOSED : flags | IS_CLOSED;

@@ -1,3 +1,4 @@
+import type { SyncerError } from '../ops/errors.ts';
 import type { Connection } from './connection.ts';
 import type { History, Reading } from './history.ts';
 import type { ObserverEvents } from './observer.ts';
@@ -10,6 +11,8 @@ export interface Listener extends ObserverEvents {
   readonly onReading: (reading: Reading) => void;
   /** Waits for the destination's checkpoint; no picture is older than that afterwards. */
   readonly meetDestination: () => Promise<void>;
+  /** A problem that does not stop replication. */
+  readonly onWarning: (warning: SyncerError) => void;
 }
 
 /** One connection to a server that has let us in. */
@@ -25,6 +28,8 @@ export interface Visit {
 /** A way into an ensemble: QuorumPort or ClientPort. */
 export interface Port {
   readonly way: 'observer' | 'client';
+  /** The interval at which an idle server sends something; undefined = we poll it every second. */
+  readonly heartbeatMs?: number;
   /** Nothing stays open after an error. */
   visit(listener: Listener): Promise<Visit>;
 }

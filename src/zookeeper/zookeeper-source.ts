@@ -10,6 +10,7 @@ import type {
   Backlog,
   End,
   GivenUp,
+  PictureProgress,
   SourceContext,
   SourcePeer,
   SourceSections,
@@ -91,12 +92,18 @@ export class ZooKeeperSource implements SourceStream {
       onSettled: () => this.#commit(),
       onPicture: index => this.#pictured(index),
       onPing: zxid => {
-        // Transactions that come with a picture are on their way, not missing.
-        if (!this.#link.isPictureComing) this.#stand.told(zxid);
+        // Until the snapshot is verified, the ping may be from another ensemble: it must not satisfy a barrier.
+        if (this.#link.isPictureComing) this.#ahead(zxid);
+        else this.#stand.told(zxid);
       },
+      onAhead: zxid => this.#ahead(zxid),
       onFailed: context.onFailed,
     });
-    this.#stand = new Stand({ received: () => this.received, onTold: context.onStand });
+    this.#stand = new Stand({
+      received: () => this.received,
+      onTold: context.onStand,
+      isResponsive: () => this.#link.isResponsive(Math.max(TELL_MS, 2 * (this.heartbeatMs ?? 0))),
+    });
     const queue = this.#queue;
     this.steps = {
       read: async (from, to) => queue.read(from, to, READ_AT_ONCE),
@@ -131,6 +138,14 @@ export class ZooKeeperSource implements SourceStream {
     return this.#link.silentMs;
   }
 
+  get heartbeatMs(): number | undefined {
+    return this.#options.port.heartbeatMs;
+  }
+
+  get pictureProgress(): PictureProgress | undefined {
+    return this.#link.progress;
+  }
+
   get isPictureComing(): boolean {
     return this.#link.isPictureComing;
   }
@@ -141,6 +156,7 @@ export class ZooKeeperSource implements SourceStream {
 
   get status(): SourceStatus {
     const { epoch, server, silentMs = 0 } = this.#link;
+    const { heartbeatMs } = this;
     const silentSeconds = Math.round(silentMs) / 1_000;
     return {
       cluster_id: this.#options.id.toString(16),
@@ -148,13 +164,14 @@ export class ZooKeeperSource implements SourceStream {
       leader: server ?? '0',
       term: epoch,
       silent_seconds: silentSeconds,
+      ...(heartbeatMs === undefined ? {} : { heartbeat_seconds: Math.round(heartbeatMs) / 1_000 }),
       peers: server === undefined ? [] : [servedBy(server, silentSeconds)],
     };
   }
 
   get sections(): SourceSections {
     const { history, snapshots } = this.#link;
-    const { tree, proven, unproven } = history;
+    const { tree, proven, unproven, mismatches, digestDiffers } = history;
     return {
       zookeeper: {
         way: this.#options.port.way,
@@ -162,6 +179,8 @@ export class ZooKeeperSource implements SourceStream {
         sessions: tree.sessions.size,
         closed_nodes: tree.closed,
         digests_equal: proven,
+        digest_mismatches: mismatches,
+        digest_differs: digestDiffers,
         without_digest: unproven,
         snapshots,
       },
@@ -173,6 +192,7 @@ export class ZooKeeperSource implements SourceStream {
     return [
       ['etcd_syncer_zookeeper_proven_total', history.proven],
       ['etcd_syncer_zookeeper_unproven_total', history.unproven],
+      ['etcd_syncer_zookeeper_digest_mismatches_total', history.mismatches],
       ['etcd_syncer_zookeeper_snapshots_total', snapshots],
       ['etcd_syncer_peer_received_bytes_total', receivedBytes],
     ];
@@ -220,6 +240,12 @@ export class ZooKeeperSource implements SourceStream {
 
   async writesAfter(index: number): Promise<number | undefined> {
     return this.#queue.writesAfter(index);
+  }
+
+  #ahead(zxid: number): void {
+    const here = Math.max(this.#committed, this.#options.state.resolved.index);
+    // The start of an epoch is not a transaction.
+    if (zxid > here && zxid % 2 ** 32 !== 0) this.#stand.ahead(zxid);
   }
 
   /** Transactions behind a picture wait until it can be read. */

@@ -103,6 +103,8 @@ if (chromium === undefined) {
       sessions: 2,
       closed_nodes: 0,
       digests_equal: 0,
+      digest_mismatches: 0,
+      digest_differs: false,
       without_digest: 0,
       snapshots: 1,
     };

@@ -5,25 +5,12 @@ import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 import { OperatorToken } from '../verify/operator-token.ts';
 import { Ensemble } from './kit/ensemble.ts';
+import { holds, shellWith } from './kit/expect-keys.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
-import { Shell, write } from './kit/java-client.ts';
+import { write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 const AS_CLIENT = { way: 'client', tickTime: 1_000 } as const;
-
-async function holds(pair: RegistryPair, ...keys: readonly string[]): Promise<void> {
-  await until(async () => {
-    expect([...(await pair.keys()).keys()], pair.syncer.output).toEqual(keys);
-    return true;
-  }, 'the keys');
-}
-
-async function shellWith(ensemble: Ensemble, ...paths: readonly string[]): Promise<Shell> {
-  const shell = new Shell(ensemble);
-  await shell.run('open a 20000');
-  for (const path of paths) await shell.run(`create a PERSISTENT ${path} 1`);
-  return shell;
-}
 
 async function run(...args: readonly string[]): Promise<string> {
   await using program = new Program(args);

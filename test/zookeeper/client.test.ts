@@ -4,6 +4,10 @@ import type { ByteString } from '../../src/model/bytes.ts';
 import { ZooKeeperClient } from '../../src/zookeeper/client.ts';
 import type { Address } from '../../src/zookeeper/connection.ts';
 
+vi.mock('node:dns/promises', () => ({
+  lookup: async () => ['127.0.0.2', '127.0.0.1'].map(address => ({ address, family: 4 })),
+}));
+
 /** What a server grants: version 0, 30 seconds, session 7, a password of 16 bytes, not read-only. */
 const GRANTED = Buffer.from(
   `0000002500000000000075300000000000000007${'00000010'}${'00'.repeat(16)}00`,
@@ -13,7 +17,11 @@ const GRANTED = Buffer.from(
 const ANSWERED = '00000001000000000000000500000000';
 
 /** A server for what a real one can't be made to say. */
-async function serve(onConnection: (socket: Socket) => void): Promise<Address> {
+async function serve(
+  onConnection: (socket: Socket) => void,
+  host = '127.0.0.1',
+  port = 0,
+): Promise<Address> {
   const sockets: Socket[] = [];
   const server = createServer(socket => {
     sockets.push(socket);
@@ -21,13 +29,13 @@ async function serve(onConnection: (socket: Socket) => void): Promise<Address> {
     onConnection(socket);
   });
   await new Promise<void>(resolve => {
-    server.listen(0, '127.0.0.1', resolve);
+    server.listen(port, host, resolve);
   });
   onTestFinished(() => {
     for (const socket of sockets) socket.destroy();
     server.close();
   });
-  return { host: '127.0.0.1', port: (server.address() as AddressInfo).port, tls: undefined };
+  return { host, port: (server.address() as AddressInfo).port, tls: undefined };
 }
 
 /** Says these bytes to whoever says something, one after the other. */
@@ -99,6 +107,74 @@ test('an ACL that keeps us out is no missing node', async () => {
     await serve(answering(GRANTED, frame('000000010000000000000005ffffff9a'))),
   );
   await expect(client.read(PATH)).rejects.toMatchObject({ code: 'SOURCE_PERMISSION' });
+});
+
+/** The reply to request `number` with an error code, and no body. */
+function failure(code: number, number = 1): Buffer {
+  const head = Buffer.alloc(16);
+  head.writeInt32BE(number);
+  head.writeInt32BE(code, 12);
+  return frame(head.toString('hex'));
+}
+
+test.each([
+  [-4, 'CONNECTIONLOSS', 'ZOOKEEPER_RETRY'],
+  [-7, 'OPERATIONTIMEOUT', 'ZOOKEEPER_RETRY'],
+  [-112, 'SESSIONEXPIRED', 'ZOOKEEPER_RETRY'],
+  [-118, 'SESSIONMOVED', 'ZOOKEEPER_RETRY'],
+  [-8, 'BADARGUMENTS', 'SOURCE_REFUSED'],
+  [-124, 'SASL', 'SOURCE_UNAUTHORISED'],
+  [-999, 'unknown error (-999)', 'ZOOKEEPER_RETRY'],
+])('error %i is reported as %s, and never as a missing node', async (number, name, code) => {
+  const client = await open(await serve(answering(GRANTED, failure(number), failure(number, 2))));
+  const expected = { code, message: expect.stringContaining(name) };
+  await expect(client.read(PATH)).rejects.toMatchObject(expected);
+  await expect(client.children(PATH)).rejects.toMatchObject(expected);
+});
+
+test('a throttled request is sent again in the same session', async () => {
+  const listed = frame('00000003000000000000000500000000000000010000000162');
+  const server = await serve(answering(GRANTED, failure(-127), failure(-127, 2), listed));
+  expect(await (await open(server)).children(PATH)).toEqual(['b']);
+});
+
+test('a list of children may exceed 64 MiB', async () => {
+  const name = Buffer.concat([Buffer.from('00100000', 'hex'), Buffer.alloc(2 ** 20, 'x')]);
+  const head = Buffer.from(`00000000${ANSWERED}00000041`, 'hex');
+  const reply = Buffer.concat([head, ...Array.from({ length: 0x41 }, () => name)]);
+  reply.writeInt32BE(reply.length - 4);
+  const client = await open(await serve(answering(GRANTED, reply)));
+  expect((await client.children(PATH)).length).toBe(0x41);
+});
+
+test('a list above the limit is refused by its length, with the name of the parent', async () => {
+  const address = await serve(answering(GRANTED, Buffer.from(`20000000${ANSWERED}`, 'hex')));
+  await expect((await open(address)).children(PATH)).rejects.toMatchObject({
+    code: 'ZOOKEEPER_LIST_TOO_LARGE',
+    message: expect.stringContaining('"/a"'),
+  });
+  await expect((await open(address)).read(PATH)).rejects.toThrow('impossible length');
+});
+
+// Only Linux has more than one loopback address by default.
+test.runIf(process.platform === 'linux')('every address of a DNS name is tried', async () => {
+  const { port } = await serve(answering(GRANTED));
+  const idle = await serve(socket => socket.destroy(), '127.0.0.2', port);
+  expect((await open({ ...idle, host: 'zk.test' })).server).toBe(`zk.test:${port} (127.0.0.1)`);
+});
+
+test('the server of a failed session is tried last', async () => {
+  const addresses = [await serve(answering(GRANTED)), await serve(answering(GRANTED))];
+  const login = { user: undefined, password: undefined };
+  const { signal } = new AbortController();
+  const servers: string[] = [];
+  for (let i = 0; i < 3; i += 1) {
+    const client = await ZooKeeperClient.open({ addresses, login, signal, after: servers.at(-1) });
+    servers.push(client.server);
+    await client.close();
+  }
+  const [first, second] = addresses.map(({ port }) => `127.0.0.1:${port}`);
+  expect(servers).toEqual([first, second, first]);
 });
 
 test('a server that hangs is given up, though it takes our pings', async () => {

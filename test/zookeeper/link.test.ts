@@ -53,6 +53,7 @@ async function follow(
     onSnapshot: () => undefined,
     onSettled: () => undefined,
     onPing: () => undefined,
+    onAhead: () => undefined,
     onPicture,
     onFailed: error => {
       throw error;
@@ -153,6 +154,39 @@ test('it is left when too much has come that waits for the destination', async (
     await until(() => errors.recent.some(({ code }) => code === 'ZOOKEEPER_LEFT'), 'to be told');
     await until(() => link.server === undefined, 'the end of the connection');
   });
+});
+
+test('a leader that drops the connection after the handshake is retried with a backoff', async () => {
+  // LEADERINFO alone, as from a leader whose maxConcurrentSnapSyncs is used up.
+  await using leader = await FakeLeader.start(recorded('3.9.6').subarray(0, 24));
+  await follow(
+    leader,
+    () => 0,
+    async (_, errors) => {
+      await until(() => leader.connections > 1, 'a second attempt');
+      await sleep(LONG_ENOUGH_MS);
+      expect(leader.connections).toBeLessThan(12);
+      expect(errors.recent[0]?.message).toContain('maxConcurrentSnapSyncs');
+    },
+  );
+});
+
+test('a complete snapshot is applied although the digests after it differ', async () => {
+  // Renames a node in the snapshot, so that our tree never has the leader's digest.
+  const bytes = Buffer.from(recorded('3.9.6'));
+  bytes.write('X', bytes.indexOf('/zookeeper') + 1);
+  await using leader = await FakeLeader.start(bytes, { stays: true });
+  const pictures: number[] = [];
+  const applied = async (link: EnsembleLink): Promise<void> => {
+    await until(() => pictures.length > 0, 'the snapshot', 5_000);
+    expect([link.history.digestDiffers, link.snapshots]).toEqual([true, 1]);
+  };
+  await follow(
+    leader,
+    () => 0,
+    applied,
+    index => pictures.push(index),
+  );
 });
 
 test('its ports are no client URLs of an etcd: nobody speaks gRPC to them', () => {

@@ -3,7 +3,9 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { Connection } from '../../src/zookeeper/connection.ts';
 import { History } from '../../src/zookeeper/history.ts';
+import { JuteWriter } from '../../src/zookeeper/jute.ts';
 import { Observer } from '../../src/zookeeper/observer.ts';
+import { decodeTransaction } from '../../src/zookeeper/transaction.ts';
 import { FakeLeader, recorded, type SentPacket } from './kit/fake-leader.ts';
 
 const RELEASES = readdirSync(
@@ -15,18 +17,19 @@ const [OBSERVER_INFO, ACK_EPOCH, ACK, PING] = [16, 18, 3, 5];
 interface Replay {
   readonly history: History;
   readonly sent: readonly SentPacket[];
+  readonly configurations: readonly string[];
   readonly error: unknown;
 }
 
 /** Observes a leader that sends these bytes, up to the end of the connection or the first error. */
 async function observe(
   bytes: Buffer,
-  { pieces = bytes.length, serverId = SERVER_ID } = {},
+  { pieces = bytes.length, serverId = SERVER_ID, history = new History() } = {},
 ): Promise<Replay> {
   await using leader = await FakeLeader.start(bytes, { pieces });
-  const history = new History();
   const address = { host: '127.0.0.1', port: leader.port, tls: undefined };
   const connection = await Connection.open(address, new AbortController().signal);
+  const configurations: string[] = [];
   const nothing = async (): Promise<void> => undefined;
   const observer = new Observer({
     connection,
@@ -37,13 +40,14 @@ async function observe(
     onTransaction: () => undefined,
     onSettled: () => undefined,
     onPing: () => undefined,
+    onConfiguration: configuration => configurations.push(configuration),
   });
   const error = await observer
     .join()
     .then(() => observer.follow())
     .catch((thrown: unknown) => thrown);
   connection.close();
-  return { history, sent: leader.packets(), error };
+  return { history, sent: leader.packets(), configurations, error };
 }
 
 describe.each(RELEASES)('what a leader of %s has sent to an observer under load', release => {
@@ -111,6 +115,52 @@ test('what a leader sends before the ensemble follows it may be lost with it', a
   expect([history.zxid, history.committed]).toEqual([first, 0]);
   const upToDate = await observe(Buffer.concat([...begun, packet(12)]));
   expect(upToDate.history.committed).toBe(first);
+});
+
+test('the configuration is reported at the start and after a reconfig', async () => {
+  const bytes = recorded('3.9.6');
+  const { zxid } = (await observe(bytes)).history;
+  const added = 'server.9=zk9:2888:3888:participant';
+  const body = new JuteWriter().text('/zookeeper/config').text(added).int(-1).finish();
+  const reconfig = Buffer.concat([Buffer.alloc(8), transaction((zxid + 1) % 2 ** 32, 16, body)]);
+  const { configurations } = await observe(Buffer.concat([bytes, packet(19, reconfig)]));
+  expect(configurations).toEqual([expect.stringContaining('server.1='), added]);
+});
+
+describe('after a reconnect, which may lead to another ensemble', () => {
+  const leaderInfo = packet(17, Buffer.from([0, 1, 0, 0]), 2 ** 32);
+
+  test.each([
+    ['3.9.6', true],
+    ['3.5.10', false],
+  ])('a copy of %s continues without a snapshot: %s', async (release, continues) => {
+    const { history } = await observe(recorded(release));
+    const { zxid } = history;
+    const { sent } = await observe(Buffer.concat([leaderInfo, packet(5)]), { history });
+    expect(sent[1]).toMatchObject({ type: ACK_EPOCH, zxid: BigInt(continues ? zxid : 0) });
+  });
+
+  test.each([
+    ['another digest', '00007530000000020000000000000001'],
+    ['no digest', '00007530'],
+  ])('a transaction with %s is not committed', async (_, body) => {
+    const { history } = await observe(recorded('3.9.6'));
+    const { zxid } = history;
+    const next = packet(8, transaction((zxid + 1) % 2 ** 32, -10, Buffer.from(body, 'hex')));
+    const diff = Buffer.concat([leaderInfo, packet(13), packet(10), packet(12), next]);
+    expect((await observe(diff, { history })).error).toMatchObject({ code: 'ZOOKEEPER_COPY' });
+    expect(history.committed).toBe(zxid);
+  });
+});
+
+test.each([
+  ['a digest of version 2', '000000020000000000000009', undefined],
+  ['a digest of version 1', '000000010000000000000009', undefined],
+  ['a digest of version 3', '000000030000000000000009', undefined],
+  ['one path of the same size', '00000001000000042f616263', ['/abc']],
+])('the end of a session is decoded with %s', (_, body, paths) => {
+  const { closes } = decodeTransaction(transaction(1, -11, Buffer.from(body, 'hex')));
+  expect(closes).toEqual({ paths: paths?.map(path => Buffer.from(path)) });
 });
 
 describe('what no release known to us sends', () => {

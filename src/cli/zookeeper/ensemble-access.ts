@@ -19,8 +19,14 @@ export async function openEnsembleAccess(
   const login = loadLogin('source', config, process.env);
   const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
   const addresses = addressesOf(config.sourceClientEndpoints, tls);
+  // A second session is only opened after a failure, so it starts at the next server.
+  let after: string | undefined;
   return {
-    connect: () => ZooKeeperClient.open({ addresses, login, signal }),
+    connect: async () => {
+      const client = await ZooKeeperClient.open({ addresses, login, after, signal });
+      after = client.server;
+      return client;
+    },
     [Symbol.dispose]: () => tls.close(),
   };
 }

@@ -32,6 +32,17 @@ export function effectsOf(
   return applied.range === undefined || !filter.isIdentity ? all : { ...all, range: applied.range };
 }
 
+/** A record may name a lease that is gone. The destination would refuse that lease forever, so the key has none there. */
+function liveLease(
+  id: bigint,
+  state: Pick<StateReader, 'getLease'>,
+  granted: readonly bigint[] | undefined,
+): bigint {
+  return id !== 0n && (state.getLease(id) !== undefined || granted?.includes(id) === true)
+    ? id
+    : 0n;
+}
+
 function effectOf(
   change: Change,
   filter: KeyFilter,
@@ -43,24 +54,21 @@ function effectOf(
       const key = filter.map(change.key);
       if (key === undefined) return undefined;
       const { value, lease } = change.record;
-      // A record may name a lease that is gone: the destination would refuse it for ever.
-      const isBound =
-        lease !== 0n && (state.getLease(lease) !== undefined || granted?.includes(lease) === true);
-      const put = { kind: 'put', key, value, lease: isBound ? lease : 0n } as const;
+      const put = { kind: 'put', key, value, lease: liveLease(lease, state, granted) } as const;
       return filter.sharesKeys ? { ...put, was: change.previousLease } : put;
     }
     case 'delete': {
       const key = filter.map(change.key);
       if (key === undefined) return undefined;
       return filter.sharesKeys
-        ? { kind: 'delete', key, was: change.previousLease }
+        ? { kind: 'delete', key, was: liveLease(change.previousLease, state, granted) }
         : { kind: 'delete', key };
     }
     case 'delete-keys': {
       const keys = change.keys.map(key => filter.map(key)).filter(key => key !== undefined);
       if (keys.length === 0) return undefined;
       return filter.sharesKeys
-        ? { kind: 'delete-keys', keys, was: change.previousLease ?? 0n }
+        ? { kind: 'delete-keys', keys, was: liveLease(change.previousLease ?? 0n, state, granted) }
         : { kind: 'delete-keys', keys };
     }
     case 'lease-grant':

@@ -23,7 +23,8 @@ export const SOURCE_ERRORS = {
   SOURCE_REFUSED: {
     what: 'The source refused a request to list or change its members, or to be read.',
     why: 'The message has its own words.',
-    action: 'Act on them, or add the seat by hand.',
+    action:
+      'Fix the cause that the message names. With --source=raft, the learner can also be added by hand.',
     effect: 'stops',
   },
   SOURCE_CLUSTER_MISMATCH: {

@@ -27,8 +27,42 @@ export const ZOOKEEPER_ERRORS = {
     what: 'Our copy of the ZooKeeper tree is not that of the ensemble any more.',
     why: 'The digest that the leader sends with a transaction differs from ours, a transaction is missing, or the ensemble does not know the last one that we had: it was restored from a backup, is another one, or there is a fault in etcd-syncer.',
     action:
-      'Nothing at first: a snapshot is taken and compared, and what differs is corrected. If the ensemble turns out to have another history, SOURCE_HISTORY_DIVERGED follows. If this comes again and again, report it with the message.',
+      'Nothing at first: a snapshot is taken and compared, and what differs is corrected. If the ensemble turns out to have another history, SOURCE_HISTORY_DIVERGED follows. If the digest still differs, ZOOKEEPER_DIGEST_MISMATCH follows and replication continues.',
     effect: 'retried',
+  },
+  ZOOKEEPER_DIGEST_MISMATCH: {
+    what: "The ZooKeeper leader's digest differs from that of our copy, even after a new snapshot. Replication continues without this proof.",
+    why: "ZooKeeper hashes paths in the JVM's default charset, so any non-ASCII path differs unless that is UTF-8. A leader's digest can also drift from its own tree.",
+    action:
+      'Run `etcd-syncer check` to verify the destination. To get the proof back, restart the ZooKeeper servers one at a time with `-Dfile.encoding=UTF-8`. It resumes as soon as the digests are equal.',
+    effect: 'reported',
+  },
+  ZOOKEEPER_RETRY: {
+    what: 'A ZooKeeper server answered a request with a temporary or unknown error.',
+    why: 'The server is overloaded, has lost its quorum, or has expired the session. The message has the name of the error.',
+    action:
+      "Nothing at first: a new session is opened, at the next server if there is one, and nothing is deleted meanwhile. If it repeats, read that server's log.",
+    effect: 'retried',
+  },
+  ZOOKEEPER_LIST_TOO_LARGE: {
+    what: 'A ZooKeeper node has too many children to be listed at the client port.',
+    why: 'A server sends all names in one reply, and this one exceeds 256 MiB.',
+    action:
+      'Replicate as an observer, with the quorum ports in --source-endpoints, or skip the node with --exclude-prefix. `check` always reads as a client.',
+    effect: 'stops',
+  },
+  ZOOKEEPER_SERVER_UNLISTED: {
+    what: 'The ZooKeeper ensemble has a voting server that --source-endpoints does not list.',
+    why: 'It was added by `reconfig`, or was left out. Only the leader accepts observers, so replication stops while that server leads.',
+    action:
+      'Add its quorum address to --source-endpoints and restart etcd-syncer. If it is already listed under another address, as behind NAT, ignore this warning.',
+    effect: 'reported',
+  },
+  ZOOKEEPER_OLD_VERSION: {
+    what: 'The ensemble runs ZooKeeper 3.4 or older, which is not supported. Replication continues.',
+    why: 'Before 3.4.14 a new leader counts any observer toward the quorum that agrees on its epoch (ZOOKEEPER-2959), so etcd-syncer can affect an election. No 3.4 release sends digests or its list of servers.',
+    action: 'Upgrade the ensemble to 3.5 or later, or at least to 3.4.14.',
+    effect: 'reported',
   },
   ZOOKEEPER_LEFT: {
     what: 'Too much waits for the destination, so the ZooKeeper ensemble was left until there is room.',

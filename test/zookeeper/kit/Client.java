@@ -5,11 +5,13 @@ import java.util.concurrent.*;
 import org.apache.zookeeper.*;
 import org.apache.zookeeper.data.ACL;
 import org.apache.zookeeper.data.Stat;
+import org.apache.zookeeper.server.ZKDatabase;
+import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
 
 /**
  * ZooKeeper's own client for tests. Client tree SERVERS: prints each node as path, base64 of its data and owner, in the order
  * of paths. Client churn SERVERS PREFIX SEED RATE: writes wildly until its input ends, and prints each write that was
- * acknowledged. Client shell SERVERS: does what each line says and answers in one: see `answer`.
+ * acknowledged. Client shell SERVERS: does what each line says and answers in one: see `answer`. Client stale DIR PATH: see `stale`.
  */
 public class Client {
   static final List<ACL> OPEN = ZooDefs.Ids.OPEN_ACL_UNSAFE;
@@ -20,6 +22,7 @@ public class Client {
   public static void main(String[] args) throws Exception {
     if (args[0].equals("tree")) tree(args[1]);
     else if (args[0].equals("shell")) shell(args[1]);
+    else if (args[0].equals("stale")) stale(new File(args[1]), args[2]);
     else churn(args[1], args[2], Long.parseLong(args[3]), Long.parseLong(args[4]));
     System.out.flush();
     Runtime.getRuntime().halt(0);
@@ -56,6 +59,16 @@ public class Client {
     }
     nodes.forEach((path, rest) -> out.print(path + " " + rest + "\n"));
     out.flush();
+  }
+
+  /** Adds an ephemeral node of an unknown session to the data of a stopped server, as if it had missed the deletion. */
+  static void stale(File dir, String path) throws Exception {
+    FileTxnSnapLog log = new FileTxnSnapLog(dir, dir);
+    ZKDatabase database = new ZKDatabase(log);
+    database.loadDataBase();
+    long zxid = database.getDataTree().statNode(path.substring(0, path.lastIndexOf('/')), null).getCzxid();
+    database.getDataTree().createNode(path, new byte[0], OPEN, 0x200000a5a5a0001L, 0, zxid, System.currentTimeMillis());
+    log.save(database.getDataTree(), database.getSessionWithTimeOuts(), true);
   }
 
   static void shell(String servers) throws Exception {

@@ -67,11 +67,13 @@ export class ZooKeeperServer {
     return child !== undefined && child.exitCode === null && child.signalCode === null;
   }
 
-  start(): void {
+  /** @param properties Java's system properties, for this start only */
+  start(properties: readonly string[] = []): void {
     // The server changes the file when its configuration changes.
     writeFileSync(join(this.#dir, 'zoo.cfg'), this.#configuration);
     const log = openSync(join(this.#dir, 'log'), 'a', 0o600);
-    const child = spawn(JAVA ?? 'java', [...this.#args, join(this.#dir, 'zoo.cfg')], {
+    const defines = properties.map(property => `-D${property}`);
+    const child = spawn(JAVA ?? 'java', [...defines, ...this.#args, join(this.#dir, 'zoo.cfg')], {
       stdio: ['ignore', log, log],
     });
     closeSync(log);
@@ -115,6 +117,11 @@ export class ZooKeeperServer {
   /** Copies its data, as a backup does; the server has stopped. */
   backUp(to: string): void {
     cpSync(join(this.#dir, 'version-2'), to, { recursive: true });
+  }
+
+  /** Deletes its data; the server has stopped. */
+  wipe(): void {
+    rmSync(join(this.#dir, 'version-2'), { recursive: true });
   }
 
   restore(from: string): void {

@@ -42,6 +42,16 @@ export async function readNodes(ensemble: Ensemble): Promise<Map<string, ClientN
   );
 }
 
+/** Gives a stopped server an ephemeral node whose session has ended, as ZOOKEEPER-2355 leaves one. */
+export async function addStaleNode(
+  ensemble: Ensemble,
+  server: number,
+  path: string,
+): Promise<void> {
+  const dir = join(ensemble.dir, String(server + 1));
+  await runCommand(JAVA ?? 'java', argsOf(ensemble, ['stale', dir, path]));
+}
+
 /** Sessions of ZooKeeper's own client that do what they are told, one after the other. */
 export class Shell implements AsyncDisposable {
   readonly #child: ChildProcess;
