@@ -6,6 +6,7 @@ import type { Option } from './option.ts';
 import type { SeatConfig } from './options/seat.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from './options.ts';
 import { parseBoolean } from './values.ts';
+import { isZooKeeperFlag, normalizeZooKeeperEndpoints } from './zookeeper-endpoints.ts';
 
 /** Endings of the variables that Kubernetes sets in each container for a Service; their names may begin as ours do. */
 const OF_SERVICES = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_[A-Z]+(_(PROTO|PORT|ADDR))?)?)$/;
@@ -29,10 +30,23 @@ export function loadConfig(flags: GivenFlags, environment: NodeJS.ProcessEnv): C
   for (const name of PASSWORDS) {
     if (variableOf(environment, environmentName(name)) !== undefined) file.delete(`${name}-file`);
   }
-  const entries = Object.entries(OPTIONS).map(([name, option]) => {
-    const given = find(name as OptionName, option, flags, environment, file);
-    return [name, parse(option, given)];
-  });
+  const load = <Name extends OptionName>(name: Name): Config[Name] => {
+    const option = OPTIONS[name];
+    let given = find(name, option, flags, environment, file);
+    if (isZooKeeperFlag(option.flag) && load('source') === 'zookeeper') {
+      given = normalizeZooKeeperEndpoints(option.flag, given, {
+        prefix: load('prefix'),
+        excludePrefix: load('excludePrefix'),
+        destPrefix: load('destPrefix'),
+        noDestPrefix: load('noDestPrefix'),
+      });
+    } else if (isZooKeeperFlag(option.flag) && /zookeeper:\/\//i.test(String(given.value))) {
+      const text = `${given.from}: ${option.flag} names a ZooKeeper ensemble: add --source=zookeeper`;
+      throw new SyncerError('CONFIG_INVALID', text, { option: option.flag, from: given.from });
+    }
+    return parse(option, given) as Config[Name];
+  };
+  const entries = (Object.keys(OPTIONS) as OptionName[]).map(name => [name, load(name)]);
   const values = Object.fromEntries(entries) as Omit<Config, 'ensemble'>;
   if (values.source !== 'zookeeper') return { ...values, ensemble: [] };
   // Nobody must speak to these ports as to an etcd, and ZooKeeper has no users that an etcd could have.
