@@ -39,7 +39,10 @@ interface Expired {
 export async function loadTlsFiles(files: TlsFiles): Promise<TlsMaterial> {
   const { ca, cert, key } = files;
   if ((cert === undefined) !== (key === undefined)) {
-    throw filesError(`${cert ?? key} is given alone: certificate and key go together`);
+    // A keystore holds both, so it is usually given alone. An unreadable file is reported as given alone.
+    const alone = cert ?? key ?? '';
+    const advice = keystoreAdvice(await readFile(alone).catch(() => Buffer.alloc(0)), alone);
+    throw filesError(advice ?? `${alone} is given alone: certificate and key go together`);
   }
   const authorities = ca === undefined ? undefined : await readPem(ca);
   const trusted = ca === undefined ? [] : certificatesOf(authorities ?? Buffer.alloc(0), ca);
@@ -129,11 +132,32 @@ function privateKeyOf(pem: Buffer, path: string): KeyObject {
 
 /** Errors: TLS_FILES. */
 export async function readPem(path: string): Promise<Buffer> {
+  let bytes: Buffer;
   try {
-    return await readFile(path);
+    bytes = await readFile(path);
   } catch (error) {
     throw filesError(`${path}: ${errorText(error)}`, error);
   }
+  const advice = keystoreAdvice(bytes, path);
+  if (advice !== undefined) throw filesError(advice);
+  return bytes;
+}
+
+/** The magic numbers of JKS and JCEKS. */
+const JAVA_KEYSTORE = /^(feedfeed|cececece)/;
+/** A DER or BER sequence that starts with version 3 and another sequence (RFC 7292). */
+const PKCS12 = /^30(80|81..|82.{4}|83.{6}|[0-7].)02010330/;
+
+/** Says how to convert a keystore to PEM; undefined = the file is no keystore. */
+function keystoreAdvice(bytes: Buffer, path: string): string | undefined {
+  const start = bytes.toString('hex', 0, 12);
+  const extract = (file: string): string =>
+    `\`openssl pkcs12 -in ${file} -nokeys -out cert.pem\` for the certificates, and \`openssl pkcs12 -in ${file} -nocerts -nodes -out key.pem\` for the key, if it has one`;
+  if (PKCS12.test(start)) {
+    return `${path} is a PKCS12 keystore, but PEM is needed. Convert it with ${extract(path)}`;
+  }
+  if (!JAVA_KEYSTORE.test(start)) return undefined;
+  return `${path} is a Java keystore (JKS), but PEM is needed. Convert it with \`keytool -importkeystore -srckeystore ${path} -destkeystore store.p12 -deststoretype PKCS12\`, then ${extract('store.p12')}`;
 }
 
 function filesError(text: string, cause?: unknown): SyncerError {
