@@ -12,6 +12,10 @@ export type FilterConfig = ReplicationConfig &
 
 /** Which keys are replicated, and where they land. Errors: CONFIG_INVALID. */
 export function keyFilterOf(config: FilterConfig): KeyFilter {
+  if (config.source === 'zookeeper') {
+    requirePaths('--prefix', config.prefix);
+    requirePaths('--exclude-prefix', config.excludePrefix);
+  }
   return new KeyFilter({
     prefixes: config.prefix.map(utf8ToByteString),
     excludePrefixes: config.excludePrefix.map(utf8ToByteString),
@@ -19,6 +23,15 @@ export function keyFilterOf(config: FilterConfig): KeyFilter {
     checkpointPrefix: utf8ToByteString(config.checkpointPrefix),
     isRegistry: config.source === 'zookeeper',
   });
+}
+
+function requirePaths(flag: string, prefixes: readonly string[]): void {
+  for (const prefix of prefixes) {
+    const path = `/${prefix}`.replaceAll(/\/+/g, '/');
+    if (prefix === '' || prefix === path) continue;
+    const text = `${flag}=${prefix} matches no node: a ZooKeeper path starts with a slash and has no double slashes. Use ${flag}=${path}`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
 }
 
 function destinationPrefix({

@@ -106,7 +106,7 @@ function flawOf(config: Config): string | undefined {
 }
 
 function flawOfEnsemble(config: Config): string | undefined {
-  const { ensemble, sourceClientEndpoints, checkInterval, ha, prefix } = config;
+  const { ensemble, sourceClientEndpoints, checkInterval, ha } = config;
   if (ensemble.length + sourceClientEndpoints.length === 0) {
     return '--source=zookeeper needs --source-endpoints (quorum ports), or --source-client-endpoints where only those are open';
   }
@@ -116,8 +116,7 @@ function flawOfEnsemble(config: Config): string | undefined {
   if (ha && ensemble.length === 0) {
     return '--ha needs the quorum ports in --source-endpoints: two clients of ZooKeeper do not see the same steps';
   }
-  const relative = prefix.find(path => path !== '' && !path.startsWith('/'));
-  return relative && `--prefix=${relative} matches no node: paths of ZooKeeper begin with a slash`;
+  return undefined;
 }
 
 function flawOfAllowed(config: SeatConfig): string | undefined {

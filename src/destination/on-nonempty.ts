@@ -2,7 +2,7 @@ import type { EtcdClient } from '../etcd/etcd-client.ts';
 import type { ByteString } from '../model/bytes.ts';
 import { SyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
-import { filterMark, readCheckpoints } from './checkpoint.ts';
+import { checkpointKey, filterMark, readCheckpoints } from './checkpoint.ts';
 import type { Scope } from './guarded-commits.ts';
 import { toCompare } from './judge-checkpoint.ts';
 import { targetPages } from './key-pages.ts';
@@ -148,18 +148,33 @@ async function refuseFormer(client: EtcdClient, filter: KeyFilter): Promise<void
  * keys may lie where they go: the destination has to be compared, unless the mode is `refuse`. It is also compared when
  * foreign keys that were kept so far are now to be pruned.
  *
- * Errors: DEST_NOT_EMPTY.
+ * Errors: DEST_NOT_EMPTY, DEST_PATHS_MISJOINED.
  */
 function seedingBehindCheckpoint(
   found: Checkpoint,
   filter: KeyFilter,
   mode: OnNonempty,
 ): Seeding | undefined {
+  if (hasOtherFilter(found, filter)) refuseMisjoined(found, filter);
   if (found.keepsForeign === true && mode === 'prune') return toCompare(found);
   if (!hasOtherFilter(found, filter)) return undefined;
   if (mode !== 'refuse') return toCompare(found);
   throw new SyncerError(
     'DEST_NOT_EMPTY',
     'it holds what we wrote with another --prefix, --exclude-prefix or --dest-prefix: give the old ones, or have it compared',
+  );
+}
+
+/**
+ * Refuses keys that an earlier release wrote with the same options but under other names. No mode repairs them: a
+ * comparison does not look at /newFoo when the keys belong under /new/, and such a key may be another writer's.
+ */
+function refuseMisjoined(found: Checkpoint, filter: KeyFilter): void {
+  const text = filter.concatenatedText;
+  if (text === undefined || found.filter !== filterMark({ text })) return;
+  const key = checkpointKey(filter.checkpointPrefix, found.clusterId);
+  throw new SyncerError(
+    'DEST_PATHS_MISJOINED',
+    `an earlier release joined --prefix and --dest-prefix with a missing or doubled slash, so the keys it wrote have wrong names. Delete those keys and the checkpoint ${key} at the destination, then start with an empty data directory`,
   );
 }

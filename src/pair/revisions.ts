@@ -1,5 +1,6 @@
 import type { DestinationConfig } from '../config/options/destination.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
+import type { SourceKind } from '../model/position.ts';
 import { SyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { formatCount } from '../ops/units.ts';
@@ -64,13 +65,21 @@ export async function readRevisions(
   return { source: Math.max(told?.revision ?? 0, ...known), destination: revision };
 }
 
+/** ZooKeeper has no revision that an etcd client could have kept, so the destination's cannot be too low for it. */
+export function hasRevisions(source: SourceKind): boolean {
+  return source !== 'zookeeper';
+}
+
 interface Parts {
+  readonly source: { readonly kind: SourceKind };
   readonly destination: { readonly writer: { readonly revision: number } };
   readonly storage: { readonly state: { readonly revision: number } };
 }
 
-/** How the revisions of both sides stand to each other; undefined until both are known. */
-export function revisionsOf({ destination, storage }: Parts): RevisionVerdict | undefined {
+/** How the revisions of both sides stand to each other; undefined until both are known, or if the source has none. */
+export function revisionsOf(parts: Parts): RevisionVerdict | undefined {
+  const { destination, storage } = parts;
+  if (!hasRevisions(parts.source.kind)) return undefined;
   const source = storage.state.revision;
   const { revision } = destination.writer;
   return source === 0 || revision === 0 ? undefined : judgeRevisions(source, revision);

@@ -19,6 +19,7 @@ import type { Metrics } from '../ops/metrics.ts';
 import { tellRevisions } from '../pair/revisions.ts';
 import { UpstreamWatch } from '../pair/upstream-watch.ts';
 import type { End, GivenUp, SourceContext, SourceStream } from '../source/source.ts';
+import { logUnmatchedPrefixes } from '../source/unmatched-prefixes.ts';
 import { ApplyLoop } from './apply-loop.ts';
 import { CatchUp } from './catch-up.ts';
 import { buildDestination, type Destination } from './destination.ts';
@@ -100,6 +101,7 @@ export class Pipeline {
     this.#stateCommits = new StateCommits(state);
     this.#catchUp = new CatchUp(logger, () => {
       tellRevisions(this, this.#isNew, logger);
+      logUnmatchedPrefixes(config, state, logger);
       options.onCaughtUp?.();
     });
     this.#ended = new Promise(resolve => {

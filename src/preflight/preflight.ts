@@ -3,9 +3,12 @@ import { openSourceClient } from '../access/source-client.ts';
 import { tlsFilesOf } from '../config/load.ts';
 import type { SourceIdentity } from '../destination/refuse-source.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
+import { countKeys } from '../etcd/prefix.ts';
 import { type Finding, look, ok, unknown } from '../ops/finding.ts';
 import { TlsSource } from '../ops/tls.ts';
+import { hasRevisions } from '../pair/revisions.ts';
 import type { LookAtSource, LookAtSourceOptions } from '../source/source.ts';
+import { checkPrefixes } from '../source/unmatched-prefixes.ts';
 import { serversOfDestination } from '../status/certificate-watch.ts';
 import { lookAtOwnEnds, lookAtServerEnds } from './certificate-ends.ts';
 import {
@@ -58,6 +61,17 @@ export async function* preflight(options: PreflightOptions): AsyncGenerator<Find
   // Closing the clients makes requests under way fail at once.
   signal.addEventListener('abort', close);
   try {
+    // `run` checks the prefixes against its own copy of the source.
+    if (options.withInbound && identity !== undefined && config.source !== 'zookeeper') {
+      yield* await look('prefixes', () =>
+        checkPrefixes(
+          config,
+          source === undefined
+            ? 'reading keys needs --source-endpoints'
+            : async prefix => (await countKeys(source, prefix)) > 0,
+        ),
+      );
+    }
     if (!signal.aborted) yield* lookAtDestination(options, source, destination, destTls, identity);
   } finally {
     signal.removeEventListener('abort', close);
@@ -94,7 +108,7 @@ async function* lookAtDestination(
   yield* await look('destination contents', () =>
     lookAtContents(config, destination, identity?.clusterId),
   );
-  if (config.source !== 'zookeeper') {
+  if (hasRevisions(config.source)) {
     yield* await look('revisions', () => lookAtRevisions(config, source, destination));
   }
   const sourceId = identity?.clusterId;

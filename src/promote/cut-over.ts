@@ -1,6 +1,7 @@
 import { settleHeld } from '../auth/settle-held.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import type { ReplicationConfig } from '../config/options/replication.ts';
+import type { SourceConfig } from '../config/options/source.ts';
 import { renamedAuth } from '../destination/planner/renamed-auth.ts';
 import type { Checkpoint } from '../destination/types.ts';
 import { askEachEndpoint } from '../etcd/each-endpoint.ts';
@@ -11,6 +12,7 @@ import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { orAborted } from '../ops/or-aborted.ts';
 import { retry } from '../ops/retry.ts';
+import { hasRevisions } from '../pair/revisions.ts';
 import type { Phase } from '../pipeline/phase.ts';
 import type { GivenUp } from '../source/source.ts';
 import type { State } from '../state/state.ts';
@@ -45,7 +47,7 @@ const WITNESS_RESERVE_SECONDS = 3_600;
 
 export interface CutOverOptions {
   readonly request: PromotionRequest;
-  readonly config: DestinationConfig & ReplicationConfig;
+  readonly config: DestinationConfig & ReplicationConfig & Pick<SourceConfig, 'source'>;
   readonly environment: NodeJS.ProcessEnv;
   readonly clusterId: bigint;
   readonly logger: Logger;
@@ -95,6 +97,7 @@ export class CutOver {
       retry: (what, attempt, signal) => this.#retry(what, attempt, signal),
     });
     this.#outlook.note({ seatless: options.seatless, diverged: options.diverged });
+    this.#outlook.note({ hasRevisions: hasRevisions(options.config.source) });
   }
 
   /** The phase that the process shows during the cut-over; undefined = the phase of replication. */
@@ -297,7 +300,8 @@ export class CutOver {
     const revisions = this.#revisions(replication, signal);
     const { leasesRaised } = this.#outlook.standing;
     // Clients don't wait for what is not done anyway.
-    if (request.bumpMargin !== undefined || request.bumpLimit > 0) {
+    const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#options.config.source);
+    if (request.bumpMargin !== undefined || mayRaise) {
       this.#outlook.note({ work: await this.#lookAtRevisions(revisions) });
     }
     if (!request.dryRun || leasesRaised === 0) return;

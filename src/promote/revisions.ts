@@ -86,6 +86,7 @@ const RESTART =
  */
 export function revisionRemarks(standing: Standing, request: PromotionRequest): Remark[] {
   const { endedAt, isRaised, work } = standing;
+  if (standing.hasRevisions === false) return [];
   if (endedAt !== undefined) {
     if (isRaised !== true) return left(standing, RESTART);
     return [...beyond(standing), ...unkept(standing)];

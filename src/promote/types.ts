@@ -121,6 +121,8 @@ export interface Standing {
   readonly missed: number | undefined;
   /** The source's revision that the destination stands at. */
   readonly revision: number;
+  /** False for a source without revisions: the destination's is then raised only on request. */
+  readonly hasRevisions?: boolean;
   /** The destination's own revision; 0 = it was not asked yet. */
   readonly destinationRevision: number;
   /** False while nothing of the source is there, or a snapshot or an entry only in part. */

@@ -10,6 +10,7 @@ import type { Address } from './connection.ts';
 import { QuorumPort } from './quorum-port.ts';
 import { findForeign } from './same-as-destination.ts';
 import { StateScope, scopeOf, WHOLE_TREE } from './scope.ts';
+import { CheckedPort } from './wrong-port.ts';
 import { ZooKeeperSource, type ZooKeeperSourceOptions } from './zookeeper-source.ts';
 
 /** Derives the ensemble's ID from the name that it was given: ZooKeeper has no cluster ID. */
@@ -54,9 +55,11 @@ export async function openZooKeeper(
   const tls = await TlsSource.open(tlsFilesOf('source', config), logger, error => {
     errors.note(error);
   });
-  const port = isObserver
-    ? new QuorumPort(addressesOf(config.ensemble, tls), serverId)
-    : new ClientPort({ addresses: addressesOf(config.sourceClientEndpoints, tls), login }, nodes);
+  const addresses = addressesOf(isObserver ? config.ensemble : config.sourceClientEndpoints, tls);
+  const port = new CheckedPort(
+    isObserver ? new QuorumPort(addresses, serverId) : new ClientPort({ addresses, login }, nodes),
+    addresses,
+  );
   const options = { id, serverId, port, scope, state, snapshots, errors, logger };
   return {
     open: context => {
@@ -88,7 +91,8 @@ function addressOf(endpoint: string, tls: TlsSource): Address {
   const url = new URL(endpoint.includes('://') ? endpoint : `http://${endpoint}`);
   return {
     host: url.hostname.replace(/^\[|\]$/g, ''),
-    port: Number(url.port || 443),
+    // URL omits a port that is the default of its scheme.
+    port: Number(url.port || (url.protocol === 'https:' ? 443 : 80)),
     tls: url.protocol === 'https:' ? tls : undefined,
   };
 }

@@ -4,6 +4,7 @@ import type { Logger } from '../../ops/logger.ts';
 import { TlsSource } from '../../ops/tls.ts';
 import { ZooKeeperClient } from '../../zookeeper/client.ts';
 import { addressesOf } from '../../zookeeper/open-zookeeper.ts';
+import { refuseWrongPorts } from '../../zookeeper/wrong-port.ts';
 
 /** Opens sessions with the ensemble at --source-client-endpoints. */
 export interface EnsembleAccess extends Disposable {
@@ -23,6 +24,7 @@ export async function openEnsembleAccess(
   let after: string | undefined;
   return {
     connect: async () => {
+      if (after === undefined) await refuseWrongPorts(addresses, 'client', signal);
       const client = await ZooKeeperClient.open({ addresses, login, after, signal });
       after = client.server;
       return client;

@@ -31,6 +31,11 @@ const ZERO = '\0' as ByteString;
  */
 export class KeyFilter {
   readonly #options: FilterOptions;
+  /**
+   * Earlier releases concatenated a registry's prefixes as text. Where that gave other keys than joining them as paths
+   * does, this is the `text` that they stored in the checkpoint; otherwise undefined.
+   */
+  readonly concatenatedText: string | undefined;
 
   /**
    * Errors: CONFIG_INVALID when two source keys could land on one destination key, or one key is under two prefixes.
@@ -58,7 +63,9 @@ export class KeyFilter {
         'the destination prefix is that of the checkpoints, under which nothing is replicated',
       );
     }
-    this.#options = options;
+    const joined = options.isRegistry === true ? joinableDestPrefix(options) : destPrefix;
+    this.#options = { ...options, destPrefix: joined };
+    this.concatenatedText = joined === destPrefix ? undefined : textOf(options);
   }
 
   /** True when every key is replicated under its own name but those of checkpoints. */
@@ -84,15 +91,27 @@ export class KeyFilter {
 
   /** A text that is equal for filters with equal options, in whatever order. */
   get text(): string {
-    const { prefixes, excludePrefixes, destPrefix = null } = this.#options;
-    return JSON.stringify([[...prefixes].sort(), [...excludePrefixes].sort(), destPrefix]);
+    return textOf(this.#options);
+  }
+
+  /** True when --exclude-prefix covers a source key, and so every key under it. */
+  isExcluded(key: ByteString): boolean {
+    return this.#options.excludePrefixes.some(prefix => isUnder(key, prefix, this.#options));
+  }
+
+  /** True when some key under `other` can be under a --prefix. */
+  overlapsPrefixes(other: ByteString): boolean {
+    const options = this.#options;
+    const overlaps = (prefix: ByteString): boolean =>
+      isUnder(other, prefix, options) || isUnder(prefix, other, options);
+    return options.prefixes.length === 0 || options.prefixes.some(overlaps);
   }
 
   /** The destination's key; undefined when the key is not replicated. */
   map(key: ByteString): ByteString | undefined {
-    const { prefixes, excludePrefixes, destPrefix, checkpointPrefix } = this.#options;
+    const { prefixes, destPrefix, checkpointPrefix } = this.#options;
     if (key.startsWith(checkpointPrefix)) return undefined;
-    if (excludePrefixes.some(prefix => isUnder(key, prefix, this.#options))) return undefined;
+    if (this.isExcluded(key)) return undefined;
     const prefix =
       prefixes.length === 0 ? '' : prefixes.find(name => isUnder(key, name, this.#options));
     if (prefix === undefined) return undefined;
@@ -133,7 +152,10 @@ export class KeyFilter {
   isTarget(destinationKey: ByteString): boolean {
     const { destPrefix } = this.#options;
     if (destPrefix !== undefined && !destinationKey.startsWith(destPrefix)) return false;
-    return this.map(this.unmap(destinationKey)) !== undefined;
+    const key = this.unmap(destinationKey);
+    // With the whole tree under /zk, the key /zk2/a is not ours: 2/a is no path.
+    if (this.sharesKeys && destPrefix !== undefined && !key.startsWith('/')) return false;
+    return this.map(key) !== undefined;
   }
 
   /** The source's key that lands on a key under our prefixes of the destination. */
@@ -158,6 +180,21 @@ export class KeyFilter {
     const { destPrefix } = this.#options;
     return destPrefix === undefined ? this.sourcePrefixes : [destPrefix];
   }
+}
+
+/** The format is fixed: checkpoints store its hash. */
+function textOf({ prefixes, excludePrefixes, destPrefix }: FilterOptions): string {
+  return JSON.stringify([[...prefixes].sort(), [...excludePrefixes].sort(), destPrefix ?? null]);
+}
+
+/**
+ * Makes the destination prefix end in a slash exactly when the source prefix does, so that replacing one with the other
+ * leaves a single slash before the rest of the path. A pair that already agrees is unchanged, and keeps its hash.
+ */
+function joinableDestPrefix({ prefixes, destPrefix }: FilterOptions): ByteString | undefined {
+  if (destPrefix === undefined || destPrefix === '') return destPrefix;
+  const slash = prefixes[0]?.endsWith('/') ? '/' : '';
+  return (destPrefix.replace(/\/+$/, '') + slash) as ByteString;
 }
 
 function isUnder(

@@ -23,7 +23,8 @@ export const CONNECTION_ERRORS = {
   TLS_REFUSED: {
     what: 'A server refuses our certificate, or wants one; or a member does that dials our peer port.',
     why: 'It trusts another CA, our certificate has expired or is not for this side of a connection, or none is given. Members also compare its alternative names with the address that they see us come from, which behind NAT is that of the gateway, and hang up.',
-    action: 'Correct the certificate named in the message, or the CA that the server trusts.',
+    action:
+      'Correct the certificate named in the message, or the CA that the server trusts. For etcd members, and for ZooKeeper with `sslQuorum`, it must also name the address that etcd-syncer connects from.',
     effect: 'retried',
   },
   TLS_MISMATCH: {

@@ -68,6 +68,13 @@ export const DESTINATION_ERRORS = {
       'If the source is another cluster than before, since it was restored or set up anew, run `etcd-syncer resync`. If we filled it with other prefixes, give those: `promote` needs the options of `run`, and what you want to promote must not be emptied. Else empty it, or start with --on-nonempty=merge (keep foreign keys) or prune (delete them). After such a start, keys written with the earlier prefixes that the new ones leave out stay as they are: delete them by hand.',
     effect: 'stops',
   },
+  DEST_PATHS_MISJOINED: {
+    what: 'The destination holds ZooKeeper nodes under wrong names, written by an earlier release.',
+    why: 'Only one of --prefix and --dest-prefix ends in a slash, and that release concatenated them as text: `/dubbo/Foo` became `/newFoo` or `/new//Foo` instead of `/new/Foo`. Continuing would leave both forms side by side.',
+    action:
+      "Delete the wrongly named keys and the checkpoint key that the message names, then start with an empty data directory. The keys all start with --dest-prefix, but other applications' keys may too: list them first with `etcdctl get --prefix --keys-only`.",
+    effect: 'stops',
+  },
   DEST_CHECKPOINT_FOREIGN: {
     what: 'The checkpoint at the destination belongs to another history of this source.',
     why: 'The entry it names has another term in the log, or the source is another cluster than the one that was replicated there: it was restored from a backup, or set up anew.',

@@ -2,6 +2,13 @@ import type { ErrorsOfSubject } from './description.ts';
 
 /** Errors of the source, its members, and the data that they send. */
 export const SOURCE_ERRORS = {
+  PREFIX_UNMATCHED: {
+    what: 'A --prefix matches nothing at the source, or an --exclude-prefix has no effect.',
+    why: 'It is misspelled, contains a wildcard, or the keys do not exist yet. Prefixes are literal. For ZooKeeper they are whole paths from the root, including any chroot.',
+    action:
+      'Correct the option. If the keys will be created later, ignore the warning: they are replicated when they appear.',
+    effect: 'reported',
+  },
   SOURCE_UNREACHABLE: {
     what: 'No member of the source answers.',
     why: 'The network, TLS or the URLs are wrong, or the source is down.',

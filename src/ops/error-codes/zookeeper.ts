@@ -4,10 +4,24 @@ import type { ErrorsOfSubject } from './description.ts';
 export const ZOOKEEPER_ERRORS = {
   ZOOKEEPER_PORT: {
     what: 'What listens at an address of --source-endpoints does not answer as a ZooKeeper leader.',
-    why: 'The port is that of clients (2181) or of elections (3888), the server is about to lose or gain the lead, it wants TLS, or SASL (`quorum.auth.enableSasl`), which etcd-syncer does not speak.',
+    why: 'The server is about to gain or lose leadership, it requires TLS or rejects our certificate, or the port belongs to another service or to a proxy with no leader behind it.',
     action:
-      'Name the quorum ports of all servers: the first port of each `server.N=host:2888:3888`. With `sslQuorum=true` write `https://host:2888`, and give --source-cacert, --source-cert and --source-key.',
+      'Name the quorum ports of all servers: the first port of each `server.N=host:2888:3888`. With `sslQuorum=true` write `https://host:2888`, and give --source-cacert, --source-cert and --source-key. The certificate must name the address that the servers see etcd-syncer connect from, or its reverse DNS name.',
     effect: 'retried',
+  },
+  ZOOKEEPER_WRONG_PORT: {
+    what: 'An address is a ZooKeeper port of another kind than its option needs.',
+    why: 'A server has three ports: for clients (2181), for the quorum (2888) and for elections (3888). The server answered in the protocol of the one that the message names.',
+    action:
+      'Give --source-endpoints the quorum ports: the first port of each `server.N=host:2888:3888` in zoo.cfg. Give --source-client-endpoints the client ports: `clientPort`, or `secureClientPort` with `https://`.',
+    effect: 'stops',
+  },
+  ZOOKEEPER_QUORUM_SASL: {
+    what: 'The ZooKeeper ensemble requires SASL on its quorum port, so etcd-syncer cannot join as an observer.',
+    why: 'The servers have `quorum.auth.serverRequireSasl=true`, and etcd-syncer does not implement SASL.',
+    action:
+      'Replicate as a client: remove --source-endpoints, and give the client ports with --source-client-endpoints.',
+    effect: 'stops',
   },
   ZOOKEEPER_CLIENT_PORT: {
     what: 'What listens at an address of --source-client-endpoints does not answer as ZooKeeper answers its clients.',

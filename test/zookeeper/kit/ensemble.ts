@@ -42,6 +42,7 @@ export interface EnsembleOptions {
 export class ZooKeeperServer {
   readonly clientPort: number;
   readonly quorumPort: number;
+  readonly electionPort: number;
   /** With `followersServe`. */
   readonly observerPort: number;
   readonly #dir: string;
@@ -52,12 +53,12 @@ export class ZooKeeperServer {
 
   constructor(
     dir: string,
-    ports: readonly [client: number, quorum: number, observer: number],
+    ports: readonly [client: number, quorum: number, election: number, observer: number],
     args: readonly string[],
     configuration: string,
   ) {
     this.#dir = dir;
-    [this.clientPort, this.quorumPort, this.observerPort] = ports;
+    [this.clientPort, this.quorumPort, this.electionPort, this.observerPort] = ports;
     this.#args = args;
     this.#configuration = configuration;
   }
@@ -167,7 +168,7 @@ export class Ensemble {
       ...properties.map(property => `-D${property}`),
       ...['-cp', join(jars, '*'), 'org.apache.zookeeper.server.quorum.QuorumPeerMain'],
     ];
-    const servers = ports.map(([client, quorum, , observer], i) => {
+    const servers = ports.map(([client, quorum, election, observer], i) => {
       const own = join(dir, String(i + 1));
       mkdirSync(own);
       writeFileSync(join(own, 'myid'), String(i + 1));
@@ -178,11 +179,9 @@ export class Ensemble {
         ...['4lw.commands.whitelist=*', 'maxClientCnxns=0'],
         ...(options.followersServe === true ? [`observerMasterPort=${observer}`] : []),
         ...lines,
-        ...ports.map(
-          ([, other, election], at) => `server.${at + 1}=127.0.0.1:${other}:${election}`,
-        ),
+        ...ports.map(([, other, voting], at) => `server.${at + 1}=127.0.0.1:${other}:${voting}`),
       ].join('\n');
-      return new ZooKeeperServer(own, [client, quorum, observer], args, configuration);
+      return new ZooKeeperServer(own, [client, quorum, election, observer], args, configuration);
     });
     const ensemble = new Ensemble(dir, jars, await clientClasses(jars), servers);
     for (const server of servers) server.start();
