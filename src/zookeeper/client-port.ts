@@ -19,6 +19,7 @@ const MAX_BYTES = 32 * 1024 * 1024;
 /** Follows an ensemble as one of its clients, with recursive watches (3.6 and later). Less exact than QuorumPort. */
 export class ClientPort implements Port {
   readonly way = 'client';
+  readonly heartbeatMs = undefined;
   readonly #access: Omit<ZooKeeperClientOptions, 'signal'>;
   readonly #scope: Scope;
   /** The server of the previous session, which has failed. */

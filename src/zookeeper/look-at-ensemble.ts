@@ -11,6 +11,7 @@ import { type Address, explain } from './connection.ts';
 import { type ExpectedPort, identifyPort, type PortIdentity } from './identify-port.ts';
 import { isSystem, pathOf, ROOT } from './keys.ts';
 import { addressesOf, nameEnsemble } from './open-zookeeper.ts';
+import { resolveAll } from './resolve.ts';
 import { type Scope, scopeOf } from './scope.ts';
 import { endpointOf, wrongPortError } from './wrong-port.ts';
 
@@ -91,9 +92,11 @@ async function checkAsClient(
   { roots }: Scope,
 ): Promise<readonly Finding[]> {
   const { found, wrong } = await identifyPorts(access.addresses, 'client', access.signal);
-  const addresses = found.filter(({ kind }) => kind === 'client').map(({ address }) => address);
-  if (wrong.length > 0 && addresses.length === 0) return wrong;
-  const client = await ZooKeeperClient.open(wrong.length > 0 ? { ...access, addresses } : access);
+  // A session request to a quorum port would only time out.
+  const usable = found.filter(({ kind }) => kind === 'client').map(({ address }) => address);
+  if (wrong.length > 0 && usable.length === 0) return wrong;
+  const addresses = wrong.length > 0 ? usable : access.addresses;
+  const client = await ZooKeeperClient.open({ ...access, addresses });
   try {
     await client.watch(roots, () => undefined);
     for (const root of roots) await client.read(root);
@@ -109,7 +112,8 @@ async function identifyPorts(
   expected: ExpectedPort,
   signal: AbortSignal,
 ): Promise<{ found: readonly PortIdentity[]; wrong: readonly Finding[] }> {
-  const found = await Promise.all(addresses.map(each => identifyPort(each, expected, signal)));
+  const all = await resolveAll(addresses, signal);
+  const found = await Promise.all(all.map(each => identifyPort(each, expected, signal)));
   const error = wrongPortError(found, expected);
   return { found, wrong: error === undefined ? [] : [failed(SOURCE, error.code, error.message)] };
 }

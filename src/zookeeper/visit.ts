@@ -29,7 +29,7 @@ export interface Visit {
 export interface Port {
   readonly way: 'observer' | 'client';
   /** The interval at which an idle server sends something; undefined = we poll it every second. */
-  readonly heartbeatMs?: number;
+  readonly heartbeatMs: number | undefined;
   /** Nothing stays open after an error. */
   visit(listener: Listener): Promise<Visit>;
 }

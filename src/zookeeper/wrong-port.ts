@@ -1,6 +1,7 @@
 import { SyncerError } from '../ops/errors.ts';
 import type { Address } from './connection.ts';
 import { type ExpectedPort, identifyPort, type PortIdentity } from './identify-port.ts';
+import { resolveAll } from './resolve.ts';
 import type { Listener, Port, Visit } from './visit.ts';
 
 const OPTION = { quorum: '--source-endpoints', client: '--source-client-endpoints' } as const;
@@ -17,8 +18,11 @@ export function wrongPortError(
   found: readonly PortIdentity[],
   expected: ExpectedPort,
 ): SyncerError | undefined {
-  const endpoints = (...kinds: PortIdentity['kind'][]): string =>
-    found.flatMap(({ kind, address }) => (kinds.includes(kind) ? endpointOf(address) : [])).join();
+  const endpoints = (...kinds: PortIdentity['kind'][]): string => {
+    const matching = found.filter(({ kind }) => kinds.includes(kind));
+    // Several servers may share one DNS name.
+    return [...new Set(matching.map(({ address }) => endpointOf(address)))].join();
+  };
   const wrong = (what: string, list: string, advice: string): SyncerError =>
     new SyncerError(
       'ZOOKEEPER_WRONG_PORT',
@@ -56,11 +60,12 @@ export async function refuseWrongPorts(
   expected: ExpectedPort,
   signal: AbortSignal,
 ): Promise<void> {
+  const all = await resolveAll(addresses, signal);
   const usable = new AbortController();
   const until = AbortSignal.any([signal, usable.signal]);
   try {
     const found = await Promise.all(
-      addresses.map(async address => {
+      all.map(async address => {
         const identity = await identifyPort(address, expected, until);
         // One usable address is enough: do not wait for servers that are down.
         if (identity.kind === expected) usable.abort();
@@ -91,6 +96,10 @@ export class CheckedPort implements Port {
 
   get way(): Port['way'] {
     return this.#port.way;
+  }
+
+  get heartbeatMs(): number | undefined {
+    return this.#port.heartbeatMs;
   }
 
   async visit(listener: Listener): Promise<Visit> {
