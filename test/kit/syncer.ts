@@ -20,6 +20,8 @@ export interface SyncerOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** In place of one with a free port: replicas may share one, since only the one that writes listens. */
   readonly peerUrl?: string;
+  /** host:port of the HTTP port, instead of a free port. */
+  readonly httpAddress?: string;
   /** In place of a temporary one; removed at the end all the same. */
   readonly dataDir?: string;
   /** What starts the program: a command and its arguments before those of Node.js. */
@@ -60,7 +62,7 @@ export class Syncer {
   static async create(args: readonly string[], options: SyncerOptions = {}): Promise<Syncer> {
     const peerUrl =
       options.peerUrl ?? `${options.scheme ?? 'http'}://127.0.0.1:${await freePort()}`;
-    const http = `127.0.0.1:${await freePort()}`;
+    const http = options.httpAddress ?? `127.0.0.1:${await freePort()}`;
     const dataDir = options.dataDir ?? mkdtempSync(join(tmpdir(), 'etcd-syncer-data-'));
     return new Syncer(peerUrl, http, dataDir, args, options);
   }

@@ -1,0 +1,212 @@
+// Has a release write each of its stored formats, and saves them with the servers' data in testdata/releases/COMMIT/.
+// test/upgrade/ continues from them. Samples of a release are recorded once, and stay as long as it can be upgraded from.
+//   git worktree add ../released COMMIT && (cd ../released && npm ci && npm run build)
+//   npx tsx scripts/record-samples.ts ../released [SAMPLE...]
+import assert from 'node:assert/strict';
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { FaultLink } from '../test/kit/fault-link.ts';
+import { runCommand } from '../test/kit/run-command.ts';
+import type { Syncer } from '../test/kit/syncer.ts';
+import { until } from '../test/kit/until.ts';
+import {
+  BULK,
+  DATA,
+  LEASE_TTL,
+  LEASED,
+  type Manifest,
+  SAMPLES,
+  Sample,
+} from '../test/upgrade/sample.ts';
+import { Shell } from '../test/zookeeper/kit/java-client.ts';
+import { programOf } from './surface.ts';
+
+interface Recipe extends Partial<Pick<Manifest, 'flags'>>, Pick<Manifest, 'configuration'> {
+  readonly record: (sample: Sample) => Promise<void>;
+}
+
+/** Add new ones at the end: the position decides the ports. */
+const RECIPES: Readonly<Record<string, Recipe>> = {
+  raft: { configuration: 'raft', flags: ['--dest-keep-users=alice'], record: withBacklog },
+  'raft-ha': { configuration: 'raft', record: twoInstances },
+  watch: { configuration: 'watch', record: withBacklog },
+  // Without a prefix the first copy would be etcd's database file, not a file in our format.
+  'watch-snapshot': {
+    configuration: 'watch',
+    flags: [`--prefix=${DATA}`],
+    record: withPendingSnapshot,
+  },
+  zookeeper: { configuration: 'zookeeper', record: fromZooKeeper },
+  'zookeeper-client': { configuration: 'zookeeper-client', record: fromZooKeeper },
+  replica: { configuration: 'replica', record: withBacklog },
+  check: { configuration: 'raft', record: interruptedCheck },
+  promoted: { configuration: 'raft', record: promoted },
+  promoting: { configuration: 'raft', record: interruptedPromotion },
+};
+const FIRST_PORT = 31_000;
+const PORTS_APART = 20;
+/** One-way delay to the destination, long enough to kill the process between two of its requests. */
+const SLOW = { delayMs: 250 };
+
+const BULK_KEYS = Array.from({ length: BULK.keys }, (_, i) => `${BULK.prefix}${1_000 + i}`);
+const BULK_VALUE = 'x'.repeat(BULK.valueBytes);
+
+const [given, ...wanted] = process.argv.slice(2);
+if (given === undefined) throw new Error('usage: record-samples.ts BUILT_CHECKOUT [SAMPLE...]');
+const checkout = resolve(given);
+const commit = await runCommand('git', ['rev-parse', '--short=7', 'HEAD'], { cwd: checkout });
+const folder = join(SAMPLES, commit.trim());
+mkdirSync(folder, { recursive: true });
+for (const name of wanted.length > 0 ? wanted : Object.keys(RECIPES)) {
+  const recipe = RECIPES[name];
+  if (recipe === undefined) throw new Error(`no sample ${name}: ${Object.keys(RECIPES).join()}`);
+  const { configuration, flags = [], record } = recipe;
+  const firstPort = FIRST_PORT + PORTS_APART * Object.keys(RECIPES).indexOf(name);
+  await using sample = await Sample.create(
+    { configuration, firstPort, flags },
+    programOf(checkout),
+  );
+  await record(sample);
+  await sample.save(join(folder, `${name}.tar.gz`));
+  console.log(`recorded ${name}`);
+}
+
+async function fillSource({ source }: Sample): Promise<void> {
+  for (const key of BULK_KEYS) await source.put(key, BULK_VALUE);
+  const { ID } = await source.call<{ ID: string }>('lease/grant', { TTL: LEASE_TTL });
+  await source.put(LEASED, 'leased', ID);
+  await source.put(`${DATA}deleted`, 'soon');
+  await source.call('auth/user/add', { name: 'alice', password: 'a-password-of-the-tests' });
+}
+
+/** Fills the source, and replicates that and one later write. */
+async function replicate(sample: Sample, overrides: readonly string[] = []): Promise<Syncer> {
+  await fillSource(sample);
+  const syncer = await sample.run(0, overrides);
+  await syncer.caughtUp();
+  await sample.source.put(`${DATA}followed`, 'yes');
+  await sample.destination.untilValue(`${DATA}followed`, 'yes');
+  return syncer;
+}
+
+async function stop(syncer: Syncer): Promise<void> {
+  assert.equal(await syncer.kill('SIGTERM'), 0, syncer.output);
+}
+
+/** Leaves changes in the local log that the destination lacks, and that the source has compacted. */
+async function withBacklog(sample: Sample): Promise<void> {
+  const { source, destination } = sample;
+  await stop(await replicate(sample));
+  const syncer = await sample.run();
+  await syncer.caughtUp();
+  await destination.stop();
+  const before = (await syncer.status()).positions.durable;
+  await source.put(`${DATA}backlog`, 'first');
+  await source.delete(`${DATA}deleted`);
+  const revision = await source.put(`${DATA}backlog`, 'second');
+  await syncer.until(({ positions }) => positions.durable >= before + 3);
+  await source.call('kv/compaction', { revision, physical: true });
+  await syncer.kill('SIGKILL');
+}
+
+/** Instance 0 was active and has handed its learner over; instance 1 was a warm passive one. */
+async function twoInstances(sample: Sample): Promise<void> {
+  await stop(await replicate(sample, ['--ha', '--replica-name=a']));
+  // A resync leads to checkpoint format 3. The first release did not have the command.
+  if ((await sample.command(['--help'])).stdout.includes(' resync ')) {
+    const resync = await sample.command(['resync', '--force', ...sample.runFlags()]);
+    assert.equal(resync.exitCode, 0, resync.stderr);
+  }
+  const active = await sample.run(0, ['--ha', '--replica-name=a']);
+  await active.caughtUp();
+  const passive = await sample.run(1, ['--ha', '--replica-name=b']);
+  await sample.source.put(`${DATA}followed`, 'again');
+  await sample.destination.untilValue(`${DATA}followed`, 'again');
+  const { confirmed } = (await active.status()).positions;
+  await passive.until(({ ha }) => ha?.standby?.warm === true && ha.standby.confirmed >= confirmed);
+  await stop(passive);
+  await stop(active);
+  const records = [...(await sample.destination.keys('__etcd_syncer__/')).values()];
+  assert(records.some(({ value }) => value.includes('"hand_over"')));
+}
+
+/** The first copy is complete on disk, and none of it has reached the destination. */
+async function withPendingSnapshot(sample: Sample): Promise<void> {
+  await fillSource(sample);
+  await using link = await slowLinkTo(sample);
+  const syncer = await sample.run(0, [`--dest-endpoints=${link.url}`]);
+  const dir = join(sample.dataDir(), 'picture');
+  const record = (): string | undefined => readdirSync(dir).find(name => name.endsWith('.json'));
+  const standing = join(sample.dataDir(), 'watch/standing.json');
+  await until(
+    () => record() !== undefined && !JSON.parse(readFileSync(standing, 'utf8')).broken,
+    'the snapshot file',
+  );
+  await syncer.kill('SIGKILL');
+  const file = readFileSync(join(dir, `${record()?.replace('.json', '.db')}`), 'latin1');
+  assert(file.startsWith('ESPICT\x01'));
+  assert.equal((await sample.destination.keys(DATA)).size, 0);
+}
+
+async function fromZooKeeper(sample: Sample): Promise<void> {
+  await using shell = new Shell(sample.ensemble);
+  await shell.run(`open a ${LEASE_TTL * 1_000}`);
+  for (const parent of [DATA, BULK.prefix]) {
+    await shell.run(`create a PERSISTENT ${parent.slice(0, -1)}`);
+  }
+  for (const key of BULK_KEYS) await shell.run(`create a PERSISTENT ${key} ${BULK_VALUE}`);
+  await shell.run(`create a EPHEMERAL ${LEASED} leased`);
+  await shell.run(`create a PERSISTENT ${DATA}deleted soon`);
+  const syncer = await sample.run();
+  await syncer.caughtUp();
+  await shell.run(`create a PERSISTENT ${DATA}followed yes`);
+  await sample.destination.untilValue(`${DATA}followed`, 'yes');
+  await stop(syncer);
+  await shell.run(`create a PERSISTENT ${DATA}backlog second`);
+  await shell.run(`delete a ${DATA}deleted`);
+}
+
+/** The resume file of `check` holds a difference that the destination no longer has. */
+async function interruptedCheck(sample: Sample): Promise<void> {
+  await stop(await replicate(sample));
+  const [first = ''] = BULK_KEYS;
+  await sample.destination.put(first, 'changed');
+  const interrupt = new AbortController();
+  const args = ['check', ...sample.checkFlags, '--max-rate=15'];
+  const check = sample.command([...args, '--resume=check.json'], interrupt.signal);
+  const file = join(sample.dir, 'check.json');
+  await until(() => readFileSync(file, 'utf8').includes(first), 'the difference in the file');
+  interrupt.abort();
+  const { stderr } = await check;
+  assert(existsSync(file), stderr);
+  await sample.destination.put(first, BULK_VALUE);
+}
+
+async function promoted(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample);
+  const args = ['promote', '--leases-in-background', ...sample.runFlags()];
+  const { exitCode, stderr } = await sample.command(args);
+  assert.equal(exitCode, 0, stderr);
+  await syncer.kill('SIGTERM');
+}
+
+/** A promotion is killed while a key is detached from its lease: only the record at the destination names that lease. */
+async function interruptedPromotion(sample: Sample): Promise<void> {
+  const { destination } = sample;
+  await using link = await slowLinkTo(sample);
+  const syncer = await replicate(sample, [`--dest-endpoints=${link.url}`]);
+  const interrupt = new AbortController();
+  const promotion = sample.command(['promote', ...sample.runFlags()], interrupt.signal);
+  const isDetached = async (): Promise<boolean> => (await destination.get(LEASED))?.lease === '0';
+  await until(isDetached, 'the key to be detached', 180_000);
+  await syncer.kill('SIGKILL');
+  interrupt.abort();
+  await promotion;
+  assert(await isDetached());
+}
+
+async function slowLinkTo({ destination }: Sample): Promise<FaultLink> {
+  const link = await FaultLink.start(destination.clientUrl);
+  link.set(SLOW);
+  return link;
+}

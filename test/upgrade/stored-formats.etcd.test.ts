@@ -1,0 +1,197 @@
+// Upgrades in place: this build starts on what a release has left on disk and in both clusters (scripts/record-samples.ts).
+// Only the command line, the HTTP port and etcd's own API are used, so that the tests do not depend on internal names.
+import { describe, expect, test } from 'vitest';
+import type { Syncer } from '../kit/syncer.ts';
+import { until } from '../kit/until.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../zookeeper/kit/jars.ts';
+import { readNodes, Shell } from '../zookeeper/kit/java-client.ts';
+import { BULK, DATA, LEASE_TTL, LEASED, Sample } from './sample.ts';
+import type { SampleServer, StoredKey } from './sample-server.ts';
+
+const RELEASES = ['719d9bc', '370c6cc'];
+/** A snapshot, or a comparison of values, transfers at least twice this. */
+const FAR_LESS_THAN_A_COPY = (BULK.keys * BULK.valueBytes) / 2;
+const NEW_KEY = `${DATA}new`;
+
+/** Returns a function that reports how many bytes a server has sent since this call. */
+async function meter(server: SampleServer): Promise<() => Promise<number>> {
+  const before = await server.sentBytes();
+  return async () => (await server.sentBytes()) - before;
+}
+
+async function expectReplicating({ source, destination }: Sample, syncer: Syncer): Promise<void> {
+  await syncer.caughtUp();
+  await source.put(NEW_KEY, 'after the upgrade');
+  await destination.untilValue(NEW_KEY, 'after the upgrade');
+  await syncer.caughtUp();
+}
+
+/** Expects equal values and leases on both sides. */
+async function expectEqual({ source, destination }: Sample): Promise<void> {
+  const contents = async (server: SampleServer) =>
+    [...(await server.keys(DATA))].map(([key, { value, lease }]) => ({ key, value, lease }));
+  const expected = await contents(source);
+  expect(expected.length).toBeGreaterThan(BULK.keys);
+  expect(await contents(destination)).toEqual(expected);
+}
+
+/** Lists the keys that were created, written again or deleted. */
+function changedKeys(before: Map<string, StoredKey>, after: Map<string, StoredKey>): string[] {
+  return [...new Set([...before.keys(), ...after.keys()])]
+    .filter(key => before.get(key)?.modRevision !== after.get(key)?.modRevision)
+    .sort();
+}
+
+/**
+ * Runs `upgrade`, and expects that it kept the learner, read neither cluster in full, and wrote only `changed` keys.
+ */
+async function expectNoCopy(
+  sample: Sample,
+  changed: readonly string[],
+  upgrade: () => Promise<void>,
+): Promise<void> {
+  const { source, destination } = sample;
+  const before = await destination.keys(DATA);
+  const members = await source.memberIds();
+  const [sourceSent, destinationSent] = [await meter(source), await meter(destination)];
+  await upgrade();
+  expect(await sourceSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
+  expect(await destinationSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
+  expect(await source.memberIds()).toEqual(members);
+  expect(changedKeys(before, await destination.keys(DATA))).toEqual(changed);
+  await expectEqual(sample);
+}
+
+const BACKLOG_AND_NEW = [`${DATA}backlog`, `${DATA}deleted`, NEW_KEY];
+
+describe.concurrent('an upgrade continues without a new copy', () => {
+  test.each(RELEASES)('%s, learner: log 2, state 1, checkpoint 1, held auth', async release => {
+    await using sample = await Sample.restore(`${release}/raft`);
+    expect(await sample.checkpointFormat()).toBe(1);
+    const held = await sample.command(['auth', 'held', `--data-dir=${sample.dataDir()}`]);
+    expect(held.stdout).toMatch(/^alice\tAUTH_HELD\t/);
+    await expectNoCopy(sample, BACKLOG_AND_NEW, async () => {
+      await expectReplicating(sample, await sample.run());
+    });
+  });
+
+  test.each([
+    ['719d9bc/raft-ha', 1],
+    ['370c6cc/raft-ha', 3],
+  ])('%s: checkpoint %i, learner record 1, leader keys', async (name, format) => {
+    await using sample = await Sample.restore(name);
+    expect(await sample.checkpointFormat()).toBe(format);
+    await expectNoCopy(sample, [NEW_KEY], async () => {
+      // The formerly passive instance may keep the learner only because of the hand-over in the record.
+      const active = await sample.run(1, ['--ha', '--replica-name=b']);
+      await expectReplicating(sample, active);
+      const passive = await sample.run(0, ['--ha', '--replica-name=a']);
+      await passive.until(({ ha }) => ha?.standby?.warm === true);
+    });
+  });
+
+  test('370c6cc, watch: watch log, watch state 1, state 2, checkpoint 4', async () => {
+    await using sample = await Sample.restore('370c6cc/watch');
+    expect(await sample.checkpointFormat()).toBe(4);
+    await expectNoCopy(sample, BACKLOG_AND_NEW, async () => {
+      const syncer = await sample.run();
+      await expectReplicating(sample, syncer);
+      expect((await syncer.status()).watch?.comparisons).toBe(0);
+    });
+  });
+
+  test('370c6cc, watch: snapshot file 1 is installed without reading the source again', async () => {
+    await using sample = await Sample.restore('370c6cc/watch-snapshot');
+    expect((await sample.destination.keys(DATA)).size).toBe(0);
+    const sourceSent = await meter(sample.source);
+    await expectReplicating(sample, await sample.run());
+    expect(await sourceSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
+    await expectEqual(sample);
+  });
+
+  test('370c6cc, replica mode: replica record 1 with rewrite rules 3', async () => {
+    await using sample = await Sample.restore('370c6cc/replica');
+    const { source, destination } = sample;
+    const members = await source.memberIds();
+    const sourceSent = await meter(source);
+    await expectReplicating(sample, await sample.run());
+    expect(await sourceSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
+    expect(await destination.receivedFromPeers()).toBeLessThan(FAR_LESS_THAN_A_COPY);
+    expect(await source.memberIds()).toEqual(members);
+    expect(await destination.keys(DATA)).toEqual(await source.keys(DATA));
+  });
+
+  // Every start reads the whole tree: ZooKeeper has no cluster ID, so the state is what shows that it is the same ensemble.
+  test
+    .skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)
+    .each(['zookeeper', 'zookeeper-client'])('370c6cc, %s: state 2, checkpoint 4', async name => {
+    await using sample = await Sample.restore(`370c6cc/${name}`);
+    const { ensemble, destination } = sample;
+    expect(await sample.checkpointFormat()).toBe(4);
+    const before = await destination.keys(DATA);
+    const destinationSent = await meter(destination);
+    const syncer = await sample.run();
+    await syncer.caughtUp();
+    await using shell = new Shell(ensemble);
+    await shell.run('open a 30000');
+    await shell.run(`create a PERSISTENT ${NEW_KEY} new`);
+    await destination.untilValue(NEW_KEY, 'new');
+    expect(await destinationSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
+    const after = await destination.keys(DATA);
+    expect(changedKeys(before, after)).toEqual(BACKLOG_AND_NEW);
+    expect(after.get(LEASED)?.lease).toMatch(/^[1-9]/);
+    const nodes = [...(await readNodes(ensemble))].filter(([path]) => path.startsWith(DATA));
+    expect(new Map([...after].map(([key, { value }]) => [key, value]))).toEqual(
+      new Map(nodes.map(([path, { data }]) => [path, data.toString()])),
+    );
+  });
+});
+
+describe.concurrent('an upgrade keeps what a command has begun or done', () => {
+  test('370c6cc: check resumes from check mark 1', async () => {
+    await using sample = await Sample.restore('370c6cc/check');
+    // Both sides are equal by now: only the mark knows of the difference.
+    await expectEqual(sample);
+    const args = ['check', ...sample.checkFlags, '--resume=check.json', '--json'];
+    const { exitCode, stdout, stderr } = await sample.command(args);
+    expect(exitCode, stderr).toBe(1);
+    const report = JSON.parse(stdout);
+    expect(report).toMatchObject({
+      differences: 1,
+      compared: { keys: (await sample.source.keys(DATA)).size },
+    });
+    expect(JSON.stringify(report.first)).toContain(`${BULK.prefix}1000`);
+  });
+
+  test.each(RELEASES)(
+    '%s: checkpoint 2 keeps run away from a promoted destination',
+    async release => {
+      await using sample = await Sample.restore(`${release}/promoted`);
+      expect(await sample.checkpointFormat()).toBe(2);
+      const before = await sample.destination.keys(DATA);
+      const syncer = await sample.run();
+      expect(await syncer.exited()).toBe(3);
+      await until(() => syncer.output.includes('DEST_PROMOTED'), 'the error code');
+      expect(await sample.destination.keys(DATA)).toEqual(before);
+    },
+  );
+
+  test('370c6cc: promote resumes, and attaches a key to its lease from lease record 1', async () => {
+    await using sample = await Sample.restore('370c6cc/promoting');
+    const { destination } = sample;
+    expect((await destination.get(LEASED))?.lease).toBe('0');
+    // Without a running process the command would go on to wait for the lease's clients.
+    const interrupt = new AbortController();
+    const promotion = sample.command(['promote', ...sample.runFlags()], interrupt.signal);
+    await until(async () => {
+      const ID = (await sample.source.get(LEASED))?.lease;
+      const lease = await destination.call<{ grantedTTL: string }>('lease/timetolive', { ID });
+      return (
+        lease.grantedTTL === String(LEASE_TTL) && (await destination.get(LEASED))?.lease === ID
+      );
+    }, "the key to have its lease, and the lease the source's TTL");
+    interrupt.abort();
+    await promotion;
+    await expectEqual(sample);
+  });
+});
