@@ -6,7 +6,7 @@ import type { KeyFilter } from '../destination/planner/filter.ts';
 import { renamedAuth } from '../destination/planner/renamed-auth.ts';
 import { statePages } from '../destination/state-pages.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
-import { leaseIds } from '../etcd/leases.ts';
+import { visibleLeaseIds } from '../etcd/leases.ts';
 import { readAuth } from '../etcd/read-auth.ts';
 import { NEW_AUTH_STATE } from '../model/auth.ts';
 import type { ByteString } from '../model/bytes.ts';
@@ -67,7 +67,7 @@ export async function previewSeeding(options: PreviewOptions): Promise<SeedingPr
     }
     onProgress(keys, puts + deletes);
   }
-  const there = new Set(await leaseIds(client));
+  const there = await visibleLeaseIds(client, () => Array.from(state.leases(), ([id]) => id));
   let leaseGrants = 0;
   for (const [id] of state.leases()) if (!there.has(id)) leaseGrants += 1;
   const authChanges = withAuth

@@ -51,6 +51,8 @@ export interface CommitOptions
   /** Writes a value that is too large for a transaction of ours; undefined = that is an error. */
   readonly onTooLarge?: (checkpoint: Checkpoint, key: ByteString, op: PutOp) => Promise<void>;
   readonly onCommitted: (checkpoint: Checkpoint, destinationRevision: number) => void;
+  /** Called with the operations of each transaction that is known to be at the destination. */
+  readonly onWritten?: (ops: ReadonlyMap<ByteString, TxnOp>) => void;
   /** Returns the key that proves at this moment that we lead; undefined = one replica, nobody else may lead. */
   readonly fence?: (() => Fence) | undefined;
   /** Told of every failure that is followed by another attempt. */
@@ -413,6 +415,7 @@ export class GuardedCommits {
     this.stats.batches += 1;
     this.stats.operations += ops.size;
     this.stats.bytes += bytes;
+    this.#options.onWritten?.(ops);
   }
 
   /**

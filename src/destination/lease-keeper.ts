@@ -2,13 +2,17 @@ import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { isEtcdError } from '../etcd/grpc-errors.ts';
 import { toLong, toNumber } from '../etcd/int64.ts';
 import { leaseKeys, leaseTimes, revokeLease } from '../etcd/leases.ts';
+import type { ByteString } from '../model/bytes.ts';
 import { SyncerError } from '../ops/errors.ts';
 import { inParallel } from '../ops/in-parallel.ts';
 import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
 import { KeepaliveStreams } from './keepalive-streams.ts';
 import { LeaseDoubts, type LeaseSeen } from './lease-doubts.ts';
+import type { LeaseScope } from './lease-scope.ts';
 import { KeepaliveWheel } from './planner/keepalive-wheel.ts';
+import type { TxnOp } from './planner/key-op.ts';
+import { type LeaseAction, SharedLeases } from './shared-leases.ts';
 
 const TICK_MS = 100;
 /** Keepalives sent in one tick: 10,000 a second is what a server takes with ease. */
@@ -44,6 +48,7 @@ interface LeaseStats {
 /**
  * The leases that we hold at the destination: granted under the source's IDs with at least the floor as
  * TTL, and kept alive as long as the source has them. A lease that the destination lost is reported to `onLost`.
+ * At a shared destination (see `setScope`), SharedLeases has to permit each keepalive and each revoke.
  */
 export class LeaseKeeper {
   readonly stats: LeaseStats = { keepalives: 0, granted: 0, revoked: 0, lost: 0 };
@@ -67,6 +72,8 @@ export class LeaseKeeper {
   /** Leases that `renew` waits for. */
   #awaited = new Set<bigint>();
   #timer: NodeJS.Timeout | undefined;
+  /** undefined when this pair has the destination to itself. */
+  #shared: { readonly scope: LeaseScope; readonly leases: SharedLeases } | undefined;
   /** The shortest TTL in seconds since there last were no leases. */
   #shortestTtl = Number.POSITIVE_INFINITY;
 
@@ -103,6 +110,39 @@ export class LeaseKeeper {
     return this.#ttls.size;
   }
 
+  /** Must be called before the first lease is granted or adopted. Later calls change nothing. */
+  setScope(scope: LeaseScope): void {
+    if (!scope.isShared || this.#shared !== undefined) return;
+    const leases = new SharedLeases({
+      client: this.#client,
+      scope,
+      logger: this.#logger,
+      onDecided: (id, action) => this.#decided(id, action),
+    });
+    this.#shared = { scope, leases };
+  }
+
+  /** Notes that replicated keys are bound to a lease. At a shared destination it is renewed unconditionally from now on. */
+  markInUse(id: bigint): void {
+    const shared = this.#shared?.leases;
+    if (shared === undefined) return;
+    // The lease had ended at the destination, and another pair has granted it again.
+    if (!this.#ttls.has(id)) this.adopt(id, 0);
+    if (shared.isInUse(id)) return;
+    // A lease that was left to others may be about to expire.
+    if (shared.isOverdue(id)) this.#wheel.schedule(id, nowMs());
+    shared.markInUse(id);
+  }
+
+  /** Notes the leases that a committed transaction has bound replicated keys to. */
+  noteWritten(ops: ReadonlyMap<ByteString, TxnOp>): void {
+    if (this.#shared === undefined) return;
+    const { scope } = this.#shared;
+    for (const [key, op] of ops) {
+      if (op.kind !== 'delete' && op.lease !== 0n && scope.covers(key)) this.markInUse(op.lease);
+    }
+  }
+
   /** Sends keepalives from now on. */
   start(): void {
     this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
@@ -117,7 +157,7 @@ export class LeaseKeeper {
 
   /**
    * Sends each of the leases a keepalive at once, and resolves when it is known of all that they were renewed, are gone, or
-   * are not renewed by this destination (DEST_LEASES_END). Rejects with the signal's reason.
+   * are not renewed by this destination (DEST_LEASES_END), or carry only foreign keys. Rejects with the signal's reason.
    */
   async renew(ids: readonly bigint[], signal: AbortSignal): Promise<void> {
     const due = new Set(ids.filter(id => this.#ttls.has(id)));
@@ -244,12 +284,16 @@ export class LeaseKeeper {
 
   /**
    * Revokes leases whose keys are gone, and takes each out of the set when it is done: another attempt has only the rest
-   * to do. One that the destination does not know is gone as well. Errors: those of the client.
+   * to do. One that the destination does not know is gone as well. A lease that others may still use is only no longer
+   * renewed.
    */
   async revoke(ids: Set<bigint>): Promise<void> {
     await inParallel([...ids], REQUESTS_IN_FLIGHT, async id => {
+      const shared = this.#shared?.leases;
       this.forget(id);
-      await this.#revokeOne(id);
+      if (shared === undefined || (await shared.mayRevoke(id))) await this.#revokeOne(id);
+      shared?.forget(id);
+      this.#unclaimed.delete(id);
       ids.delete(id);
     });
   }
@@ -310,6 +354,7 @@ export class LeaseKeeper {
       const ttl = toNumber(answer.TTL);
       this.#note(id, ttl);
       this.#wheel.schedule(id, nowMs() + Math.random() * intervalMs(ttl));
+      this.#shared?.leases.granted(id);
       this.stats.granted += 1;
       return true;
     } catch (error) {
@@ -336,11 +381,19 @@ export class LeaseKeeper {
     const room = Math.min(MAX_PER_TICK, this.#streams.room);
     for (const id of this.#wheel.due(now, room)) {
       const ttl = this.#ttls.get(id);
-      if (ttl === undefined) continue;
+      if (ttl === undefined || this.#shared?.leases.requestRenewal(id) === false) continue;
       this.#streams.send(id);
       this.stats.keepalives += 1;
       this.#wheel.schedule(id, now + intervalMs(ttl));
     }
+    void this.#shared?.leases.lookUpQueued();
+  }
+
+  #decided(id: bigint, action: LeaseAction): void {
+    if (!this.#ttls.has(id)) return;
+    if (action === 'renew') this.#wheel.schedule(id, nowMs());
+    else if (action === 'leave') this.#awaited.delete(id);
+    else this.forget(id);
   }
 
   #answered(id: bigint, ttl: number): void {
@@ -363,9 +416,12 @@ export class LeaseKeeper {
 
   #renewed(id: bigint, ttl: number): void {
     this.#awaited.delete(id);
-    this.#unseen.delete(id);
+    const wasSeen = !this.#unseen.delete(id);
     const expected = this.#ttls.get(id) ?? 0;
+    this.#shared?.leases.renewed(id);
     if (ttl === expected) return;
+    // Another pair's promotion has recreated the lease. A key that was bound to it at that moment is gone.
+    if (wasSeen && this.#shared?.leases.isInUse(id)) this.#onLost(id);
     if (ttl < expected && ttl >= this.#floorSeconds) this.#short.add(id);
     this.#note(id, ttl);
     this.#wheel.schedule(id, nowMs() + intervalMs(ttl));

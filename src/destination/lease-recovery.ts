@@ -1,8 +1,9 @@
-import { leaseIds, leaseTimes } from '../etcd/leases.ts';
+import { leaseTimes, visibleLeaseIds } from '../etcd/leases.ts';
 import type { ByteString } from '../model/bytes.ts';
 import type { KeyRecord, LeaseRecord, StateReader } from '../model/changes.ts';
 import { inParallel } from '../ops/in-parallel.ts';
 import type { WritingParts } from './guarded-commits.ts';
+import { LeaseScope } from './lease-scope.ts';
 import type { KeyFilter } from './planner/filter.ts';
 import { type KeyOp, OpBuffer, splitOps, type TxnOp } from './planner/key-op.ts';
 import type { TxnLimits } from './planner/limits.ts';
@@ -54,10 +55,10 @@ export class LeaseRecovery {
 
   /** Takes over those of the state's leases that the destination has. */
   async adopt(state: ConfirmedState): Promise<void> {
-    const { client, leases, commits } = this.#options;
-    for (const id of await commits.retry('list leases', () => leaseIds(client))) {
+    const scope = this.#scope;
+    for (const id of await this.#leasesThere(() => leaseIdsOf(state))) {
       const lease = state.getLease(id);
-      if (lease !== undefined) leases.adopt(id, lease.ttl);
+      if (lease !== undefined) this.#adoptOne(id, lease.ttl, state, scope);
     }
   }
 
@@ -68,12 +69,13 @@ export class LeaseRecovery {
    * @param state the state that the destination holds; read again in later recoveries
    */
   async reconcile(state: ConfirmedState): Promise<void> {
-    const { client, leases, commits } = this.#options;
+    const { leases } = this.#options;
+    const scope = this.#scope;
     this.use(state);
-    const there = new Set(await commits.retry('list leases', () => leaseIds(client)));
+    const there = await this.#leasesThere(() => leaseIdsOf(state));
     const missing: bigint[] = [];
-    for (const [id, { ttl }] of state.leases()) {
-      if (there.has(id)) leases.adopt(id, ttl);
+    for (const [id, { ttl }] of [...state.leases()]) {
+      if (there.has(id)) this.#adoptOne(id, ttl, state, scope);
       else missing.push(id);
       there.delete(id);
     }
@@ -87,7 +89,7 @@ export class LeaseRecovery {
     if (ids.length === 0) return;
     const { leases, commits } = this.#options;
     await commits.retry('revoke left over leases', async () => {
-      const there = new Set(await leaseIds(this.#options.client));
+      const there = await visibleLeaseIds(this.#options.client, () => ids);
       await leases.revoke(new Set(ids.filter(id => there.has(id))));
     });
   }
@@ -101,21 +103,42 @@ export class LeaseRecovery {
     await inParallel([...ids], LOOKUPS_IN_FLIGHT, async id => {
       if ((await leaseTimes(client, id)).left <= 0) lost.push(id);
     });
-    await this.recover(lost);
+    await this.#restore(lost, () => true);
   }
 
   /**
-   * Grants leases again and puts their keys again. Those that are gone from the state by now are passed over.
-   * Retries each step separately: a retry of the whole would find the leases present, and never put their keys.
+   * Grants leases again and puts their keys again. Skips those that have left the state, and those that this pair does not
+   * need: they may have ended for the clients of a promoted prefix, who must not find them alive again.
    */
   async recover(ids: readonly bigint[]): Promise<void> {
+    const scope = this.#scope;
+    await this.#restore(ids, id => this.#state === undefined || scope.needs(id, this.#state));
+  }
+
+  get #scope(): LeaseScope {
+    return new LeaseScope(this.#options.filter, this.#options.commits.checkpoint);
+  }
+
+  #leasesThere(candidates: () => Iterable<bigint>): Promise<Set<bigint>> {
+    const { client, commits } = this.#options;
+    return commits.retry('list leases', () => visibleLeaseIds(client, candidates));
+  }
+
+  #adoptOne(id: bigint, ttl: number, state: ConfirmedState, scope: LeaseScope): void {
+    const { leases } = this.#options;
+    leases.adopt(id, ttl);
+    if (scope.needs(id, state)) leases.markInUse(id);
+  }
+
+  /** Retries each step separately: a retry of the whole would find the leases present, and never put their keys. */
+  async #restore(ids: readonly bigint[], isNeeded: (id: bigint) => boolean): Promise<void> {
     const { leases, logger, queuedTtl, stateNoted } = this.#options;
     await stateNoted();
     const grants = new Map<bigint, number>();
     for (const id of ids) {
       // A lease that is not confirmed yet has no keys there.
       const ttl = this.#state?.getLease(id)?.ttl ?? queuedTtl(id);
-      if (ttl === undefined) continue;
+      if (ttl === undefined || !isNeeded(id)) continue;
       leases.forget(id);
       grants.set(id, ttl);
     }
@@ -144,6 +167,10 @@ export class LeaseRecovery {
     }
     return keys;
   }
+}
+
+export function leaseIdsOf(state: ConfirmedState | undefined): bigint[] {
+  return Array.from(state?.leases() ?? [], ([id]) => id);
 }
 
 /** Puts the keys of leases as the state has them, in batches that fit: they may be more than memory takes at once. */

@@ -9,6 +9,7 @@ import type { AuthState } from '../model/changes.ts';
 import { inParallel } from '../ops/in-parallel.ts';
 import type { WritingParts } from './guarded-commits.ts';
 import { type ConfirmedState, type LeaseRecovery, leasedKeys } from './lease-recovery.ts';
+import { LeaseScope } from './lease-scope.ts';
 import { foreignAuth, isOfSession, type Ownership, ownershipOf } from './ownership.ts';
 import { type KeyOp, OpBuffer, opOf, splitOps } from './planner/key-op.ts';
 import type { HeldKey } from './planner/page-cursor.ts';
@@ -95,11 +96,12 @@ export class Repair {
     const ttl = state.getLease(id)?.ttl;
     if (ttl === undefined) return;
     const there = await this.#ttlThere(id);
-    if (there === undefined) {
+    if (there !== undefined && leases.isLongEnough(there, ttl)) this.#report.right += 1;
+    else if (!this.#leaseScope.needs(id, state)) this.#report.kept += 1;
+    else if (there === undefined) {
       await recovery.recover([id]);
       this.#report.leasesGranted += 1;
-    } else if (leases.isLongEnough(there, ttl)) this.#report.right += 1;
-    else await this.#renew(id, ttl);
+    } else await this.#renew(id, ttl);
   }
 
   /** A lease can't change its TTL, and takes its keys along when it goes: they are unbound before. */
@@ -139,20 +141,17 @@ export class Repair {
   }
 
   /**
-   * The keys of a lease, which are to outlive it. Undefined when some are not ours, or they are too many to be listed: the
+   * The keys of a lease, which are to outlive it. Undefined when some are not ours, or they cannot be listed: the
    * lease must stay then.
    */
   async #keysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
-    const { client, commits, logger, state, filter } = this.#options;
+    const { client, commits, logger, state } = this.#options;
     const keys = await commits.retry('list the keys of a lease', () => leaseKeys(client, id));
     if (keys === undefined) {
-      logger.warn({ lease: id.toString(16) }, 'a lease with too many keys to be listed is kept');
+      logger.warn({ lease: id.toString(16) }, 'kept a lease whose keys cannot be listed');
       return undefined;
     }
-    const mayGo = this.#ownership.keys;
-    const isOurs = (key: ByteString): boolean =>
-      this.#mayWrite(key) && (mayGo || state.getKeyHead(filter.unmap(key)) !== undefined);
-    return keys.every(isOurs) ? keys : undefined;
+    return this.#leaseScope.ownsKeys(keys, state) ? keys : undefined;
   }
 
   /** Values are read on the way: those of all keys of a lease may be more than fits into memory. */
@@ -238,6 +237,10 @@ export class Repair {
 
   #mayWrite(key: ByteString): boolean {
     return this.#options.filter.isTarget(key);
+  }
+
+  get #leaseScope(): LeaseScope {
+    return new LeaseScope(this.#options.filter, this.#options.commits.checkpoint);
   }
 
   get #ownership(): Ownership {

@@ -1,5 +1,5 @@
 import { authDifference } from '../auth/auth-difference.ts';
-import { leaseIds } from '../etcd/leases.ts';
+import { visibleLeaseIds } from '../etcd/leases.ts';
 import { readAuth } from '../etcd/read-auth.ts';
 import { NEW_AUTH_STATE } from '../model/auth.ts';
 import type { ByteString } from '../model/bytes.ts';
@@ -9,7 +9,8 @@ import { SyncerError } from '../ops/errors.ts';
 import { BatchesAhead } from './batches-ahead.ts';
 import type { WritingParts } from './guarded-commits.ts';
 import { targetPages } from './key-pages.ts';
-import { type ConfirmedState, leasedKeys } from './lease-recovery.ts';
+import { type ConfirmedState, leasedKeys, leaseIdsOf } from './lease-recovery.ts';
+import { LeaseScope } from './lease-scope.ts';
 import { foreignAuth, isOfSession, type Ownership, ownershipOf } from './ownership.ts';
 import { type DifferencePiece, difference } from './planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, splitOps } from './planner/key-op.ts';
@@ -149,7 +150,8 @@ export class Seeding {
 
   async #leasesThere(): Promise<Set<bigint>> {
     const { client, commits } = this.#options;
-    return new Set(await commits.retry('list leases', () => leaseIds(client)));
+    const known = () => [...leaseIdsOf(this.#target.state), ...leaseIdsOf(this.#ours)];
+    return await commits.retry('list leases', () => visibleLeaseIds(client, known));
   }
 
   /** True while nothing at the destination is ours yet. */
@@ -170,16 +172,34 @@ export class Seeding {
       missing = new Map();
       signal.throwIfAborted();
     };
-    for (const [id, { ttl }] of [...this.#target.state.leases()]) {
-      if (!there.has(id)) missing.set(id, ttl);
-      else {
-        if (!leases.has(id)) leases.adopt(id, ttl);
-        const before = this.#before?.getLease(id);
-        if (before !== undefined && !leases.isSameTtl(before.ttl, ttl)) this.#changedLeases.add(id);
-      }
+    const { state } = this.#target;
+    const scope = this.#leaseScope;
+    for (const [id, { ttl }] of [...state.leases()]) {
+      const isNeeded = scope.needs(id, state);
+      if (there.has(id)) this.#adoptLease(id, ttl, isNeeded);
+      else if (isNeeded || this.#isNewLease(id)) missing.set(id, ttl);
       if (missing.size >= GRANTS_AT_ONCE) await grant();
     }
     await grant();
+  }
+
+  #adoptLease(id: bigint, ttl: number, isNeeded: boolean): void {
+    const { leases } = this.#options;
+    if (!leases.has(id)) leases.adopt(id, ttl);
+    if (!isNeeded) return;
+    leases.markInUse(id);
+    const before = this.#before?.getLease(id);
+    if (before !== undefined && !leases.isSameTtl(before.ttl, ttl)) this.#changedLeases.add(id);
+  }
+
+  /** True when this pair has certainly not granted the lease before, so it cannot have ended at the destination. */
+  #isNewLease(id: bigint): boolean {
+    if (!this.#hasWritten) return true;
+    return this.#ours !== undefined && this.#ours.getLease(id) === undefined;
+  }
+
+  get #leaseScope(): LeaseScope {
+    return new LeaseScope(this.#options.filter, this.#options.commits.checkpoint);
   }
 
   get #ownership(): Ownership {
@@ -407,6 +427,8 @@ export class Seeding {
       if (this.#target.state.getLease(id) !== undefined) continue;
       (this.#ours?.getLease(id) === undefined ? unknown : ours).add(id);
     }
+    const scope = this.#leaseScope;
+    for (const id of ours) if (this.#ours && scope.needs(id, this.#ours)) leases.markInUse(id);
     await commits.retry('revoke leases', () => leases.revoke(ours));
     if (!this.#ownership.leases) return;
     await commits.retry('revoke leases', () => leases.revokeAbandoned(unknown));

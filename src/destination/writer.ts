@@ -9,6 +9,7 @@ import { type CommitStats, GuardedCommits } from './guarded-commits.ts';
 import type { LocalPosition } from './judge-checkpoint.ts';
 import { LateAuth } from './late-auth.ts';
 import { type ConfirmedState, LeaseRecovery } from './lease-recovery.ts';
+import { LeaseScope } from './lease-scope.ts';
 import { LonePut } from './lone-put.ts';
 import { claimTerms, type OnNonempty } from './on-nonempty.ts';
 import { PacedCommits } from './paced-commits.ts';
@@ -91,6 +92,7 @@ export class DestinationWriter {
       signal: this.#abort.signal,
       onLeaseMissing: ops => this.#recovery.recoverOf(ops),
       onTooLarge: (checkpoint, key, op) => this.#lonePut.write(checkpoint, key, op),
+      onWritten: ops => options.leases.noteWritten(ops),
       onCommitted: (checkpoint, revision) => {
         this.#revision = Math.max(this.#revision, revision);
         this.#compaction.confirmed(checkpoint.revision, revision);
@@ -166,6 +168,7 @@ export class DestinationWriter {
       isSourceGone: local.isGone === true,
     };
     const claimed = await this.#commits.claim(local, found => claimTerms(found, options));
+    options.leases.setScope(new LeaseScope(options.filter, claimed));
     // Nobody else writes from here on, but a request of before may still be on its way.
     if (claimed.partsDone > 0 || claimed.seeding !== undefined) await this.#lonePut.end();
     return claimed;

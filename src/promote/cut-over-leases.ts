@@ -2,9 +2,11 @@ import type { DestinationConfig } from '../config/options/destination.ts';
 import type { ReplicationConfig } from '../config/options/replication.ts';
 import type { LeaseKeeper } from '../destination/lease-keeper.ts';
 import { type ConfirmedState, leasedKeys } from '../destination/lease-recovery.ts';
+import { LeaseScope } from '../destination/lease-scope.ts';
 import type { KeyFilter } from '../destination/planner/filter.ts';
 import type { TxnLimits } from '../destination/planner/limits.ts';
 import { txnLimits } from '../destination/planner/limits.ts';
+import type { Checkpoint } from '../destination/types.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { isEtcdError } from '../etcd/grpc-errors.ts';
 import type { ByteString } from '../model/bytes.ts';
@@ -35,6 +37,8 @@ interface CutOverLeasesOptions {
   readonly config: DestinationConfig & ReplicationConfig;
   /** Key of the promoted checkpoint. */
   readonly checkpointKey: ByteString;
+  /** The promoted checkpoint, which tells whether the destination is shared. */
+  readonly checkpoint?: Checkpoint | undefined;
   /** --lease-grace. */
   readonly graceSeconds: number;
   readonly logger: Logger;
@@ -49,21 +53,26 @@ interface CutOverLeasesOptions {
  * client; the signal's reason.
  */
 export class CutOverLeases {
-  readonly #options: CutOverLeasesOptions;
+  readonly #options: CutOverLeasesOptions & { readonly scope: LeaseScope };
   readonly #lifetimes: OwnLifetimes;
   #silentSinceMs = 0;
 
   constructor(options: CutOverLeasesOptions) {
-    const { replication, config, checkpointKey, retry, signal } = options;
+    const { replication, config, checkpointKey, checkpoint, retry, signal } = options;
     const { client, leases, filter } = replication.destination;
     const { many } = client;
     const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
-    this.#options = options;
+    const { confirmedReader: state } = replication.storage.state;
+    const scope = new LeaseScope(filter, checkpoint);
+    this.#options = { ...options, scope };
+    // A resumed promotion has no open writer that would have set the scope.
+    if (scope.isShared) leases.setScope(scope);
     this.#lifetimes = new OwnLifetimes({
       client: many,
       leases,
       checkpointKey,
       limits,
+      ownsKeys: scope.isShared ? keys => scope.ownsKeys(keys, state) : undefined,
       retry,
       signal,
     });
@@ -81,12 +90,12 @@ export class CutOverLeases {
 
   /** Renews the leases that nobody has kept alive since a crash. Call it before anything that takes long. */
   async renewUnseen(): Promise<void> {
-    const { replication, config } = this.#options;
+    const { replication, config, scope } = this.#options;
     const { leases } = replication.destination;
     await this.#lifetimes.finish();
     await this.#renew(id => leases.isUnseen(id));
     // A process before this one has made them anew: they need the same care as those that we make.
-    for (const [id, { ttl }] of replication.storage.state.confirmedReader.leases()) {
+    for (const [id, { ttl }] of scope.neededLeases(replication.storage.state.confirmedReader)) {
       const isOwn = ttl < config.leaseTtlFloor && leases.has(id) && leases.ttlOf(id, ttl) <= ttl;
       if (isOwn) this.#lifetimes.own.set(id, ttl);
     }
@@ -94,8 +103,8 @@ export class CutOverLeases {
 
   /** Gives leases that live longer here than at the source their own TTLs, as many as fit into the time. */
   async giveOwnLifetimes(limitSeconds: number, onProgress: OnProgress): Promise<void> {
-    const { replication, logger } = this.#options;
-    const raised = raisedLeases(replication).filter(([id]) => !this.own.has(id));
+    const { replication, scope, logger } = this.#options;
+    const raised = raisedLeases(replication, scope).filter(([id]) => !this.own.has(id));
     if (raised.length === 0 || limitSeconds === 0) return;
     const startedMs = performance.now();
     await this.#lifetimes.give(raised, startedMs + limitSeconds * 1_000, onProgress);
@@ -106,11 +115,13 @@ export class CutOverLeases {
 
   /** Renews the leases that may have less time left than their TTL plus the grace, then stops all our keepalives. */
   async fallSilent(): Promise<void> {
-    const { replication, graceSeconds } = this.#options;
+    const { replication, scope, graceSeconds } = this.#options;
     const { leases } = replication.destination;
     await this.#fallSilent((id, ttl) => {
       // Leases with their own TTL get their last keepalive after the quiet time.
       if (this.own.has(id)) return false;
+      // The renewal of a keyless lease shows the other pairs that clients may use it here: see SharedLeases.mayRevoke.
+      if (!scope.needs(id, replication.storage.state.confirmedReader)) return true;
       const isFading = ttl + graceSeconds + FRESH_SECONDS > leases.ttlOf(id, ttl) * FRESH_SHARE;
       return isFading || leases.isUnseen(id);
     });
@@ -144,7 +155,7 @@ export class CutOverLeases {
 
   /** Renews the leases that are due and brings back expired ones. Afterwards all leases are being kept alive. */
   async #renew(isDue: IsDue): Promise<void> {
-    const { replication, config, logger, retry, signal } = this.#options;
+    const { replication, config, scope, logger, retry, signal } = this.#options;
     const { leases } = replication.destination;
     const { confirmedReader: state } = replication.storage.state;
     const due: bigint[] = [];
@@ -152,10 +163,11 @@ export class CutOverLeases {
       // Nobody has kept it alive here: the source died before we had caught up, or this goes on after a crash.
       const isUnknown = !leases.has(id);
       if (isUnknown) leases.adopt(id, ttl);
+      if (isUnknown && scope.isShared && scope.needs(id, state)) leases.markInUse(id);
       if (isUnknown || isDue(id, ttl)) due.push(id);
     }
     if (due.length > 0) await leases.renew(due, signal);
-    const lost = due.filter(id => !leases.has(id));
+    const lost = due.filter(id => !leases.has(id) && scope.needs(id, state));
     if (lost.length === 0) return;
     // They come back with a raised TTL.
     for (const id of lost) this.#lifetimes.own.delete(id);
@@ -167,11 +179,16 @@ export class CutOverLeases {
   }
 }
 
-/** ID and own TTL of the leases that live longer at the destination than at the source. */
-export function raisedLeases({ storage, destination }: CutOverPipeline): [bigint, number][] {
-  return [...storage.state.confirmedReader.leases()].flatMap(([id, { ttl }]) =>
-    destination.leases.ttlOf(id, ttl) > ttl ? [[id, ttl] as [bigint, number]] : [],
-  );
+/** ID and own TTL of this pair's leases that live longer at the destination than at the source. */
+export function raisedLeases(
+  { storage, destination }: CutOverPipeline,
+  scope: LeaseScope,
+): [bigint, number][] {
+  return scope
+    .neededLeases(storage.state.confirmedReader)
+    .flatMap(([id, { ttl }]) =>
+      destination.leases.ttlOf(id, ttl) > ttl ? [[id, ttl] as [bigint, number]] : [],
+    );
 }
 
 /**
@@ -181,9 +198,10 @@ export function raisedLeases({ storage, destination }: CutOverPipeline): [bigint
 export function leasesCutShort(
   { storage, destination }: CutOverPipeline,
   { leaseGrace, leaseLimit }: PromotionRequest,
+  scope: LeaseScope,
 ): number {
   if (leaseGrace === 0) return 0;
-  return [...storage.state.confirmedReader.leases()].filter(([id, { ttl }]) => {
+  return scope.neededLeases(storage.state.confirmedReader).filter(([id, { ttl }]) => {
     const there = destination.leases.ttlOf(id, ttl);
     const isMadeAnew = there > ttl && leaseLimit > 0;
     return !isMadeAnew && ttl + leaseGrace > there;

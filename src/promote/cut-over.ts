@@ -1,7 +1,7 @@
 import { settleHeld } from '../auth/settle-held.ts';
+import { type FilterConfig, keyFilterOf } from '../config/key-filter.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
-import type { ReplicationConfig } from '../config/options/replication.ts';
-import type { SourceConfig } from '../config/options/source.ts';
+import { LeaseScope } from '../destination/lease-scope.ts';
 import { renamedAuth } from '../destination/planner/renamed-auth.ts';
 import type { Checkpoint } from '../destination/types.ts';
 import { askEachEndpoint } from '../etcd/each-endpoint.ts';
@@ -47,7 +47,7 @@ const WITNESS_RESERVE_SECONDS = 3_600;
 
 export interface CutOverOptions {
   readonly request: PromotionRequest;
-  readonly config: DestinationConfig & ReplicationConfig & Pick<SourceConfig, 'source'>;
+  readonly config: DestinationConfig & FilterConfig;
   readonly environment: NodeJS.ProcessEnv;
   readonly clusterId: bigint;
   readonly logger: Logger;
@@ -254,12 +254,14 @@ export class CutOver {
     if (promoted?.openMs === undefined) throw new SyncerError('INTERNAL', 'clients are not in yet');
     if (!promoted.areLeasesSettled) {
       this.#enter('settling leases');
+      const scope = this.#leaseScope(this.#mark);
       this.#mark = await settlePromoted({
         client,
         promoted,
         mark: new PromotedMark(client, config.checkpointPrefix, clusterId),
         openedMs: this.#openedMs,
-        leases: () => [...state.confirmedReader.leases()],
+        leases: () => scope.neededLeases(state.confirmedReader),
+        ownsKeys: scope.isShared ? keys => scope.ownsKeys(keys, state.confirmedReader) : undefined,
         own: this.#ownLeases,
         floorSeconds: config.leaseTtlFloor,
         retry: (what, attempt) => this.#retry(what, attempt, signal),
@@ -287,9 +289,10 @@ export class CutOver {
     await this.#outlook.readRevision(replication.destination.client, signal);
     await this.#outlook.readCheckpoint(replication, signal);
     await this.#outlook.readRights(replication.destination.client, signal);
+    const scope = this.#leaseScope(replication.destination.writer.checkpoint);
     this.#outlook.note({
-      leasesRaised: raisedLeases(replication).length,
-      leasesCutShort: leasesCutShort(replication, request),
+      leasesRaised: raisedLeases(replication, scope).length,
+      leasesCutShort: leasesCutShort(replication, request, scope),
     });
     if (request.check) {
       this.#enter('checking');
@@ -410,6 +413,7 @@ export class CutOver {
       replication,
       config,
       checkpointKey: mark.key,
+      checkpoint: this.#mark,
       graceSeconds: this.#mark?.promoted?.leaseGrace ?? 0,
       logger,
       retry: (what, attempt) => this.#retry(what, attempt, signal),
@@ -421,7 +425,8 @@ export class CutOver {
     this.#outlook.note({ missed });
     await this.#outlook.readRevision(client, signal);
     this.#ownLeases = leases.own;
-    this.#outlook.note({ leasesRaised: raisedLeases(replication).length });
+    const raised = raisedLeases(replication, this.#leaseScope(this.#mark));
+    this.#outlook.note({ leasesRaised: raised.length });
     const ttl = config.leaseTtlFloor + WITNESS_RESERVE_SECONDS;
     const isComplete = missed === 0;
     // Each attempt takes the time anew: with that of a failed attempt, leases would be judged from a moment when no
@@ -469,6 +474,10 @@ export class CutOver {
     await leases.giveOwnLifetimes(leaseLimit, this.#onProgress);
     this.#enter('ending our keepalives');
     await leases.fallSilent();
+  }
+
+  #leaseScope(checkpoint: Checkpoint | undefined): LeaseScope {
+    return new LeaseScope(keyFilterOf(this.#options.config), checkpoint);
   }
 
   #revisions(replication: CutOverPipeline, signal: AbortSignal): CutOverRevisions {

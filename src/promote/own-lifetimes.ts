@@ -50,6 +50,8 @@ interface OwnLifetimesOptions {
   /** Key of the promoted checkpoint; notes lie below it. */
   readonly checkpointKey: ByteString;
   readonly limits: TxnLimits;
+  /** At a shared destination: tells whether all of a lease's keys are this pair's. Other leases stay as they are. */
+  readonly ownsKeys?: ((keys: readonly ByteString[]) => boolean) | undefined;
   /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
   readonly signal: AbortSignal;
@@ -101,7 +103,7 @@ export class OwnLifetimes {
 
   /**
    * Makes leases anew, shortest TTL first, since a raised TTL hurts those most. A lease stays as it is when time runs
-   * out, or when it has too many keys for one transaction.
+   * out, when it has too many keys for one transaction, or when it carries foreign keys.
    *
    * @param raised ID and TTL at the source, in seconds
    * @param untilMs when to stop, on the clock of performance.now()
@@ -120,14 +122,18 @@ export class OwnLifetimes {
       if (performance.now() > untilMs || keepalives > KEEPALIVES_PER_SECOND) return;
       const leases: Lease[] = [];
       await inParallel(slice, IN_FLIGHT, async ([id, ttl]) => {
-        const keys = await this.#options.retry('ask for the keys of a lease', () =>
-          leaseKeys(this.#options.client, id),
-        );
-        if (keys !== undefined && this.#fit(keys)) leases.push({ id, ttl, keys });
+        const keys = await this.#keysOf(id);
+        if (keys === undefined || this.#options.ownsKeys?.(keys) === false) return;
+        if (this.#fit(keys)) leases.push({ id, ttl, keys });
       });
       await inParallel(inGroups(leases), GROUPS_AT_ONCE, group => this.#makeAnew(group));
       onProgress(from + slice.length, queue.length);
     }
+  }
+
+  #keysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
+    const { client, retry } = this.#options;
+    return retry('ask for the keys of a lease', () => leaseKeys(client, id));
   }
 
   /** Returns true when the keys fit into one transaction, in which the note repeats each key in base64. */
@@ -138,7 +144,7 @@ export class OwnLifetimes {
   }
 
   async #makeAnew(group: readonly Lease[]): Promise<void> {
-    const { leases, signal } = this.#options;
+    const { leases, ownsKeys, signal } = this.#options;
     signal.throwIfAborted();
     // The name is unique, so a transaction that finds the note already there has been applied before.
     const name = randomBytes(16).toString('hex');
@@ -150,6 +156,8 @@ export class OwnLifetimes {
     // One of the leases has just ended, and its keys with it.
     if (!isUnbound) return;
     await inParallel(group, IN_FLIGHT / GROUPS_AT_ONCE, async lease => {
+      // Another pair may have bound a key since the first lookup, which can be seconds old.
+      if (ownsKeys !== undefined && (await this.#keysOf(lease.id))?.length !== 0) return;
       leases.forget(lease.id);
       await this.#revoke(lease.id);
       await this.#grant(lease);

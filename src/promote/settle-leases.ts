@@ -1,7 +1,8 @@
 import { LeaseKeeper } from '../destination/lease-keeper.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { toId, toLong, toNumber } from '../etcd/int64.ts';
-import { revokeLease } from '../etcd/leases.ts';
+import { leaseKeys, revokeLease } from '../etcd/leases.ts';
+import type { ByteString } from '../model/bytes.ts';
 import { inParallel } from '../ops/in-parallel.ts';
 import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
@@ -19,10 +20,12 @@ const ATTEMPTS = 5;
 
 export interface SettleOptions {
   readonly client: Pick<EtcdClient, 'leaseTimeToLive' | 'leaseRevoke'>;
-  /** All leases of the source: ID and TTL. */
+  /** The source's leases that this pair needs: ID and TTL. */
   readonly leases: Iterable<readonly [bigint, { readonly ttl: number }]>;
   /** Leases that have their own TTL again: they expire by themselves, and need not be revoked. */
   readonly own: ReadonlyMap<bigint, number>;
+  /** At a shared destination: tells whether all of a lease's keys are this pair's. Other leases are not revoked. */
+  readonly ownsKeys?: ((keys: readonly ByteString[]) => boolean) | undefined;
   /** --lease-ttl-floor: the minimum to which TTLs are raised. It may have been higher when a lease was granted. */
   readonly floorSeconds: number;
   readonly graceSeconds: number;
@@ -138,6 +141,11 @@ class Settling {
     for (let attempt = 1; ; attempt += 1) {
       const verdict = await this.look(lease);
       if (verdict === 'unsure' && attempt < ATTEMPTS) continue;
+      // Keepalives of another pair look like a client's, so no verdict but "gone" holds for a lease with foreign keys.
+      if (verdict !== 'gone' && verdict !== 'ended' && (await this.#hasForeignKeys(lease.id))) {
+        this.#counts.unknown += 1;
+        return;
+      }
       if (verdict === 'abandoned') await this.#revoke(lease.id);
       if (verdict === 'ended') this.#counts.revoked += 1;
       if (verdict === 'alive') this.#counts.alive += 1;
@@ -167,6 +175,13 @@ class Settling {
     this.#term ??= term;
     // A new leader begins all TTLs anew (lessor.Promote), which looks like a refresh.
     return verdict === 'alive' && term !== this.#term ? 'unsure' : verdict;
+  }
+
+  async #hasForeignKeys(id: bigint): Promise<boolean> {
+    const { client, own, ownsKeys, retry } = this.#options;
+    if (ownsKeys === undefined || own.has(id)) return false;
+    const keys = await retry('ask for the keys of a lease', () => leaseKeys(client, id));
+    return keys === undefined || !ownsKeys(keys);
   }
 
   async #revoke(id: bigint): Promise<void> {

@@ -7,14 +7,17 @@ import { keepThroughGrace, type SettleOptions, settleLeases } from './settle-lea
 import { grantedMs } from './witness.ts';
 
 interface SettlePromotedOptions
-  extends Pick<SettleOptions, 'own' | 'floorSeconds' | 'retry' | 'onProgress' | 'signal'> {
+  extends Pick<
+    SettleOptions,
+    'own' | 'ownsKeys' | 'floorSeconds' | 'retry' | 'onProgress' | 'signal'
+  > {
   readonly client: EtcdClient;
   readonly mark: PromotedMark;
   /** What the mark says. */
   readonly promoted: Promoted;
   /** When this process let clients in, by `performance.now`; undefined = another one did. */
   readonly openedMs: number | undefined;
-  /** Returns all leases of the source. */
+  /** Returns the source's leases that this pair needs. */
   readonly leases: () => SettleOptions['leases'];
   readonly logger: Logger;
 }

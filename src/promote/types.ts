@@ -155,7 +155,7 @@ export interface LeaseCounts {
   readonly revoked: number;
   /** Gone by themselves, or made anew by a client. */
   readonly gone: number;
-  /** Left to run out by themselves, since a new leader of the destination had begun all TTLs anew. */
+  /** Left to expire by themselves: they carry foreign keys, or a new leader of the destination has restarted all TTLs. */
   readonly unknown: number;
 }
 

@@ -2,6 +2,7 @@ import { type FilterConfig, keyFilterOf } from '../config/key-filter.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import { checkpointKey, type FoundCheckpoint, readCheckpoint } from '../destination/checkpoint.ts';
 import { keepsForeign, type OnNonempty } from '../destination/on-nonempty.ts';
+import { LeaseScope } from '../destination/lease-scope.ts';
 import { type Ownership, ownershipOf } from '../destination/ownership.ts';
 import type { KeyFilter } from '../destination/planner/filter.ts';
 import { renamedAuth } from '../destination/planner/renamed-auth.ts';
@@ -272,15 +273,16 @@ export class Check {
     });
   }
 
-  /** Every lease of the source is replicated, whatever the filter. */
   async #checkLeases(pairs: AlignedPairs): Promise<void> {
-    const { source, destination, share, seed } = this.#options;
+    const { source, destination, filter, share, seed } = this.#options;
+    const scope = new LeaseScope(filter, { keepsForeign: !this.#ownership.keys });
     const options = {
       source,
       sourcePrefix: this.#readable,
       destination,
       checkpointPrefix: this.#options.checkpointPrefix,
       keepsForeign: !this.#ownership.leases,
+      replicates: scope.isShared ? (key: ByteString) => scope.replicates(key) : undefined,
       share,
       seed,
       pace: paceOf(this.#options),

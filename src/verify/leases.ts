@@ -1,7 +1,7 @@
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { readHeader } from '../etcd/header.ts';
 import { toBigInt } from '../etcd/int64.ts';
-import { leaseIds, leaseTimes } from '../etcd/leases.ts';
+import { leaseIds, leaseKeys, leaseTimes, visibleLeaseIds } from '../etcd/leases.ts';
 import { keysUnder } from '../etcd/prefix.ts';
 import type { ByteString } from '../model/bytes.ts';
 import { inParallel } from '../ops/in-parallel.ts';
@@ -22,6 +22,8 @@ interface LeaseLookOptions {
   readonly checkpointPrefix: ByteString;
   /** Leases that only the destination has are no difference. */
   readonly keepsForeign: boolean;
+  /** At a shared destination: tells whether a source key is replicated. Only leases with such keys have to match. */
+  readonly replicates?: ((sourceKey: ByteString) => boolean) | undefined;
   /** The share of the leases whose TTLs are compared, 0 to 1. */
   readonly share: number;
   readonly seed: number;
@@ -46,24 +48,32 @@ export async function lookAtLeases(options: LeaseLookOptions): Promise<LeaseLook
   const { source, destination, keepsForeign, share, seed, patience } = options;
   const { sourcePrefix, checkpointPrefix } = options;
   const list = (
-    client: Pick<EtcdClient, 'leases' | 'range'>,
+    client: Pick<EtcdClient, 'range'>,
     readable: ByteString,
+    read: () => Promise<Iterable<bigint>>,
   ): Promise<Set<bigint>> =>
     patience.with('list leases', async () => {
       // A member lists only the leases that it has applied. This read makes it apply all that was committed.
       await readHeader(client, readable);
-      return new Set(await leaseIds(client));
+      return new Set(await read());
     });
   // Read the source last, so that a lease reported as missing still exists at the source.
-  const there = await list(destination, checkpointPrefix);
+  const there = await list(destination, checkpointPrefix, () =>
+    visibleLeaseIds(destination, () => leaseIds(source)),
+  );
   const own = await patience.with('list leases', () => ownLeases(destination, checkpointPrefix));
-  const wanted = await list(source, sourcePrefix);
+  const wanted = await list(source, sourcePrefix, () => leaseIds(source));
   const differences: Difference[] = [];
   const common: bigint[] = [];
+  const missing: bigint[] = [];
   for (const id of wanted) {
-    if (!there.has(id)) differences.push(difference('lease-missing', id, 'there', 'missing'));
+    if (!there.has(id)) missing.push(id);
     else if (isSampled(leaseId(id), seed, share)) common.push(id);
   }
+  await inParallel(missing, LOOKUPS_IN_FLIGHT, async id => {
+    if (await isNeeded(id, options))
+      differences.push(difference('lease-missing', id, 'there', 'missing'));
+  });
   let foreign = 0;
   for (const id of there) {
     if (wanted.has(id) || own.has(id)) continue;
@@ -74,10 +84,24 @@ export async function lookAtLeases(options: LeaseLookOptions): Promise<LeaseLook
   return { differences, compared: wanted.size, foreign };
 }
 
+/**
+ * False for a lease that carries no replicated key at the source: the promotion of another prefix may have shortened it,
+ * or its client may have ended it. Where its keys cannot be listed, the comparison of keys shows any that are missing.
+ */
+async function isNeeded(id: bigint, options: LeaseLookOptions): Promise<boolean> {
+  const { source, replicates, pace, patience } = options;
+  if (replicates === undefined) return true;
+  const startedMs = performance.now();
+  const keys = await patience.with('list the keys of a lease', () => leaseKeys(source, id));
+  await pace.take(1, performance.now() - startedMs);
+  return keys?.some(replicates) === true;
+}
+
 async function ttlDifferences(
   ids: readonly bigint[],
-  { source, destination, pace, patience, onProgress }: LeaseLookOptions,
+  options: LeaseLookOptions,
 ): Promise<readonly Difference[]> {
+  const { source, destination, pace, patience, onProgress } = options;
   const found: Difference[] = [];
   const granted = (client: LeaseLookOptions['source'], id: bigint): Promise<number> =>
     patience.with('read a TTL', async () => {
@@ -91,7 +115,7 @@ async function ttlDifferences(
     const [left, right] = await Promise.all([granted(source, id), granted(destination, id)]);
     await pace.take(1, performance.now() - startedMs);
     // Skip a lease that has ended meanwhile.
-    if (left > 0 && right > 0 && right < left) {
+    if (left > 0 && right > 0 && right < left && (await isNeeded(id, options))) {
       found.push(difference('lease-ttl', id, `TTL ${left} s`, `TTL ${right} s`));
     }
     done += 1;

@@ -106,7 +106,7 @@ export class Rig {
       filter: this.#filter,
       limits: txnLimits(options.maxTxnOps ?? 128, options.maxRequestBytes ?? 1_572_864),
       clusterId: CLUSTER_ID,
-      checkpointKey: CHECKPOINT_KEY,
+      checkpointKey: checkpointKey(this.#filter.checkpointPrefix, CLUSTER_ID),
       onNonempty: options.onNonempty ?? 'refuse',
       writerName: options.writerName ?? 'test',
       logger,
