@@ -16,6 +16,8 @@ type ScopeCheckpoint = Pick<Checkpoint, 'keepsForeign' | 'filter'>;
 export class LeaseScope {
   /** True when other pairs, or the clients of a promoted pair, may use the same lease IDs at the destination. */
   readonly isShared: boolean;
+  /** True when other pairs may replicate other keys of the same leases. An unfiltered pair needs every lease of its source. */
+  readonly isFiltered: boolean;
   readonly #filter: KeyFilter;
   readonly #ownsAllTargets: boolean;
   /** False when a promotion is resumed with other prefixes than were replicated: no key can be attributed then. */
@@ -26,12 +28,16 @@ export class LeaseScope {
     this.#ownsAllTargets = ownershipOf(filter, checkpoint).keys;
     this.#isFilterRight =
       checkpoint?.filter === undefined || checkpoint.filter === filterMark(filter);
-    this.isShared = !filter.isIdentity || !this.#ownsAllTargets || !this.#isFilterRight;
+    this.isFiltered = !filter.isIdentity || !this.#isFilterRight;
+    this.isShared = this.isFiltered || !this.#ownsAllTargets;
   }
 
-  /** True when this pair needs the lease: at a shared destination, only while replicated keys are bound to it. */
+  /** True when this pair needs the lease: with a filter, only while replicated keys are bound to it. */
   needs(id: bigint, state: Pick<StateReader, 'scanAttachments'>): boolean {
-    if (!this.isShared) return true;
+    return !this.isFiltered || this.hasReplicatedKeys(id, state);
+  }
+
+  hasReplicatedKeys(id: bigint, state: Pick<StateReader, 'scanAttachments'>): boolean {
     for (const key of state.scanAttachments(id)) if (this.replicates(key)) return true;
     return false;
   }

@@ -28,7 +28,8 @@ interface SharedLeasesOptions {
  * Tracks who uses each lease at a shared destination, and from that whether this pair may renew or revoke it.
  *
  * A lease is in use from the moment that a replicated key is bound to it until it ends at the source. Such a lease is
- * renewed without further requests. Any other lease is looked up before each keepalive.
+ * renewed without further requests. Any other lease is looked up before each keepalive. Without a filter, every
+ * lease of the source is in use.
  */
 export class SharedLeases {
   readonly #options: SharedLeasesOptions;
@@ -48,7 +49,7 @@ export class SharedLeases {
   }
 
   isInUse(id: bigint): boolean {
-    return this.#inUse.has(id);
+    return !this.#options.scope.isFiltered || this.#inUse.has(id);
   }
 
   /** True when a keepalive that was due has not been sent. */
@@ -63,7 +64,7 @@ export class SharedLeases {
 
   granted(id: bigint): void {
     this.#foreign.delete(id);
-    if (!this.#inUse.has(id)) this.#soleRenewalMs.set(id, performance.now());
+    if (!this.isInUse(id)) this.#soleRenewalMs.set(id, performance.now());
   }
 
   renewed(id: bigint): void {
@@ -80,7 +81,7 @@ export class SharedLeases {
 
   /** Returns true when a keepalive may be sent now. Otherwise `onDecided` reports what to do. */
   requestRenewal(id: bigint): boolean {
-    if (this.#inUse.has(id) || this.#cleared.delete(id)) return true;
+    if (this.isInUse(id) || this.#cleared.delete(id)) return true;
     if (this.#foreign.has(id)) this.#options.onDecided(id, 'leave');
     else this.#queued.add(id);
     return false;
@@ -112,7 +113,7 @@ export class SharedLeases {
    * promoted prefix may hold it without keys, and bind one at any moment. A lease that is not revoked expires by itself.
    */
   async mayRevoke(id: bigint): Promise<boolean> {
-    const isCandidate = (): boolean => this.#inUse.has(id) || this.#soleRenewalMs.has(id);
+    const isCandidate = (): boolean => this.isInUse(id) || this.#soleRenewalMs.has(id);
     if (!isCandidate()) return false;
     const details = await this.#lookUp(id);
     return details?.keys.length === 0 && isCandidate();

@@ -77,6 +77,8 @@ export interface ContenderOptions<Has> {
   readonly finishesPromotion: () => boolean;
   /** True when a promotion was asked of us: that is one way to go on when the source has another history. */
   readonly isPromoting: () => boolean;
+  /** Runs in the background while no instance may lead; its signal is aborted when that ends. */
+  readonly whileHalted?: (signal: AbortSignal) => Promise<void>;
 }
 
 /** A term of leadership. */
@@ -116,6 +118,7 @@ export class Contender<Has> {
   #hasStoodBack = false;
   /** The reason why nobody may lead until an operator has decided; undefined = any replica may. */
   #halted: SyncerError | undefined;
+  #haltEnded: AbortController | undefined;
 
   constructor(options: ContenderOptions<Has>) {
     const { config, clusterId, replicaId } = options;
@@ -223,6 +226,8 @@ export class Contender<Has> {
       this.#standby = undefined;
       await this.#options.close(await standby.stop());
       throw error;
+    } finally {
+      this.#haltEnded?.abort();
     }
   }
 
@@ -274,7 +279,12 @@ export class Contender<Has> {
 
   /** Halts the campaign. The process stays up so that it can be asked, and goes on once an operator has decided. */
   #halt(error: SyncerError): void {
-    if (this.#halted === undefined) this.#options.errors.report(error);
+    const { errors, whileHalted } = this.#options;
+    if (this.#halted === undefined) {
+      errors.report(error);
+      this.#haltEnded = new AbortController();
+      whileHalted?.(this.#haltEnded.signal).catch(cause => errors.report(toSyncerError(cause)));
+    }
     this.#halted = error;
   }
 
@@ -300,6 +310,7 @@ export class Contender<Has> {
     if (!finishesPromotion()) refusePromoted(checkpoint);
     judgeHistory(checkpoint, { history: standby.history, isGone: isPromoting() });
     this.#halted = undefined;
+    this.#haltEnded?.abort();
     if (checkpoint.seeding === undefined) await standby.compared();
     return checkpoint;
   }

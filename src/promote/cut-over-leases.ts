@@ -163,7 +163,7 @@ export class CutOverLeases {
       // Nobody has kept it alive here: the source died before we had caught up, or this goes on after a crash.
       const isUnknown = !leases.has(id);
       if (isUnknown) leases.adopt(id, ttl);
-      if (isUnknown && scope.isShared && scope.needs(id, state)) leases.markInUse(id);
+      if (isUnknown && scope.isFiltered && scope.needs(id, state)) leases.markInUse(id);
       if (isUnknown || isDue(id, ttl)) due.push(id);
     }
     if (due.length > 0) await leases.renew(due, signal);

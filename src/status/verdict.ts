@@ -71,6 +71,7 @@ function isAbout(code: string, side: Side): boolean {
 function judge(status: Status): Judgement {
   const { phase, lag, source, destination } = status;
   if (phase === 'bootstrapping') return bootstrapping(status.bootstrap);
+  if (phase === 'stopped') return STOPPED;
   if (phase === 'standby') return standby(status.ha);
   if (phase === 'promoted') return promoted(status.promotion);
   if (phase === 'promoting') return promoting(status.promotion);
@@ -178,6 +179,15 @@ function awaitsDatabase({ state }: { readonly state: string }): boolean {
   return state === 'behind' || state === 'installing';
 }
 
+/** A process that still answers in this phase waits for an operator after an error at the source. */
+const STOPPED: Judgement = {
+  kind: 'stopped',
+  side: 'source',
+  state: 'bad',
+  text: 'Replication has stopped',
+  detail: '',
+};
+
 const SEEDING = 'A database of the source is being brought to the members of the standby';
 
 const DIGEST_DIFFERS =
@@ -191,7 +201,6 @@ const PHASE_TEXT = {
   seating: 'Looking for our seat in the source',
   'catching-up': 'Catching up with the source',
   draining: 'Stopping: what is under way is being confirmed',
-  stopped: 'Stopped',
 } as const;
 
 function bootstrapping(progress: Status['bootstrap']): Judgement {

@@ -16,6 +16,7 @@ import { pageRoutes } from '../ops/http/page-routes.ts';
 import { HttpServer } from '../ops/http/server.ts';
 import type { Logger } from '../ops/logger.ts';
 import { Metrics } from '../ops/metrics.ts';
+import { LeaseHold } from '../pair/lease-hold.ts';
 import { lookAtCheckpoint } from '../pair/look-at-checkpoint.ts';
 import { refuseReversed } from '../pair/refuse-reversed.ts';
 import type { Phase } from '../pipeline/phase.ts';
@@ -38,6 +39,7 @@ import type {
   SeatlessKind,
   SourceContext,
 } from '../source/source.ts';
+import type { State } from '../state/state.ts';
 import { CertificateWatch } from '../status/certificate-watch.ts';
 import { exportMetrics } from '../status/export-metrics.ts';
 import { Recorder } from '../status/recorder.ts';
@@ -48,6 +50,7 @@ import { statusOf } from '../status/status-of.ts';
 import { VerdictWatch } from '../status/verdict.ts';
 import { type FollowedSource, followSource, type SourceLead } from './follow-source.ts';
 import { SeatLoop, type SeatParts } from './seat-loop.ts';
+import { SourceFailures } from './source-failures.ts';
 import { isSeatless, kindOf } from './source-kinds.ts';
 
 /*
@@ -94,6 +97,8 @@ export class MirrorMode {
   #pipeline: Pipeline | undefined;
   /** The feed that standbys follow, while this replica writes. */
   #feed: LogFeed | undefined;
+  /** With --ha: the state of this instance while it is passive. */
+  #passiveState: State | undefined;
   /** undefined without --check-interval. */
   #checks: ScheduledCheck | undefined;
   /** undefined without --ha. */
@@ -236,6 +241,15 @@ export class MirrorMode {
     const { ha, dataDir } = this.#config;
     const kind = kindOf(this.#config);
     if ((await kind.canGoOn?.(this.#config)) === false) await this.#emptyUnfitData();
+    const sourceFailures = new SourceFailures({
+      ...this.#openOptions,
+      signal: this.#abort.signal,
+      isPromotionRequested: () => this.#cutOvers.awaitsSeat,
+      onWaiting: () => {
+        this.#phase = 'stopped';
+        this.#pipeline = undefined;
+      },
+    });
     for (;;) {
       try {
         if (ha) await this.#asReplicaWithData(kind);
@@ -244,6 +258,7 @@ export class MirrorMode {
         return;
       } catch (error) {
         const failure = toSyncerError(error);
+        if (this.#cutOvers.mayBeginAnew && (await sourceFailures.handle(failure))) continue;
         const isFormer = failure.code === 'HISTORY_SUPERSEDED' && !this.#abort.signal.aborted;
         if (!isFormer || !this.#cutOvers.mayBeginAnew) throw error;
         this.#errors.report(failure);
@@ -309,6 +324,11 @@ export class MirrorMode {
       signal: this.#abort.signal,
       finishesPromotion: () => this.#cutOvers.finishesPromotion,
       isPromoting: () => this.#cutOvers.awaitsSeat,
+      whileHalted: async (signal: AbortSignal) => {
+        const state = this.#passiveState?.confirmedReader;
+        if (state)
+          await new LeaseHold({ ...this.#openOptions, clusterId }, state).keepUntil(signal);
+      },
     };
     try {
       await (isSeatless(kind) ? this.#shareSource(kind, shared) : this.#shareSeat(shared));
@@ -334,6 +354,7 @@ export class MirrorMode {
       standBy: async () => {
         await this.#beginToStandBy();
         const source = await KeptSource.open(this.#openOptions, kind, clusterId);
+        this.#passiveState = source.kept.state;
         standby = new SourceStandby({ source, client, checkpointKey: key, logger, errors });
         return standby;
       },
@@ -358,7 +379,9 @@ export class MirrorMode {
       meetSource: () => meetLeader(config, this.#environment, logger),
       standBy: async () => {
         await this.#beginToStandBy();
-        return new Standby({ config, storage: await this.#openStorage(clusterId), logger, errors });
+        const storage = await this.#openStorage(clusterId);
+        this.#passiveState = storage.state;
+        return new Standby({ config, storage, logger, errors });
       },
     });
     this.#replica = replica;

@@ -275,14 +275,14 @@ export class Check {
 
   async #checkLeases(pairs: AlignedPairs): Promise<void> {
     const { source, destination, filter, share, seed } = this.#options;
-    const scope = new LeaseScope(filter, { keepsForeign: !this.#ownership.keys });
+    const scope = new LeaseScope(filter, undefined);
     const options = {
       source,
       sourcePrefix: this.#readable,
       destination,
       checkpointPrefix: this.#options.checkpointPrefix,
       keepsForeign: !this.#ownership.leases,
-      replicates: scope.isShared ? (key: ByteString) => scope.replicates(key) : undefined,
+      replicates: scope.isFiltered ? (key: ByteString) => scope.replicates(key) : undefined,
       share,
       seed,
       pace: paceOf(this.#options),

@@ -22,7 +22,7 @@ interface LeaseLookOptions {
   readonly checkpointPrefix: ByteString;
   /** Leases that only the destination has are no difference. */
   readonly keepsForeign: boolean;
-  /** At a shared destination: tells whether a source key is replicated. Only leases with such keys have to match. */
+  /** With a filter: tells whether a source key is replicated. Only leases with such keys have to match. */
   readonly replicates?: ((sourceKey: ByteString) => boolean) | undefined;
   /** The share of the leases whose TTLs are compared, 0 to 1. */
   readonly share: number;

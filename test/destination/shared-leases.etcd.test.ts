@@ -84,6 +84,14 @@ test.concurrent('clones: a lease that ends in one keeps the keys of the other', 
   expect(await keysOf(21n)).toEqual(['two/k']);
 });
 
+test.concurrent('a pair without a filter keeps the keys of a clone after --on-nonempty=merge', async () => {
+  await using all = await started('all', { onNonempty: 'merge', filter: { prefixes: [] } });
+  await all.write([grant(22n), all.put('all/k', 'x', 22n), grant(23n)]);
+  await bind('clone/k', 22n);
+  await all.write([all.delete('all/k'), revoke(22n), revoke(23n)]);
+  expect(await Promise.all([22n, 23n].map(keysOf))).toEqual([['clone/k'], 'gone']);
+});
+
 test.concurrent('a keyless lease is revoked, unless another client has renewed it', async () => {
   await using b = await started('b3');
   await b.write([grant(31n), grant(32n)]);

@@ -199,7 +199,8 @@ test('when a revocation fails, those that were done are not asked for again', as
     await sleep(1);
     if (asked.length === 200) throw new SyncerError('DEST_UNREACHABLE', 'lost');
   };
-  Object.assign(destination, { leaseRevoke });
+  const leaseTimeToLive = async () => ({ TTL: 60, grantedTTL: 60, keys: [] });
+  Object.assign(destination, { leaseRevoke, leaseTimeToLive });
   const writer = writerTo(destination);
   await writer.open(LOCAL);
   const ids = Array.from({ length: 300 }, (_, i) => BigInt(i + 1));

@@ -35,13 +35,16 @@ afterAll(async () => {
 });
 
 /** @param changed methods of the client that behave in another way */
-function lifetimes(changed: Partial<EtcdClient> = {}): OwnLifetimes {
+function lifetimes(
+  changed: Partial<EtcdClient> = {},
+  ownsKeys?: (keys: readonly string[]) => boolean,
+): OwnLifetimes {
   const options = { leases: keeper, limits: txnLimits(128, 1024 * 1024), retry, signal };
   const checkpointKey = utf8ToByteString(CHECKPOINT);
   const kept = ['txn', 'range', 'deleteRange', 'leaseGrant', 'leaseRevoke', 'leaseTimeToLive'];
   const methods = kept.map(name => [name, client[name as 'txn'].bind(client)]);
   const made = { ...Object.fromEntries(methods), ...changed } as EtcdClient;
-  return new OwnLifetimes({ client: made, checkpointKey, ...options });
+  return new OwnLifetimes({ client: made, checkpointKey, ownsKeys, ...options });
 }
 
 async function leaseWith(id: bigint, count: number): Promise<void> {
@@ -94,6 +97,29 @@ test.each(['leaseRevoke', 'leaseGrant'])(
     expect(await seen(id)).toEqual({ ttl: 30, keys: 2 });
   },
 );
+
+test('a lease stays as it is when it carries a foreign key, also one that is bound after its keys were listed', async () => {
+  const bindForeign = (id: bigint) =>
+    client.put({ key: Buffer.from(`foreign/${id}`), value: Buffer.from('x'), lease: toLong(id) });
+  for (const id of [51n, 52n, 53n]) await leaseWith(id, 1);
+  await bindForeign(51n);
+  const txn: EtcdClient['txn'] = async request => {
+    await bindForeign(52n);
+    return await client.txn(request);
+  };
+  const own = lifetimes({ txn }, keys => keys.every(key => key.startsWith('key/')));
+  await own.give(
+    [51n, 52n, 53n].map(id => [id, 30]),
+    Number.POSITIVE_INFINITY,
+  );
+  expect(await Promise.all([51n, 52n, 53n].map(seen))).toEqual([
+    { ttl: 600, keys: 2 },
+    { ttl: 600, keys: 2 },
+    { ttl: 30, keys: 1 },
+  ]);
+  await cluster.etcdctl(['del', 'foreign/', '--prefix']);
+  await own.clear();
+});
 
 test('a request that arrives late changes nothing any more', async () => {
   await leaseWith(31n, 2);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { toBigInt, toLong } from '../../src/etcd/int64.ts';
+import { SyncerError } from '../../src/ops/errors.ts';
 import { settleLeases } from '../../src/promote/settle-leases.ts';
 
 test('a new leader of the destination before the first lease is due: nobody is said to have refreshed it', async () => {
@@ -60,4 +61,40 @@ test('a lease that an earlier, higher floor has raised ends at its time; one wit
   });
   expect(revoked).toEqual([1n]);
   expect(counts).toMatchObject({ watched: 1, revoked: 1 });
+});
+
+test('a lease that nobody has refreshed is not revoked when it carries a foreign key, or its keys cannot be listed', async () => {
+  const keys = new Map([
+    [1n, ['a/k']],
+    [2n, ['a/k', 'b/k']],
+  ]);
+  const revoked: bigint[] = [];
+  const counts = await settleLeases({
+    client: {
+      leaseTimeToLive: async (id, withKeys) => {
+        const bound = keys.get(toBigInt(id));
+        const etcd = 'etcdserver: permission denied';
+        if (withKeys && bound === undefined)
+          throw new SyncerError('DEST_PERMISSION', etcd, { etcd });
+        const times = { TTL: toLong(500n), grantedTTL: toLong(600n) };
+        return { ID: id, ...times, keys: (bound ?? []).map(key => Buffer.from(key)) };
+      },
+      leaseRevoke: async id => {
+        revoked.push(toBigInt(id));
+        return {};
+      },
+    },
+    leases: [1n, 2n, 3n].map(id => [id, { ttl: 10 }] as const),
+    own: new Map(),
+    ownsKeys: bound => bound.every(key => key.startsWith('a/')),
+    floorSeconds: 600,
+    graceSeconds: 0,
+    openMs: performance.now() - 70_000,
+    now: () => performance.now(),
+    retry: (_, attempt) => attempt(),
+    signal: new AbortController().signal,
+    onProgress: () => undefined,
+  });
+  expect(revoked).toEqual([1n]);
+  expect(counts).toMatchObject({ watched: 3, revoked: 1, unknown: 2 });
 });

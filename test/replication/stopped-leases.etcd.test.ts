@@ -1,0 +1,105 @@
+import { rmSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { binariesFor } from '../kit/binaries.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { Program } from '../kit/program.ts';
+import { isWarm, Replicas } from '../kit/replicas.ts';
+import { until } from '../kit/until.ts';
+
+const programs = await binariesFor('3.6');
+const FLOOR = 20;
+
+/** Puts the key `leased`, and returns the ID of its lease. */
+async function putLeased(source: EtcdCluster, ttl: number): Promise<string> {
+  const [, lease = ''] = (await source.etcdctl(['lease', 'grant', String(ttl)])).split(' ');
+  await source.etcdctl(['put', 'leased', 'x', `--lease=${lease}`]);
+  return lease;
+}
+
+/** Sets the source up again with its cluster ID and without its data. */
+async function wipe(source: EtcdCluster): Promise<void> {
+  for (const member of source.members) {
+    await member.stop('SIGKILL');
+    rmSync(member.dataDir, { recursive: true });
+    member.start();
+  }
+  await source.ready();
+}
+
+test.concurrent.each(['raft', 'watch'])(
+  '--source=%s: each exit for a diverged source renews the leases first',
+  async kind => {
+    const clusters = { source: programs, destination: programs };
+    await using setup = await Replicas.start({
+      ...clusters,
+      count: 1,
+      syncerArgs: [`--source=${kind}`],
+    });
+    const { source, destination } = setup;
+    const syncer = setup.at(0);
+    const alone = ['--ha=false'];
+    const lease = await putLeased(source, 600);
+    const remaining = async (): Promise<number> =>
+      Number(
+        /remaining\((\d+)s/.exec(await destination.etcdctl(['lease', 'timetolive', lease]))?.[1],
+      );
+    syncer.start(alone);
+    await syncer.caughtUp();
+    await syncer.kill('SIGTERM');
+    await wipe(source);
+    // The first start finds the divergence, and the second is refused by its record.
+    for (let start = 0; start < 2; start += 1) {
+      await until(async () => (await remaining()) < 596, 'the lease to age');
+      const before = await remaining();
+      syncer.output = '';
+      syncer.start(alone);
+      expect(await syncer.exited()).toBe(3);
+      expect(await remaining()).toBeGreaterThan(before);
+      expect(syncer.output).toContain('\nSOURCE_HISTORY_DIVERGED: ');
+      expect(syncer.output).toContain('leased keys begin to expire in 600 s');
+    }
+  },
+);
+
+test.concurrent.each(['raft', 'watch'])(
+  '--source=%s: a halted instance keeps the leases alive until it is promoted',
+  async kind => {
+    const syncerArgs = [`--source=${kind}`, `--lease-ttl-floor=${FLOOR}`];
+    await using setup = await Replicas.start({
+      source: programs,
+      destination: programs,
+      syncerArgs,
+    });
+    const { source, destination } = setup;
+    const [first, second] = [await setup.startWriter(0), setup.at(1)];
+    second.start();
+    await second.until(isWarm);
+    for (let i = 0; i < 3; i += 1) await source.etcdctl(['put', 'key', 'x']);
+    await putLeased(source, FLOOR);
+    const isThere = async () => (await destination.etcdctl(['get', 'leased'])) !== '';
+    await until(isThere, 'the key to arrive');
+    const { confirmed } = (await first.status()).positions;
+    await second.until(({ ha }) => (ha?.standby?.confirmed ?? 0) >= confirmed);
+    await wipe(source);
+    // A learner finds out when it takes a new seat. The instance that does so exits, and the other one is halted.
+    await first.kill('SIGTERM');
+    first.start();
+    let halted = first;
+    await until(async () => {
+      halted = halted === first ? second : first;
+      return (await halted.status()).ha?.halted !== undefined;
+    }, 'an instance to be halted');
+    await (halted === first ? second : first).kill('SIGTERM');
+    await sleep((FLOOR + 2) * 1_000);
+    expect(await isThere()).toBe(true);
+    await using promote = new Program([
+      'promote',
+      '--accept-loss',
+      `--http-listen=${halted.httpAddress}`,
+      `--http-token-file=${setup.tokenFile}`,
+    ]);
+    expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
+    await until(async () => !(await isThere()), 'the lease to expire');
+  },
+);
