@@ -7,7 +7,7 @@ import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 import { Ensemble, type EnsembleOptions, type ZooKeeperServer } from './kit/ensemble.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
-import { Shell } from './kit/java-client.ts';
+import { Shell, write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 /** Runs a command with the pair's destination and the given source options. */
@@ -65,6 +65,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
     test('wrong ports are refused by name without disturbing the ensemble; a missing leader is awaited', async () => {
       await using pair = await RegistryPair.start({ size: 3 });
       const { ensemble, syncer } = pair;
+      await write(ensemble, 1);
       const leader = await ensemble.leader();
       const events = (): number[] =>
         ensemble.servers.map(
