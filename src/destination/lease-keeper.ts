@@ -291,7 +291,8 @@ export class LeaseKeeper {
     await inParallel([...ids], REQUESTS_IN_FLIGHT, async id => {
       const shared = this.#shared?.leases;
       this.forget(id);
-      if (shared === undefined || (await shared.mayRevoke(id))) await this.#revokeOne(id);
+      if (shared === undefined) await this.#revokeOne(id);
+      else if (await shared.mayRevoke(id)) await this.#revokeShared(id);
       shared?.forget(id);
       this.#unclaimed.delete(id);
       ids.delete(id);
@@ -366,6 +367,19 @@ export class LeaseKeeper {
   async #revokeOne(id: bigint): Promise<void> {
     if (await revokeLease(this.#client, id)) this.stats.revoked += 1;
     this.#unclaimed.delete(id);
+  }
+
+  async #revokeShared(id: bigint): Promise<void> {
+    try {
+      await this.#revokeOne(id);
+    } catch (error) {
+      // A key that our user may not write was bound since the lookup, so the lease has to stay.
+      if (!isEtcdError(error, 'permission denied')) throw error;
+      this.#logger.info(
+        { lease: id.toString(16) },
+        'kept a lease that another writer has begun to use',
+      );
+    }
   }
 
   #wantedTtl(sourceTtl: number): number {

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { EtcdClient } from '../../src/etcd/etcd-client.ts';
 import { toLong } from '../../src/etcd/int64.ts';
 import { leaseDetails, leaseTimes } from '../../src/etcd/leases.ts';
@@ -225,8 +225,27 @@ test.concurrent('a user who may not read the other prefix starts, renews its own
   });
   await b.write([grant(1n), grant(2n, 4), b.put('b/k', 'x', 2n)]);
   await sleep(5_000);
-  await b.write([revoke(1n)]);
+  await b.write([revoke(1n), grant(3n), b.put('b/3', 'x', 3n)]);
+  // A key of the other prefix is bound between the lookup and the revoke.
+  const revokeLease = b.client.leaseRevoke.bind(b.client);
+  b.client.leaseRevoke = async id => {
+    await secured.etcdctl(['--user=root:secret', 'put', 'a/late', 'x', '--lease=3']);
+    return await revokeLease(id);
+  };
+  await b.write([b.delete('b/3'), revoke(3n)]);
   const keys = await secured.etcdctl(['--user=root:secret', 'get', 'a', 'c', '--keys-only']);
-  expect(keys.split('\n').filter(Boolean)).toEqual(['a/k', 'b/k']);
+  expect(keys.split('\n').filter(Boolean)).toEqual(['a/k', 'a/late', 'b/k']);
   expect(b.codes().filter(code => code !== undefined)).toEqual([]);
+});
+
+test.concurrent('a pair that has the destination to itself looks up no lease', async () => {
+  await using own = await EtcdCluster.start({ programs });
+  await using rig = new Rig({ endpoints: own.endpoints });
+  const lookUp = vi.spyOn(rig.client, 'leaseTimeToLive');
+  await rig.start();
+  await rig.write([grant(1n), rig.put('k', 'x', 1n), grant(2n)]);
+  await rig.leases.renew([1n, 2n], new AbortController().signal);
+  await rig.write([rig.delete('k'), revoke(1n), revoke(2n)]);
+  expect(rig.leases.stats.revoked).toBe(2);
+  expect(lookUp).not.toHaveBeenCalled();
 });

@@ -1,3 +1,4 @@
+import type Long from 'long';
 import { expect, test } from 'vitest';
 import { toLong } from '../../src/etcd/int64.ts';
 import { utf8ToByteString as bytes } from '../../src/model/bytes.ts';
@@ -22,6 +23,34 @@ function lagging(readable: string) {
       new pb.LeaseTimeToLiveResponse({ TTL: toLong(9n), grantedTTL: toLong(9n) }),
   };
 }
+
+test('with a filter, only leases that carry a replicated key have to be there with their TTL', async () => {
+  const signal = new AbortController().signal;
+  const cluster = (ids: readonly bigint[], ttl: bigint) => ({
+    range: async () => new pb.RangeResponse(),
+    leases: async () => new pb.LeaseLeasesResponse({ leases: ids.map(id => ({ ID: toLong(id) })) }),
+    leaseTimeToLive: async (id: Long) => {
+      const keys = [Buffer.from(id.isOdd() ? 'a/k' : 'b/k')];
+      return new pb.LeaseTimeToLiveResponse({ TTL: toLong(ttl), grantedTTL: toLong(ttl), keys });
+    },
+  });
+  const { differences } = await lookAtLeases({
+    source: cluster([1n, 2n, 3n, 4n], 60n),
+    sourcePrefix: bytes('b/'),
+    destination: cluster([3n, 4n], 10n),
+    checkpointPrefix: bytes('cp/'),
+    keepsForeign: true,
+    replicates: key => key.startsWith('b/'),
+    share: 1,
+    seed: 0,
+    pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
+    patience: new Patience(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
+  });
+  expect(differences.map(({ kind, subject }) => `${kind} ${subject}`)).toEqual([
+    'lease-missing 2',
+    'lease-ttl 4',
+  ]);
+});
 
 test.each([
   ['/a/', '/a/'],
