@@ -1,5 +1,6 @@
 import { loadLogin, tlsFilesOf } from '../config/load.ts';
 import type { SourceConfig } from '../config/options/source.ts';
+import type { EtcdClientOptions } from '../etcd/connection.ts';
 import { askEachEndpoint } from '../etcd/each-endpoint.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';
 import { toSyncerError } from '../ops/errors.ts';
@@ -23,6 +24,8 @@ export async function openSourceClient(
     tls: await TlsSource.open(tlsFilesOf('source', config), logger, options.onTlsTrouble),
     ...login,
     ...(options.deadlineMs === undefined ? {} : { deadlineMs: options.deadlineMs }),
+    usesHttp2: options.usesHttp2 === true,
+    clusterId: options.clusterId,
     side: 'source',
   });
 }
@@ -46,7 +49,7 @@ export async function isEtcdAnswering(options: {
   }
 }
 
-interface SourceClientOptions {
+interface SourceClientOptions extends Pick<EtcdClientOptions, 'usesHttp2' | 'clusterId'> {
   /** --source-endpoints unless given. */
   readonly endpoints?: readonly string[];
   /** For each call; the client's own unless given. */

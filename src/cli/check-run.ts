@@ -40,7 +40,7 @@ export async function checkSource(about: SourceCheck, common: Common): Promise<C
   if (config.source === 'zookeeper')
     return await checkWithEnsemble(config, { ...common, ...beside });
   const from = await marks?.read();
-  using source = await openSourceClient(config, process.env, common.logger);
+  using source = await openSourceClient(config, process.env, common.logger, { usesHttp2: true });
   const [at, there] = [authenticateAt(source), authenticateAt(common.destination)];
   const run = new Check({
     ...common,

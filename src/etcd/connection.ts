@@ -1,9 +1,10 @@
 import { type Client, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import type Long from 'long';
-import { SyncerError } from '../ops/errors.ts';
+import { errorText, SyncerError } from '../ops/errors.ts';
 import type { TlsSource } from '../ops/tls.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
-import { Endpoints, urlOf } from './endpoints.ts';
+import { clusterIdOf, clusterMismatch, notEtcd } from './cluster-identity.ts';
+import { Endpoints, MAX_RECEIVE_BYTES, urlOf } from './endpoints.ts';
 import {
   type ClientSide,
   fromGrpcError,
@@ -13,12 +14,14 @@ import {
   sideCode,
 } from './grpc-errors.ts';
 import { Http2Calls } from './http2-calls.ts';
+import type { GrpcCall, GrpcListener } from './http2-connection.ts';
 import { toId } from './int64.ts';
 import { type Answered, asBuffer, CallsAhead } from './opened-call.ts';
 import { isRead, type WriteGate } from './write-gate.ts';
 
 const DEADLINE_MS = 5_000;
 const TXN = 'KV/Txn';
+const RANGE = 'KV/Range';
 
 export interface EtcdClientOptions {
   readonly endpoints: readonly string[];
@@ -37,8 +40,10 @@ export interface EtcdClientOptions {
    * connection in use.
    */
   readonly opensAhead?: boolean;
-  /** Calls go by HTTP/2 alone: see `many`. */
-  readonly isMany?: boolean;
+  /** Sends unary calls through Http2Calls instead of grpc-js. */
+  readonly usesHttp2?: boolean;
+  /** The source's cluster ID. A response from any other cluster fails with SOURCE_CLUSTER_MISMATCH. */
+  readonly clusterId?: bigint | undefined;
   /** Asked right before a request that changes something goes out; all may go when there is none. */
   readonly gate?: WriteGate | undefined;
 }
@@ -50,6 +55,13 @@ interface Codec<T> {
 export interface Decoder<T> {
   decode(bytes: Uint8Array): T;
 }
+
+export interface StreamListener {
+  readonly onMessage: (message: Uint8Array) => void;
+  /** Called once; undefined = the server ended the stream without an error. */
+  readonly onEnd: (error: SyncerError | undefined) => void;
+}
+
 /**
  * How calls get to etcd: over one of several endpoints, the next one when it fails, with a token that is renewed, and no longer
  * than they may take. It does not repeat requests; what is safe to repeat is known to its callers only.
@@ -64,14 +76,14 @@ export class EtcdConnection {
     { path: pathOf(TXN), decode: bytes => pb.TxnResponse.decode(bytes) },
     metadataOf,
   );
-  readonly #http2: Http2Calls | undefined;
+  readonly #http2: Http2Calls;
   #isClosed = false;
   #answeredBy: Long | undefined;
 
   constructor(options: EtcdClientOptions) {
     this.#options = options;
     this.#endpoints = new Endpoints(options.endpoints, options.tls);
-    if (options.isMany === true) this.#http2 = new Http2Calls(options.tls);
+    this.#http2 = new Http2Calls(options.tls);
     options.tls?.onChange(() => this.#disconnect());
   }
 
@@ -123,7 +135,7 @@ export class EtcdConnection {
    * @param signal cancels the call
    */
   txn(request: Uint8Array, patience = 1, signal?: AbortSignal): Promise<pb.TxnResponse> {
-    if (this.#http2 !== undefined) return this.call(TXN, request, pb.TxnResponse);
+    if (this.#options.usesHttp2 === true) return this.call(TXN, request, pb.TxnResponse);
     return this.#authenticated(token =>
       this.#answer(TXN, answered => {
         const deadlineMs = patience * this.#pass(TXN);
@@ -147,7 +159,7 @@ export class EtcdConnection {
    * too old: the next call or stream gets a new one.
    */
   dropTokenAfter(error: ServiceError): boolean {
-    const refusal = fromGrpcError(error, 'Lease/LeaseKeepAlive', this.endpoint, this.#side);
+    const refusal = fromGrpcError(error, 'Lease/LeaseKeepAlive', this.endpoint, this.side);
     if (!this.#needsNewToken(refusal, this.#token ?? '')) return false;
     this.#token = undefined;
     return true;
@@ -178,9 +190,46 @@ export class EtcdConnection {
     return { client: this.#endpoints.client, metadata };
   }
 
-  /** Asks the endpoint in use. */
-  protected call<T>(method: string, request: Uint8Array, decoder: Decoder<T>): Promise<T> {
-    return this.#authenticated(token => this.#once(method, request, decoder, token));
+  /** Opens a stream through Http2Calls. A message from another cluster never reaches the listener. */
+  protected async openStream(
+    method: string,
+    maxBytes: number,
+    listener: StreamListener,
+  ): Promise<GrpcCall> {
+    const headers = headersOf(await this.#currentToken());
+    this.#pass(method);
+    const { endpoint } = this;
+    let refusal: SyncerError | undefined;
+    const checked: GrpcListener = {
+      onMessage: message => {
+        refusal ??= this.#checkCluster(message, method, endpoint);
+        if (refusal === undefined) listener.onMessage(message);
+        else call.cancel(status.CANCELLED, refusal.message);
+      },
+      onEnd: error => {
+        if (error !== null && !this.dropTokenAfter(error) && isConnectionTrouble(error)) {
+          this.failOver(endpoint);
+        }
+        const failure = error && fromGrpcError(error, method, endpoint, this.side);
+        listener.onEnd(refusal ?? failure ?? undefined);
+      },
+    };
+    const call = this.#http2.open(endpoint, { path: pathOf(method), headers, maxBytes }, checked);
+    return call;
+  }
+
+  /**
+   * Asks the endpoint in use.
+   *
+   * @param maxBytes the limit for a response that may be large. Such a call always goes through Http2Calls
+   */
+  protected call<T>(
+    method: string,
+    request: Uint8Array,
+    decoder: Decoder<T>,
+    maxBytes?: number,
+  ): Promise<T> {
+    return this.#authenticated(token => this.#once(method, request, decoder, token, maxBytes));
   }
 
   /**
@@ -216,36 +265,56 @@ export class EtcdConnection {
     );
   }
 
-  #once<T>(method: string, request: Uint8Array, decoder: Decoder<T>, token: string): Promise<T> {
-    return this.#answer(method, answered => {
-      const deadlineMs = this.#pass(method);
-      if (this.#http2 !== undefined) {
-        const headers = headersOf(token);
-        const call = {
-          endpoint: this.endpoint,
-          path: pathOf(method),
-          headers,
-          request,
-          deadlineMs,
+  async #once<T>(
+    method: string,
+    message: Uint8Array,
+    decoder: Decoder<T>,
+    token: string,
+    maxBytes?: number,
+  ): Promise<T> {
+    const { endpoint } = this;
+    const path = pathOf(method);
+    const response = await this.#answer<Buffer>(method, answered => {
+      const timeoutMs = this.#pass(method);
+      if (this.#options.usesHttp2 === true || maxBytes !== undefined) {
+        const limits = {
+          maxBytes: maxBytes ?? MAX_RECEIVE_BYTES,
+          timeoutMs,
+          isRead: isRead(method),
         };
-        this.#http2.send(call, (error, bytes) =>
-          error === null && bytes !== undefined
-            ? answered(null, decoder.decode(bytes))
-            : answered(error),
-        );
+        const request = { path, headers: headersOf(token), message, ...limits };
+        this.#http2.send(endpoint, request, answered);
         return;
       }
-      const deadline = Date.now() + deadlineMs;
       this.#endpoints.client.makeUnaryRequest(
-        pathOf(method),
+        path,
         asBuffer,
-        (bytes: Buffer) => decoder.decode(bytes),
-        request,
+        (bytes: Buffer) => bytes,
+        message,
         metadataOf(token),
-        { deadline },
+        { deadline: Date.now() + timeoutMs },
         answered,
       );
     });
+    try {
+      const refusal = this.#checkCluster(response, method, endpoint);
+      if (refusal !== undefined) throw refusal;
+      return decoder.decode(response);
+    } catch (error) {
+      if (error instanceof SyncerError) throw error;
+      const text = `${endpoint} ${method}: malformed response: ${errorText(error)}`;
+      throw new SyncerError(sideCode('DEST_UNREACHABLE', this.side), text, {}, { cause: error });
+    }
+  }
+
+  /** Returns the error for a response that does not come from the source. */
+  #checkCluster(response: Uint8Array, method: string, endpoint: string): SyncerError | undefined {
+    if (this.side !== 'source') return undefined;
+    const found = clusterIdOf(response);
+    // `etcd grpc-proxy` leaves the ID out of the responses that it builds itself, but never out of a Range response.
+    if (found === 0n) return method === RANGE ? notEtcd(endpoint) : undefined;
+    const { clusterId = found } = this.#options;
+    return found === clusterId ? undefined : clusterMismatch(endpoint, found, clusterId);
   }
 
   #openAhead(token: string): void {
@@ -263,7 +332,7 @@ export class EtcdConnection {
           return;
         }
         if (error === null) {
-          const code = sideCode('DEST_REFUSED', this.#side);
+          const code = sideCode('DEST_REFUSED', this.side);
           reject(new SyncerError(code, `${endpoint} ${method}: empty answer`));
           return;
         }
@@ -276,7 +345,7 @@ export class EtcdConnection {
   /** Checks that a request may go out, and returns its deadline in milliseconds. Errors: those of the gate. */
   #pass(method: string): number {
     if (this.#isClosed) {
-      throw new SyncerError(sideCode('DEST_UNREACHABLE', this.#side), 'the client is closed');
+      throw new SyncerError(sideCode('DEST_UNREACHABLE', this.side), 'the client is closed');
     }
     const { gate, deadlineMs = DEADLINE_MS } = this.#options;
     if (gate === undefined || isRead(method)) return deadlineMs;
@@ -285,13 +354,13 @@ export class EtcdConnection {
     return method === TXN ? deadlineMs : Math.min(deadlineMs, gate.remainingMs);
   }
 
-  get #side(): ClientSide {
+  protected get side(): ClientSide {
     return this.#options.side ?? 'destination';
   }
 
   /** Converts a failure to a SyncerError; when TLS kept the connection from coming about, to one that explains that. */
   async #explained(error: ServiceError, method: string, endpoint: string): Promise<SyncerError> {
-    const failure = fromGrpcError(error, method, endpoint, this.#side);
+    const failure = fromGrpcError(error, method, endpoint, this.side);
     const { tls } = this.#options;
     // An error from etcd itself proves that there was a connection.
     const hasAnswered = error.details.startsWith('etcdserver');
@@ -337,7 +406,7 @@ export class EtcdConnection {
 
   #disconnect(): void {
     this.#txns.drop();
-    this.#http2?.close();
+    this.#http2.close();
     this.#endpoints.disconnect();
   }
 }

@@ -12,8 +12,8 @@ const KEEPALIVE_TIMEOUT_MS = 3_000;
 const ANY_ADDRESS = JSON.stringify({
   loadBalancingConfig: [{ pick_first: { shuffleAddressList: true } }],
 });
-/** Largest answer; what is longer is given up before it takes memory. */
-const MAX_RECEIVE_BYTES = 128 * 1024 * 1024;
+/** The largest response; a longer one is refused before it takes memory. */
+export const MAX_RECEIVE_BYTES = 128 * 1024 * 1024;
 /**
  * Bytes that a member may send us before it has to wait a round trip. HTTP/2's own 64 KB would bound a snapshot, a watch or
  * pages of keys to 2 MB/s at 30 ms; far more would keep the answers to pings waiting on a slow link.
@@ -63,7 +63,7 @@ export class Endpoints {
   }
 
   /**
-   * Closes the connection to the endpoint in use, with its calls under way: several members may be behind one name,
+   * Closes the connection to the endpoint in use, once its calls have ended: several members may be behind one name,
    * such as a Service of Kubernetes, and a new connection may reach another. A connection that is not ready yet may
    * only need longer than a call's deadline: it gets CONNECT_MS.
    */

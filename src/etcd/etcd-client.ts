@@ -4,9 +4,12 @@ import { type ByteString, EMPTY_BYTES, fromByteString, toByteString } from '../m
 import { SyncerError } from '../ops/errors.ts';
 import { Reader } from '../wire/cursor.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
-import { type Decoder, EtcdConnection, encode } from './connection.ts';
+import { notEtcd } from './cluster-identity.ts';
+import { type Decoder, EtcdConnection, encode, type StreamListener } from './connection.ts';
+import { MAX_RECEIVE_BYTES } from './endpoints.ts';
 import { isEtcdError } from './grpc-errors.ts';
-import { toLong } from './int64.ts';
+import type { GrpcCall } from './http2-connection.ts';
+import { toId, toLong } from './int64.ts';
 import { asBuffer } from './opened-call.ts';
 
 /*
@@ -15,6 +18,12 @@ import { asBuffer } from './opened-call.ts';
  */
 
 const AS_BYTES: Decoder<Uint8Array> = { decode: bytes => bytes };
+
+/** A stream with a single watch. */
+export interface WatchStream
+  extends Pick<GrpcCall, 'pause' | 'resume' | 'cancel' | 'receivedBytes'> {
+  requestProgress(): void;
+}
 
 /**
  * A client for etcd's v3 API.
@@ -36,7 +45,7 @@ export class EtcdClient extends EtcdConnection {
    * Closed with this one.
    */
   get many(): EtcdClient {
-    this.#many ??= new EtcdClient(this.optionsWith({ isMany: true }));
+    this.#many ??= new EtcdClient(this.optionsWith({ usesHttp2: true }));
     return this.#many;
   }
 
@@ -54,13 +63,15 @@ export class EtcdClient extends EtcdConnection {
     return this.txn(encode(pb.TxnRequest, request));
   }
 
+  /** A request with a limit asks for a page, which may be large: its timeout is extended while data arrives. */
   range(request: pb.RangeRequest.$Properties): Promise<pb.RangeResponse> {
-    return this.call('KV/Range', encode(pb.RangeRequest, request), pb.RangeResponse);
+    const maxBytes = request.limit == null ? undefined : MAX_RECEIVE_BYTES;
+    return this.call('KV/Range', encode(pb.RangeRequest, request), pb.RangeResponse, maxBytes);
   }
 
   /** A RangeResponse as undecoded bytes, for callers that read all keys. */
-  rangeBytes(request: pb.RangeRequest.$Properties): Promise<Uint8Array> {
-    return this.call('KV/Range', encode(pb.RangeRequest, request), AS_BYTES);
+  rangeBytes(request: pb.RangeRequest.$Properties, maxBytes?: number): Promise<Uint8Array> {
+    return this.call('KV/Range', encode(pb.RangeRequest, request), AS_BYTES, maxBytes);
   }
 
   deleteRange(request: pb.DeleteRangeRequest.$Properties): Promise<pb.DeleteRangeResponse> {
@@ -116,38 +127,40 @@ export class EtcdClient extends EtcdConnection {
   }
 
   /** Watches the keys of a range. The caller handles `data`, `error` and `end`, and cancels the stream. */
-  watch(
+  async watch(
     range: pb.WatchCreateRequest.$Properties,
   ): Promise<ClientDuplexStream<pb.WatchRequest.$Properties, pb.WatchResponse>> {
-    return this.#watchWith(pb.WatchResponse, range);
-  }
-
-  /** Watches, and gives each WatchResponse as undecoded bytes, for callers that store the events. */
-  watchBytes(
-    range: pb.WatchCreateRequest.$Properties,
-  ): Promise<ClientDuplexStream<pb.WatchRequest.$Properties, Uint8Array>> {
-    return this.#watchWith(AS_BYTES, range);
-  }
-
-  async #watchWith<T>(
-    decoder: Decoder<T>,
-    range: pb.WatchCreateRequest.$Properties,
-  ): Promise<ClientDuplexStream<pb.WatchRequest.$Properties, T>> {
     const { client, metadata } = await this.forStream();
     const stream = client.makeBidiStreamRequest(
       '/etcdserverpb.Watch/Watch',
       (request: pb.WatchRequest.$Properties) => Buffer.from(encode(pb.WatchRequest, request)),
-      (bytes: Buffer) => decoder.decode(bytes),
+      (bytes: Buffer) => pb.WatchResponse.decode(bytes),
       metadata,
     );
     stream.write({ create_request: range });
     return stream;
   }
 
+  /** Watches a range, and passes each WatchResponse of up to `maxBytes` on undecoded, for callers that store the events. */
+  async watchBytes(
+    range: pb.WatchCreateRequest.$Properties,
+    maxBytes: number,
+    listener: StreamListener,
+  ): Promise<WatchStream> {
+    const call = await this.openStream('Watch/Watch', maxBytes, listener);
+    call.write(encode(pb.WatchRequest, { create_request: range }));
+    return Object.assign(call, {
+      requestProgress: () => call.write(encode(pb.WatchRequest, { progress_request: {} })),
+    });
+  }
+
   /** Confirmed by the leader from 3.5 on; a 3.4 member answers with what it knows. */
-  memberList(): Promise<pb.MemberListResponse> {
+  async memberList(): Promise<pb.MemberListResponse> {
     const request = encode(pb.MemberListRequest, { linearizable: true });
-    return this.call('Cluster/MemberList', request, pb.MemberListResponse);
+    const response = await this.call('Cluster/MemberList', request, pb.MemberListResponse);
+    const isKine = response.members?.some(({ ID, name }) => name === 'kine' && toId(ID) === 0n);
+    if (isKine === true && this.side === 'source') throw notEtcd(this.endpoint);
+    return response;
   }
 
   memberAddLearner(peerUrls: readonly string[]): Promise<pb.MemberAddResponse> {

@@ -78,6 +78,11 @@ export function isLate(error: unknown): boolean {
   return error instanceof SyncerError && error.details.status === status.DEADLINE_EXCEEDED;
 }
 
+/** Returns true when a response was refused for exceeding our own size limit. */
+export function isResponseTooLarge(error: unknown): boolean {
+  return isEtcdError(error, 'Received message larger than max');
+}
+
 /** A learner's refusal. From 3.6 on it comes with the status of a request that can't be repeated. */
 const LEARNER = 'rpc not supported for learner';
 /**

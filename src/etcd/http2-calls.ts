@@ -1,131 +1,124 @@
-import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
 import type { TlsSource } from '../ops/tls.ts';
-import { checkServerIdentity } from '../ops/tls-names.ts';
-import { urlOf, WINDOW_BYTES } from './endpoints.ts';
+import { isConnectionTrouble } from './grpc-errors.ts';
+import {
+  type GrpcCall,
+  type GrpcListener,
+  type GrpcRequest,
+  Http2Connection,
+} from './http2-connection.ts';
 import type { Answered } from './opened-call.ts';
 
-/** Compressed-flag and length, in front of a gRPC message. */
-const PREFIX_BYTES = 5;
-/** Node.js closes streams when a session takes more, and very many may wait for their answers. */
-const SESSION_MB = 256;
+/** Servers and proxies limit the streams of a connection (nginx to 128), and unary calls need their share. */
+const STREAMS_PER_CONNECTION = 32;
+/** How often a read's timeout is extended while only other calls receive data: its response may be queued behind theirs. */
+const MAX_EXTENSIONS = 12;
 
-interface Http2Call {
-  readonly endpoint: string;
-  /** The method's path, such as `/etcdserverpb.KV/Txn`. */
-  readonly path: string;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly request: Uint8Array;
-  readonly deadlineMs: number;
+interface UnaryRequest extends GrpcRequest {
+  readonly message: Uint8Array;
+  readonly timeoutMs: number;
+  /** True = the timeout is extended while data keeps arriving. Only for reads: a write must not outlive its deadline. */
+  readonly isRead: boolean;
+}
+
+interface Pooled {
+  readonly connection: Http2Connection;
+  readonly streams: Set<GrpcCall>;
 }
 
 /**
- * Unary gRPC calls by Node's HTTP/2 alone, which take a fifth of the CPU that gRPC's library does: for requests that come by
- * the ten thousand. All go over one connection, to the endpoint that was named last.
+ * gRPC calls on Node's own HTTP/2 client. They take a fifth of the CPU of grpc-js, and show the progress of a partly
+ * received message, so a slow link can be told from a silent one. Unary calls and the first streams share one connection,
+ * and therefore one member, even behind a TCP load balancer.
  */
 export class Http2Calls {
   readonly #tls: TlsSource | undefined;
-  #session: { readonly endpoint: string; readonly http2: ClientHttp2Session } | undefined;
+  #endpoint = '';
+  #pool: Pooled[] = [];
 
   constructor(tls: TlsSource | undefined) {
     this.#tls = tls;
   }
 
-  /** Sends a call, and gives `answered` the answer's bytes, or an error like those of gRPC's library. */
-  send(
-    { endpoint, path, headers, request, deadlineMs }: Http2Call,
-    answered: Answered<Buffer>,
-  ): void {
-    const http2 = this.#sessionTo(endpoint);
-    const stream = http2.request({
-      ':method': 'POST',
-      ':path': path,
-      'content-type': 'application/grpc',
-      te: 'trailers',
-      ...headers,
+  /** Makes a unary call. */
+  send(endpoint: string, request: UnaryRequest, answered: Answered<Buffer>): void {
+    const { connection } = this.#poolFor(endpoint)[0] ?? this.#connect();
+    const { timeoutMs, isRead } = request;
+    let response: Buffer | undefined;
+    const call = connection.call(request, {
+      onMessage: message => {
+        response = message;
+      },
+      onEnd: error => {
+        clearTimeout(timer);
+        this.#reconnectAfter(error, connection);
+        answered(error, response);
+      },
     });
-    const chunks: Buffer[] = [];
-    let [status, message]: (string | undefined)[] = [];
-    let failure: Error | undefined;
-    const note = (fields: Readonly<Record<string, unknown>>): void => {
-      if (fields['grpc-status'] !== undefined) status = String(fields['grpc-status']);
-      if (fields['grpc-message'] !== undefined) message = String(fields['grpc-message']);
-    };
-    const deadline = setTimeout(() => {
-      failure = new Error(`no answer for ${deadlineMs} ms`);
-      status = String(grpcStatus.DEADLINE_EXCEEDED);
-      stream.close(constants.NGHTTP2_CANCEL);
-    }, deadlineMs);
-    stream.on('response', note);
-    stream.on('trailers', note);
-    stream.on('data', (chunk: Buffer) => chunks.push(chunk));
-    stream.on('error', error => {
-      failure ??= error;
-    });
-    stream.once('close', () => {
-      clearTimeout(deadline);
-      const code = Number(status ?? grpcStatus.UNAVAILABLE);
-      if (code === grpcStatus.OK && failure === undefined) {
-        answered(null, Buffer.concat(chunks).subarray(PREFIX_BYTES));
+    let [ownBytes, chunks, extensions] = [0, connection.receivedChunks, 0];
+    const timer = setTimeout(() => {
+      const isArriving = call.receivedBytes > ownBytes;
+      const isQueued = connection.receivedChunks > chunks && extensions < MAX_EXTENSIONS;
+      [ownBytes, chunks] = [call.receivedBytes, connection.receivedChunks];
+      if (isRead && (isArriving || isQueued)) {
+        if (!isArriving) extensions += 1;
+        timer.refresh();
         return;
       }
-      // A connection on which nothing comes any more is not used again.
-      if (code === grpcStatus.DEADLINE_EXCEEDED) this.#drop(http2);
-      answered(errorOf(code, message, failure));
+      call.cancel(grpcStatus.DEADLINE_EXCEEDED, `no response for ${timeoutMs} ms`);
+      connection.destroy();
+    }, timeoutMs);
+    call.send(request.message);
+  }
+
+  /** Opens a bidirectional stream. It has no timeout: the caller knows when a message is due. */
+  open(endpoint: string, request: GrpcRequest, listener: GrpcListener): GrpcCall {
+    const { connection, streams } =
+      this.#poolFor(endpoint).find(({ streams }) => streams.size < STREAMS_PER_CONNECTION) ??
+      this.#connect();
+    const call = connection.call(request, {
+      onMessage: listener.onMessage,
+      onEnd: error => {
+        streams.delete(call);
+        this.#reconnectAfter(error, connection);
+        listener.onEnd(error);
+      },
     });
-    stream.end(framed(request));
+    streams.add(call);
+    return call;
   }
 
   close(): void {
-    if (this.#session !== undefined) this.#drop(this.#session.http2);
+    for (const { connection } of this.#pool.splice(0)) connection.destroy();
   }
 
-  #sessionTo(endpoint: string): ClientHttp2Session {
-    const found = this.#session;
-    if (found?.endpoint === endpoint && !found.http2.closed && !found.http2.destroyed)
-      return found.http2;
-    this.close();
-    const http2 = connect(urlOf(endpoint), {
-      checkServerIdentity,
-      ...this.#tls?.material,
-      maxSessionMemory: SESSION_MB,
-      settings: { initialWindowSize: WINDOW_BYTES },
-    });
-    // The setting is for each stream; the connection has a window of its own.
-    http2.once('connect', () => {
-      if (!http2.destroyed) http2.setLocalWindowSize(WINDOW_BYTES);
-    });
-    // A session's error also reaches each of its calls, which reports it.
-    http2.on('error', () => undefined);
-    this.#session = { endpoint, http2 };
-    return http2;
+  /** Several members may be behind one address, so a new connection may reach a healthy one. */
+  #reconnectAfter(error: ServiceError | null, used: Http2Connection): void {
+    if (error === null || !isConnectionTrouble(error)) return;
+    if (this.#pool.some(({ connection }) => connection === used)) this.#reconnect();
   }
 
-  #drop(http2: ClientHttp2Session): void {
-    http2.destroy();
-    if (this.#session?.http2 === http2) this.#session = undefined;
+  /** Ends the streams, and lets the unary calls in flight finish. */
+  #reconnect(): void {
+    for (const { connection, streams } of this.#pool.splice(0)) {
+      for (const call of streams) call.cancel(grpcStatus.CANCELLED, 'the connection was replaced');
+      connection.retire();
+    }
   }
-}
 
-function framed(request: Uint8Array): Buffer {
-  const frame = Buffer.allocUnsafe(PREFIX_BYTES + request.length);
-  frame.writeUInt8(0);
-  frame.writeUInt32BE(request.length, 1);
-  frame.set(request, PREFIX_BYTES);
-  return frame;
-}
+  #poolFor(endpoint: string): readonly Pooled[] {
+    if (endpoint !== this.#endpoint) this.#reconnect();
+    this.#endpoint = endpoint;
+    if (this.#pool.some(({ connection }) => !connection.isUsable)) {
+      this.#pool = this.#pool.filter(({ connection }) => connection.isUsable);
+    }
+    return this.#pool;
+  }
 
-function errorOf(code: number, text: string | undefined, failure: Error | undefined): ServiceError {
-  const details =
-    text === undefined ? (failure?.message ?? 'the connection was closed') : decoded(text);
-  return Object.assign(new Error(details), { code, details }) as unknown as ServiceError;
-}
-
-/** The text of a `grpc-message`, in which bytes are percent-encoded. */
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
+  #connect(): Pooled {
+    const connection = new Http2Connection(this.#endpoint, this.#tls);
+    const pooled = { connection, streams: new Set<GrpcCall>() };
+    this.#pool.push(pooled);
+    return pooled;
   }
 }

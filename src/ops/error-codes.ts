@@ -47,6 +47,11 @@ export function isOfSource(code: ErrorCode): boolean {
   return ['source', 'seat'].includes(ERROR_CODES[code].about);
 }
 
+/** True when a request to the source can fail with this code because of the source or the way to it, TLS included. */
+export function isSourceFailure(code: ErrorCode): boolean {
+  return isOfSource(code) || ERROR_CODES[code].about === 'connection';
+}
+
 function about<Codes extends ErrorsOfSubject>(
   subject: ErrorSubject,
   codes: Codes,

@@ -28,7 +28,7 @@ export async function compareAll(
   if (config.sourceEndpoints.length === 0) {
     throw new SyncerError('CONFIG_INVALID', '--check needs --source-endpoints');
   }
-  using source = await openSourceClient(config, environment, logger);
+  using source = await openSourceClient(config, environment, logger, { usesHttp2: true });
   using destination = await openDestinationClient(config, environment, logger);
   const { total, unsettled, first, keys, seconds } = await new Check({
     ...checkOptionsOf(config),

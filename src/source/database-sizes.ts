@@ -74,6 +74,16 @@ export class DatabaseSizes {
     return members.flatMap(({ id }) => sizes.find(size => size?.memberId === id) ?? []);
   }
 
+  /** A member's revision and commit index from its /metrics; undefined = that endpoint does not serve them. */
+  async raftPosition(
+    endpoint: string,
+  ): Promise<{ readonly revision: number; readonly index: number } | undefined> {
+    const text = await this.#metricsText(urlOf(endpoint)).catch(() => '');
+    const revision = metric(text, 'etcd_debugging_mvcc_current_revision');
+    const index = metric(text, 'etcd_server_proposals_committed_total');
+    return revision && index ? { revision, index } : undefined;
+  }
+
   close(): void {
     for (const client of this.#clients.values()) client.close();
     this.#tls.close();
@@ -84,7 +94,7 @@ export class DatabaseSizes {
     if (told?.quotaBytes !== undefined) return told;
     const known = this.#quotas.get(url);
     if (told !== undefined && known !== undefined) return { ...told, quotaBytes: known };
-    const measured = await this.#metrics(url).catch(() => undefined);
+    const measured = parseMetrics(await this.#metricsText(url).catch(() => ''));
     if (measured?.quotaBytes !== undefined) this.#quotas.set(url, measured.quotaBytes);
     return told === undefined ? measured : { ...told, quotaBytes: measured?.quotaBytes };
   }
@@ -102,7 +112,7 @@ export class DatabaseSizes {
     };
   }
 
-  async #metrics(url: string): Promise<DatabaseSize | undefined> {
+  async #metricsText(url: string): Promise<string> {
     const options = { path: '/metrics', tls: this.#tls, timeoutMs: DEADLINE_MS };
     const response = await openStream(url, options);
     let text = '';
@@ -110,7 +120,7 @@ export class DatabaseSizes {
       text += String(chunk);
       if (text.length > MAX_METRICS_BYTES) throw new Error(`${url}/metrics does not end`);
     }
-    return parseMetrics(text);
+    return text;
   }
 
   #client(url: string): EtcdClient {

@@ -66,7 +66,7 @@ export class ScheduledCheck {
     const { config, environment, logger } = options;
     if (config.checkInterval === 0) return undefined;
     // Checks have their own clients: a slow read must not make the writer fail over to another endpoint.
-    const source = await openSourceClient(config, environment, logger);
+    const source = await openSourceClient(config, environment, logger, { usesHttp2: true });
     try {
       const destination = await openDestinationClient(config, environment, logger);
       return new ScheduledCheck({

@@ -1,6 +1,7 @@
 import { keyPages } from '../destination/key-pages.ts';
 import type { KeyPage } from '../destination/planner/page-cursor.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
+import { isGrpcProxy, PROXY_PAGE_BYTES } from '../etcd/grpc-proxy.ts';
 import { toId, toLong } from '../etcd/int64.ts';
 import type { ByteString } from '../model/bytes.ts';
 import { compareVersions } from '../model/versions.ts';
@@ -11,12 +12,6 @@ import type { Patience } from './patience.ts';
 
 /** From this version on, a member answers a keys-only read from its index, which has no leases. */
 const KEYS_WITHOUT_LEASES = '3.7.0';
-
-/**
- * `etcd grpc-proxy` keeps the last 2,048 answers however large they are, and none of them is asked for again: pages of the
- * usual size would fill 2 GiB of its memory.
- */
-const PROXY_PAGE_BYTES = 64 * 1024;
 
 export interface PagesOptions {
   readonly client: Pick<EtcdClient, 'range' | 'status' | 'memberList'>;
@@ -46,7 +41,7 @@ export async function* pagesAt(options: PagesOptions): AsyncGenerator<KeyPage> {
     prefixes,
     after,
     keysOnly,
-    pageBytes: (await isProxied(client)) ? PROXY_PAGE_BYTES : undefined,
+    pageBytes: (await isGrpcProxy(client)) ? PROXY_PAGE_BYTES : undefined,
     nameOf: map,
     range: request => {
       const limit = toLong(BigInt(Math.min(request.limit, pace.pageKeys)));
@@ -90,18 +85,6 @@ async function olderMember(client: PagesOptions['client']): Promise<bigint | und
   } catch (error) {
     // Some releases tell their version to the role root alone.
     if (error instanceof SyncerError) return undefined;
-    throw error;
-  }
-}
-
-/** Returns true when `etcd grpc-proxy` answers: it lists itself as the only member, without an ID. */
-async function isProxied(client: PagesOptions['client']): Promise<boolean> {
-  try {
-    const { members } = await client.memberList();
-    return members?.some(({ ID }) => toId(ID) === 0n) === true;
-  } catch (error) {
-    // The pages themselves are asked for with more patience.
-    if (error instanceof SyncerError) return false;
     throw error;
   }
 }

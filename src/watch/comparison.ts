@@ -1,5 +1,6 @@
 import type { FormerState } from '../data/former-state.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
+import { PROXY_PAGE_BYTES } from '../etcd/grpc-proxy.ts';
 import type { ByteString } from '../model/bytes.ts';
 import type { AuthState } from '../model/changes.ts';
 import type { KeyRange } from '../model/ranges.ts';
@@ -13,10 +14,12 @@ import type { LeaseBook } from './lease-book.ts';
 import { type MadePicture, makePicture } from './picture.ts';
 import type { Questions } from './questions.ts';
 import { RangeReader } from './range-reader.ts';
+import { type SourceHistory, unprovenGap } from './source-history.ts';
 import type { StepLog } from './step-log.ts';
 
 /** Pause between two looks at something that a comparison waits for. */
 const LOOK_MS = 500;
+const VERIFY = "verify the source's history";
 
 export interface ComparisonOptions {
   readonly client: EtcdClient;
@@ -31,6 +34,9 @@ export interface ComparisonOptions {
   readonly logger: Logger;
   readonly leases: LeaseBook;
   readonly questions: Questions;
+  readonly history: SourceHistory;
+  /** The last revision before the gap. */
+  readonly gapAfter: number;
   /** The revision that the destination has reached; 0 = none is known. */
   readonly reached: () => number;
   /** Called when the source is idle at this revision and the state differs: only a later revision can mend that. */
@@ -45,6 +51,8 @@ export class Comparison {
   readonly #startedMs = performance.now();
   #done = 0;
   #total = 0;
+  /** False when the gap cannot be told from a restore: no key may be deleted then. */
+  #isContinuous = true;
 
   private constructor(options: ComparisonOptions, signal: AbortSignal) {
     this.#options = options;
@@ -115,9 +123,14 @@ export class Comparison {
   }
 
   async #begin(): Promise<void> {
-    const { log } = this.#options;
+    const { log, history, gapAfter } = this.#options;
     const isBlank = this.#isBlank;
     await this.#ask(this.#reader);
+    // Checked after the revision is chosen, and before the log moves: the source may have been restored during the wait.
+    await this.#retry(VERIFY, async () => {
+      if (isBlank) await history.verifyFirstCopy(this.#signal);
+      else this.#isContinuous = await history.continuesFrom(gapAfter);
+    });
     // Events up to that revision may be missing in the log. Nothing is passed on until all keys were read.
     if (isBlank) await log.reset(this.#reader.first);
     else log.append([], this.#reader.first);
@@ -132,9 +145,25 @@ export class Comparison {
 
   /** @param kept resolves when the log has all events up to a revision. Errors: those of makePicture */
   async run(kept: (revision: number) => Promise<void>): Promise<MadePicture> {
-    const { state } = this.#options;
+    const { state, history, questions, gapAfter } = this.#options;
+    let survivors = 0;
+    const countSurvivor = (key: ByteString): void => {
+      if (state.confirmedReader.getKeyHead(key) !== undefined) survivors += 1;
+    };
+    // Deletions can be counted only against a state that no longer moves.
+    while (!this.#isContinuous && state.confirmed.index < gapAfter) {
+      await pause(LOOK_MS, this.#signal);
+    }
     return await makePicture({
       ...this.#options,
+      pageBytes: questions.isProxy ? PROXY_PAGE_BYTES : undefined,
+      onKey: this.#isContinuous ? undefined : countSurvivor,
+      verify: async () => {
+        await this.#retry(VERIFY, () => history.verify());
+        const deleted = state.keyCount - survivors;
+        if (this.#isContinuous || deleted <= 0) return;
+        throw unprovenGap(gapAfter, `continuing would delete ${deleted} of the keys`);
+      },
       reader: this.#reader,
       held: this.#isBlank ? undefined : state.confirmedReader,
       kept,

@@ -6,7 +6,7 @@ import { SyncerError } from '../ops/errors.ts';
 import { inParallel } from '../ops/in-parallel.ts';
 import type { PictureWriter } from '../snapshot/picture-file.ts';
 import { encodeKeyValue } from '../wire/backend-encode.ts';
-import { fieldsOf, type KeyWalkOptions, keyWalk } from './key-walk.ts';
+import { fieldsOf, type KeyWalkOptions, keyOf, keyWalk } from './key-walk.ts';
 
 /** Most reads of single values that run at the same time. */
 const FETCHES = 32;
@@ -14,11 +14,13 @@ const FETCHES = 32;
 const CHANGED_SHARE = 8;
 const LEAST_SEEN = 2_000;
 
-export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry'> {
+export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry' | 'pageBytes'> {
   readonly ranges: readonly KeyRange[];
   readonly picture: Pick<PictureWriter, 'add'>;
   /** The keys that we hold, of whatever revision: only those that differ are fetched. undefined = we hold none. */
   readonly held: Pick<StateReader, 'getKeyHead' | 'getKey'> | undefined;
+  /** Called with every key that the source has. */
+  readonly onKey?: ((key: ByteString) => void) | undefined;
   /** Called with the number of keys copied, and their total. */
   readonly onProgress: (keys: number, total: number) => void;
   readonly signal: AbortSignal;
@@ -58,10 +60,14 @@ class KeyCopy implements Copied {
   }
 
   async run(range: KeyRange): Promise<void> {
-    const { reader, retry, onProgress, signal } = this.#options;
+    const { onKey, onProgress, signal } = this.#options;
     const keysOnly = (): boolean => this.#wantsKeysOnly;
     const before = this.#seen;
-    for await (const { rows, count, isKeysOnly } of keyWalk(range, { reader, retry, keysOnly })) {
+    for await (const { rows, count, isKeysOnly } of keyWalk(range, {
+      ...this.#options,
+      keysOnly,
+    })) {
+      if (onKey !== undefined) for (const row of rows) onKey(keyOf(row));
       // The first page is asked for without an end: its count is of the whole range.
       if (this.#seen === before) this.#total += count;
       if (isKeysOnly) await this.#addChanged(rows);

@@ -13,6 +13,7 @@ import { type Landmark, landmarkAt } from './landmark.ts';
 import type { LeaseBook } from './lease-book.ts';
 import type { MadePicture } from './picture.ts';
 import type { Questions } from './questions.ts';
+import type { SourceHistory } from './source-history.ts';
 import type { LeaseNews } from './step-data.ts';
 import type { StepLog } from './step-log.ts';
 
@@ -24,6 +25,7 @@ export interface DatabaseCopyOptions {
   readonly snapshots: PendingSnapshots;
   readonly leases: LeaseBook;
   readonly questions: Questions;
+  readonly history: SourceHistory;
   readonly saveDatabase: SaveDatabase;
   readonly logger: Logger;
 }
@@ -68,9 +70,9 @@ export class DatabaseCopy {
    * the file system.
    */
   async run(signal: AbortSignal): Promise<MadePicture | undefined> {
-    const { log, snapshots, leases, questions, logger } = this.#options;
+    const { log, snapshots, leases, questions, history, logger } = this.#options;
     const what = 'ask the source where it stands';
-    const least = await questions.retry(what, () => questions.revision(), signal);
+    const least = await questions.retry(what, () => history.check(), signal);
     let database: Database;
     try {
       database = await this.#fetch(least, signal);
@@ -84,6 +86,13 @@ export class DatabaseCopy {
       return undefined;
     }
     const { file, revision, rows, landmark } = database;
+    try {
+      const verify = (): Promise<void> => history.verifyFirstCopy(signal);
+      await questions.retry("verify the source's history", verify, signal);
+    } catch (error) {
+      await rm(file, { force: true });
+      throw error;
+    }
     await log.reset(revision);
     await snapshots.add(file, { index: revision, term: 0 }, undefined, rows);
     leases.know(database.leases);

@@ -1,3 +1,4 @@
+import type { KeyRange } from '../model/ranges.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import { pause } from '../ops/pause.ts';
@@ -7,12 +8,21 @@ import { DatabaseCopy, isEverything, type SaveDatabase } from './database-copy.t
 import type { RevisionPart } from './messages.ts';
 import type { MadePicture } from './picture.ts';
 import type { Questions } from './questions.ts';
+import type { Gap } from './range-watch.ts';
+import { isRangeUnchanged } from './unchanged-range.ts';
 import { WatchFeed } from './watch-feed.ts';
-import type { Reason, Worth } from './worth.ts';
+import type { Worth } from './worth.ts';
 
 const POLL_MS = 50;
 
-export interface FollowingOptions extends Omit<ComparisonOptions, 'reached' | 'onDifferent'> {
+const GAP_TEXTS = {
+  compacted: 'the source has compacted events that had not arrived yet',
+  'too large': 'the next events of the source do not fit into one watch response',
+  'events lost': 'events of the source are missing',
+} as const;
+
+export interface FollowingOptions
+  extends Omit<ComparisonOptions, 'gapAfter' | 'reached' | 'onDifferent'> {
   readonly worth: Worth;
   readonly saveDatabase: SaveDatabase;
   readonly errors: ErrorLog;
@@ -101,6 +111,7 @@ export class Following {
       } catch (error) {
         if (!both.aborted) throw error;
       } finally {
+        this.#epoch.abort();
         this.#receivedBytes += this.#feed?.receivedBytes ?? 0;
         this.#feed = undefined;
       }
@@ -114,22 +125,16 @@ export class Following {
    * compacted before they were sent, and don't say so.
    */
   async look(): Promise<number | undefined> {
-    const { errors } = this.#options;
+    const { errors, history } = this.#options;
     const { signal } = this.#context;
     try {
-      await this.#questions.learnVersion();
-      // Events that come while the question is under way may be newer than its answer.
-      const before = this.#committed;
-      const revision = await this.#questions.revision();
-      if (revision < before) throw wentBack(revision, before);
+      const revision = await history.check();
       if (await this.#hasLost()) return revision;
       this.#lookedAt = revision;
       this.#feed?.askForProgress(revision);
       return Math.max(revision, this.#needed);
     } catch (error) {
-      const failure = toSyncerError(error);
-      if (failure.code === 'SOURCE_HISTORY_DIVERGED') this.#context.onFailed(failure);
-      else if (!signal.aborted) errors.note(failure);
+      if (!signal.aborted) errors.note(toSyncerError(error));
       await pause(1_000, signal).catch(() => undefined);
       return undefined;
     }
@@ -149,7 +154,7 @@ export class Following {
       Math.max(revision, this.#needed) <= log.last;
     while (isInDoubt()) await pause(POLL_MS, signal);
     // The source's last writes may be of keys that we do not watch.
-    this.#feed?.askForProgress(revision);
+    this.#feed?.hurryTo(revision);
     return Math.max(revision, this.#needed);
   }
 
@@ -192,9 +197,10 @@ export class Following {
   }
 
   async #beginComparison(signal: AbortSignal): Promise<Comparison | undefined> {
-    const { log, worth, errors } = this.#options;
+    const { log, state, worth, errors } = this.#options;
     const options = {
       ...this.#options,
+      gapAfter: Math.max(this.#committed, state.confirmed.index),
       reached: () => this.#context.checkpoint()?.index ?? 0,
       onDifferent: (revision: number) => {
         this.#needed = revision + 1;
@@ -213,10 +219,13 @@ export class Following {
   }
 
   #openFeed(signal: AbortSignal): WatchFeed {
-    const { client, log, worth, errors, logger } = this.#options;
+    const { client, log, worth, history, errors } = this.#options;
     const options = {
       ...this.#options,
       signal,
+      answersProgress: () => !this.#questions.isProxy,
+      isUnchanged: (range: KeyRange, revisions: [number, number]) =>
+        isRangeUnchanged(client.many, range, revisions),
       isProgressTrue: () => this.#questions.faults?.progressOvertakes === false,
       mostProgress: () => this.#mostProgress,
       onHeldBack: () => {
@@ -225,7 +234,7 @@ export class Following {
         });
       },
       onHeard: () => this.#questions.heard(),
-      prove: () => worth.prove(client, signal),
+      verify: () => history.verify(),
       onKept: (revision: number, parts: readonly RevisionPart[]) => {
         worth.told(parts);
         this.#writtenAt = parts.at(-1)?.revision ?? this.#writtenAt;
@@ -239,10 +248,7 @@ export class Following {
         this.trim().catch((error: unknown) => this.#context.onFailed(toSyncerError(error)));
       },
       onLate: () => this.#late(),
-      onCompacted: (revision: number) => {
-        logger.warn({ revision }, 'the source has compacted what it was to tell next');
-        this.#lost('compacted');
-      },
+      onGap: (gap: Gap) => this.#lost(gap),
       onTrouble: (error: SyncerError) => {
         errors.note(error);
       },
@@ -295,12 +301,12 @@ export class Following {
   }
 
   /** Handles missing events: the watches begin anew, and all keys are compared. */
-  #lost(reason: Reason): void {
+  #lost(reason: keyof typeof GAP_TEXTS): void {
     const { worth } = this.#options;
     if (this.#epoch.signal.aborted) return;
     // A comparison that is under way has to begin anew, too: no events tell how the keys it has read have changed.
     worth.broken ??= reason;
-    const text = 'events of the source are missing: its keys are compared with what is here';
+    const text = `${GAP_TEXTS[reason]}: comparing all keys instead`;
     this.#options.errors.report(new SyncerError('SOURCE_EVENTS_LOST', text, { reason }));
     this.#epoch.abort();
   }
@@ -331,10 +337,4 @@ export class Following {
       ? Number.POSITIVE_INFINITY
       : this.#lookedAt;
   }
-}
-
-/** The error for a source whose revision went down: it was restored, and has lost events that it had sent. */
-function wentBack(revision: number, before: number): SyncerError {
-  const text = `the source stands at revision ${revision}, and was at ${before} before`;
-  return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }

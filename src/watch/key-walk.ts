@@ -1,4 +1,5 @@
 import { PageWindow } from '../destination/page-window.ts';
+import { isResponseTooLarge } from '../etcd/grpc-errors.ts';
 import { type ByteString, sliceToByteString } from '../model/bytes.ts';
 import { type KeyRange, successor } from '../model/ranges.ts';
 import { KeyValueFields } from '../wire/backend.ts';
@@ -6,16 +7,22 @@ import { Reader } from '../wire/cursor.ts';
 import type { RangePage } from './messages.ts';
 import type { RangeReader } from './range-reader.ts';
 
-const MOST_KEYS = 4_000;
+/** etcd limits a page by count only, and builds it in memory: this bounds what large values after small ones cost it. */
+const MOST_KEYS = 1_000;
 const FIRST_KEYS = 64;
 /** Target size of a page. Pages are asked for by count, which is derived from the size of the last page. */
 const PAGE_BYTES = 1024 * 1024;
+/** A page of several keys that exceeds this is cancelled at its first bytes, and requested again with fewer keys. */
+const MAX_PAGE_BYTES = 8 * PAGE_BYTES;
+const SHRINK_FACTOR = 16;
 const NO_KEY = '' as ByteString;
 
 export interface KeyWalkOptions {
   readonly reader: RangeReader;
   /** Called for each page; true = values are not wanted. */
   readonly keysOnly: () => boolean;
+  /** Replaces PAGE_BYTES. */
+  readonly pageBytes?: number | undefined;
   /** Repeats an attempt while the source is away. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
 }
@@ -62,16 +69,26 @@ class Walk {
   }
 
   async #read(start: ByteString): Promise<WalkedPage> {
-    const { reader, keysOnly, retry } = this.#options;
+    const { reader, keysOnly, retry, pageBytes = PAGE_BYTES } = this.#options;
     const end = this.#windowEnd(start);
     let asked = this.#limit;
     let attempts = 0;
     const isKeysOnly = keysOnly();
+    const read = async (): Promise<RangePage> => {
+      try {
+        const maxBytes = asked > 1 ? MAX_PAGE_BYTES : undefined;
+        return await reader.read({ start, end }, asked, isKeysOnly, maxBytes);
+      } catch (error) {
+        if (asked === 1 || !isResponseTooLarge(error)) throw error;
+        asked = Math.ceil(asked / SHRINK_FACTOR);
+        return await read();
+      }
+    };
     const page = await retry('read keys', () => {
       attempts += 1;
-      // Large values may follow small ones: the answer may have been too large for us, or too slow for its timeout.
+      // The source may have needed longer than our timeout to build the page.
       if (attempts > 1) asked = Math.ceil(asked / 2);
-      return reader.read({ start, end }, asked, isKeysOnly);
+      return read();
     });
     const { rows, isMore, count } = page;
     const last = rows.at(-1);
@@ -81,7 +98,7 @@ class Walk {
     else this.#start = end === this.#range.end ? undefined : end;
     const bytes = rows.reduce((sum, { length }) => sum + length, 0);
     const perKey = Math.max(1, bytes / Math.max(1, rows.length));
-    this.#limit = Math.min(MOST_KEYS, 2 * asked, Math.max(1, Math.floor(PAGE_BYTES / perKey)));
+    this.#limit = Math.min(MOST_KEYS, 2 * asked, Math.max(1, Math.floor(pageBytes / perKey)));
     return { ...page, isKeysOnly };
   }
 

@@ -3,14 +3,9 @@ import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { isEtcdError } from '../etcd/grpc-errors.ts';
 import { toLong } from '../etcd/int64.ts';
 import { type ByteString, fromByteString } from '../model/bytes.ts';
-import { SyncerError } from '../ops/errors.ts';
-import { pause } from '../ops/pause.ts';
 import { fieldsOf, keyOf } from './key-walk.ts';
 import { readRangePage } from './messages.ts';
 import { rowsIn } from './step-data.ts';
-
-/** Pause before a source that seems to lack a revision is asked again: it may have just started. */
-const AGAIN_MS = 2_000;
 
 /** A key as the source had it at one revision. History does not change, so this holds until it is compacted. */
 export interface Landmark {
@@ -36,21 +31,15 @@ export function landmarkAt(revision: number, row: Uint8Array): Landmark {
 }
 
 /**
- * Ensures that the source still has the history that a landmark comes from: a source that was restored from a backup,
- * and written to since, has other keys at the same revisions. A compacted revision passes the check.
- *
- * Errors: SOURCE_HISTORY_DIVERGED, those of the client, the signal's reason.
+ * Says how the source differs from a landmark: after a restore and new writes it has other keys at the same revisions.
+ * undefined = it does not differ, or has compacted that revision.
  */
-export async function expectLandmark(
+export async function contradictsLandmark(
   client: Pick<EtcdClient, 'rangeBytes'>,
   landmark: Landmark,
-  signal: AbortSignal,
-): Promise<void> {
-  if (await isThere(client, landmark)) return;
-  await pause(AGAIN_MS, signal);
-  if (await isThere(client, landmark)) return;
-  const text = `at revision ${landmark.revision} the source has something else than it had before`;
-  throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
+): Promise<string | undefined> {
+  if (await isThere(client, landmark)) return undefined;
+  return `the source now has other data at revision ${landmark.revision} than it had before`;
 }
 
 async function isThere(

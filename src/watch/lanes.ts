@@ -96,6 +96,13 @@ export class Lanes {
     to.claim = revision > to.shown ? { revision, atMs: nowMs } : undefined;
   }
 
+  /** Records that a read found a range unchanged up to a revision. Events up to it that still arrive cancel out, and are dropped. */
+  skipTo(lane: number, revision: number): void {
+    const to = this.#laneAt(lane);
+    to.seen = Math.max(to.seen, revision);
+    to.shown = Math.max(to.shown, revision);
+  }
+
   /** Drops a watch's claim: events have come since, its stream is a new one, or it is not read. */
   doubt(lane: number): void {
     this.#laneAt(lane).claim = undefined;

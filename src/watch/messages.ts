@@ -20,7 +20,7 @@ export interface Header {
   readonly revision: number;
 }
 
-/** The events of one revision, or a part of them: `events` fields of a WatchResponse, one behind the other. */
+/** The events of one revision in one watched range: `events` fields of a WatchResponse, one behind the other. */
 export interface RevisionPart {
   readonly revision: number;
   readonly bytes: Uint8Array;
@@ -33,8 +33,6 @@ export interface WatchMessage {
   /** Above 0 when the watch's next revision is compacted. */
   readonly compactRevision: number;
   readonly cancelReason: string;
-  /** More of the last revision, or of later ones, follows in the next message. */
-  readonly isFragment: boolean;
   readonly parts: readonly RevisionPart[];
 }
 
@@ -48,7 +46,7 @@ export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   const reader = new Reader(bytes);
   const events = new PartReader(bytes);
   let header = NO_HEADER;
-  let [isCreated, isCanceled, isFragment] = [false, false, false];
+  let [isCreated, isCanceled] = [false, false];
   let [compactRevision, cancelReason] = [0, ''];
   while (!reader.done) {
     const start = reader.pos;
@@ -59,11 +57,16 @@ export function readWatchMessage(bytes: Uint8Array): WatchMessage {
     else if (tag === 0x20) isCanceled = reader.bool();
     else if (tag === 0x28) compactRevision = reader.uint();
     else if (tag === 0x32) cancelReason = reader.text();
-    else if (tag === 0x38) isFragment = reader.bool();
+    else if (tag === 0x38) refuseFragment(reader);
     else reader.skip(tag);
   }
   const parts = events.end();
-  return { header, isCreated, isCanceled, compactRevision, cancelReason, isFragment, parts };
+  return { header, isCreated, isCanceled, compactRevision, cancelReason, parts };
+}
+
+/** Fragments are not requested, and a revision that continued in the next message would be applied in part. */
+function refuseFragment(reader: Reader): void {
+  if (reader.bool()) throw new WireError('a fragment that was not requested', reader.pos);
 }
 
 /** Groups events, which come in the order of revisions, without copying them. */
@@ -83,11 +86,12 @@ class PartReader {
     if (revision < this.#revision) {
       throw new WireError(`revision ${revision} behind ${this.#revision}`, start);
     }
-    // A new part begins with the next revision, or when another field stands between two events.
-    if (revision !== this.#revision || start !== this.#end) {
+    if (revision > this.#revision) {
       this.#close();
       this.#start = start;
       this.#revision = revision;
+    } else if (start !== this.#end) {
+      throw new WireError(`another field between the events of revision ${revision}`, start);
     }
     this.#end = end;
   }

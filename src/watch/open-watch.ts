@@ -43,7 +43,11 @@ export async function openWatch(
 ): Promise<OpenedSource> {
   const { config, environment, logger, errors, metrics } = parts;
   const onTlsTrouble = (error: SyncerError): void => void errors.note(error);
-  const client = await openSourceClient(config, environment, logger, { onTlsTrouble });
+  const client = await openSourceClient(config, environment, logger, {
+    onTlsTrouble,
+    clusterId,
+    usesHttp2: true,
+  });
   const dir = config.dataDir.watch;
   try {
     const log = await StepLog.open(dir, clusterId, config.logMaxSize, seconds =>
@@ -65,6 +69,7 @@ export async function openWatch(
       isShared: config.ha,
       errors,
       logger,
+      raftFromMetrics: () => sizes.raftPosition(client.endpoint),
       saveDatabase: asked => saveSnapshot({ ...save, ...asked }),
     };
     return {

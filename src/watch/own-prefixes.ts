@@ -6,6 +6,7 @@ import { ROOT } from '../model/auth.ts';
 import { type ByteString, fromByteString, prefixEnd, utf8ToByteString } from '../model/bytes.ts';
 import type { Permission } from '../model/changes.ts';
 import { requestRange } from '../model/ranges.ts';
+import { isSourceFailure } from '../ops/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { readStanding } from './standing.ts';
@@ -16,7 +17,7 @@ const WRITE_ONLY = 1;
 
 /**
  * Returns the configuration with the prefixes that --prefix=auto stands for: those that our user may read. While the
- * source does not answer, the prefixes that were watched last are taken. Errors: CONFIG_INVALID where there are none,
+ * source does not answer or refuses our login, the prefixes that were watched last are taken. Errors: CONFIG_INVALID where there are none,
  * those of the client, DATA_DIR.
  */
 export async function withOwnPrefixes(
@@ -25,13 +26,14 @@ export async function withOwnPrefixes(
   logger: Logger,
 ): Promise<Config> {
   if (config.prefix.join() !== AUTO) return config;
-  const client = await openSourceClient(config, environment, logger);
+  const clusterId = await config.dataDir.clusterId();
+  const client = await openSourceClient(config, environment, logger, { clusterId });
   try {
     const prefixes = await readablePrefixes(client, logger);
     return { ...config, prefix: prefixes.map(textOf).filter(prefix => prefix !== '') };
   } catch (error) {
     const standing = await readStanding(config.dataDir.watch);
-    if (toSyncerError(error).code !== 'SOURCE_UNREACHABLE' || standing === undefined) throw error;
+    if (!isSourceFailure(toSyncerError(error).code) || standing === undefined) throw error;
     const watched = standing.ranges.map(({ start }) => textOf(start));
     logger.warn(
       { prefixes: watched, reason: errorText(error) },

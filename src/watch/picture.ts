@@ -16,7 +16,7 @@ const PARTIAL = 'picture.partial';
 const READ_BYTES = 1024 * 1024;
 
 export interface PictureOptions
-  extends Pick<CopyOptions, 'held' | 'onProgress' | 'retry' | 'signal'> {
+  extends Pick<CopyOptions, 'held' | 'onKey' | 'onProgress' | 'pageBytes' | 'retry' | 'signal'> {
   readonly ranges: readonly KeyRange[];
   /** A reader that has begun at a revision after which the log has all events. */
   readonly reader: RangeReader;
@@ -26,6 +26,8 @@ export interface PictureOptions
   readonly leases: LeaseBook;
   /** Users and roles, asked for last: they may change while keys are read, and the picture replaces them. */
   readonly auth: () => Promise<AuthState>;
+  /** The last check before the file becomes a pending snapshot. It rejects when the keys must not be used. */
+  readonly verify: () => Promise<unknown>;
   readonly snapshots: PendingSnapshots;
 }
 
@@ -58,6 +60,7 @@ export async function makePicture(options: PictureOptions): Promise<MadePicture>
     }
     await leases.ttls(copied.leases);
     const auth = await options.auth();
+    await options.verify();
     await picture.end(leases.all, { revision, compactRevision: -1, auth });
     await snapshots.add(file, { index: revision, term: 0 }, undefined, picture.rows);
     const { newest, fetched } = copied;

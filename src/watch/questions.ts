@@ -1,21 +1,22 @@
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { isEtcdError } from '../etcd/grpc-errors.ts';
+import { isGrpcProxy } from '../etcd/grpc-proxy.ts';
 import { readHeader } from '../etcd/header.ts';
 import { toId, toLong, toNumber } from '../etcd/int64.ts';
 import { type ByteString, fromByteString } from '../model/bytes.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
-import { SyncerError, toSyncerError } from '../ops/errors.ts';
+import { toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { orAborted } from '../ops/or-aborted.ts';
 import { withTimeout } from '../ops/pause.ts';
 import { retry } from '../ops/retry.ts';
+import type { RaftPosition, SourceHeader } from './history-evidence.ts';
 import { faultsOf, type ReleaseFaults } from './release-faults.ts';
 
 const MAX_DELAY_MS = 2_000;
 
 export interface QuestionsOptions {
   readonly client: EtcdClient;
-  readonly clusterId: bigint;
   /** A key that our user may read, whether it exists or not. */
   readonly readable: ByteString;
   readonly errors: ErrorLog;
@@ -28,8 +29,9 @@ export interface QuestionsOptions {
 export class Questions {
   readonly #options: QuestionsOptions;
   #version: string | undefined;
-  /** The endpoint of the member that was asked for its version. */
-  #versionOf: string | undefined;
+  /** undefined until the source has been asked. */
+  #mayCallStatus: boolean | undefined;
+  #isProxy = false;
   #heardMs: number | undefined;
 
   constructor(options: QuestionsOptions) {
@@ -53,34 +55,45 @@ export class Questions {
 
   /** The known faults of that release; undefined = the member was not asked yet. */
   get faults(): ReleaseFaults | undefined {
-    return this.#versionOf === undefined ? undefined : faultsOf(this.#version);
+    return this.#mayCallStatus === undefined ? undefined : faultsOf(this.#version);
   }
 
-  /** Asks the current member for its release; one that refuses counts as free of faults. Errors: those of a connection. */
-  async learnVersion(): Promise<void> {
-    const { client } = this.#options;
-    const { endpoint } = client;
-    if (endpoint === this.#versionOf) return;
+  /** True when the source is reached through `etcd grpc-proxy`. */
+  get isProxy(): boolean {
+    return this.#isProxy;
+  }
+
+  /** Finds out what answers on a new connection, since one address may lead to several servers. Returns `raftPosition`. */
+  async learnServer(): Promise<RaftPosition | undefined> {
+    this.#isProxy = await isGrpcProxy(this.#options.client);
+    return await this.#status();
+  }
+
+  /** The answering member's revision and commit index; undefined = our user may not call Status. */
+  async raftPosition(): Promise<RaftPosition | undefined> {
+    return this.#mayCallStatus === false ? undefined : await this.#status();
+  }
+
+  async #status(): Promise<RaftPosition | undefined> {
     try {
-      this.#version = (await client.status()).version ?? undefined;
+      const { header, version, raftIndex } = await this.#options.client.status();
+      [this.#version, this.#mayCallStatus] = [version ?? undefined, true];
+      return { revision: toNumber(header?.revision), index: toNumber(raftIndex) };
     } catch (error) {
       if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
-      this.#version = undefined;
+      // Only releases without known watch faults refuse it.
+      [this.#version, this.#mayCallStatus] = [undefined, false];
+      return undefined;
     }
-    this.#versionOf = endpoint;
   }
 
-  /** Returns the source's current revision. Errors: those of the client, SOURCE_CLUSTER_MISMATCH. */
-  async revision(): Promise<number> {
-    const { client, clusterId, readable } = this.#options;
-    const header = await readHeader(client, readable);
-    const answering = toId(header.cluster_id);
-    if (answering !== clusterId) {
-      const text = `cluster ${answering.toString(16)} answers, not ${clusterId.toString(16)}`;
-      throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
-    }
+  /** Makes a linearizable read, and returns its header. */
+  async header(): Promise<SourceHeader> {
+    const { client, readable } = this.#options;
+    const { revision, raft_term, member_id } = await readHeader(client, readable);
     this.heard();
-    return toNumber(header.revision);
+    const memberId = toId(member_id).toString(16);
+    return { revision: toNumber(revision), term: toNumber(raft_term), memberId };
   }
 
   /** Returns true when the source has compacted this revision. Errors: those of the client. */

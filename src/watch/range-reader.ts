@@ -11,12 +11,15 @@ import { type RangePage, readRangePage } from './messages.ts';
  */
 export class RangeReader {
   readonly #client: Pick<EtcdClient, 'rangeBytes'>;
-  #first = 0;
-  #revision = 0;
+  #first: number;
+  #revision: number;
   #count = 0;
 
-  constructor(client: Pick<EtcdClient, 'rangeBytes'>) {
+  /** @param revision the revision to read at; without one, call `begin` first */
+  constructor(client: Pick<EtcdClient, 'rangeBytes'>, revision = 0) {
     this.#client = client;
+    this.#first = revision;
+    this.#revision = revision;
   }
 
   /** The oldest revision that was read. */
@@ -47,8 +50,13 @@ export class RangeReader {
     return header.revision;
   }
 
-  /** Errors: those of the client. */
-  async read(range: KeyRange, limit: number, keysOnly: boolean): Promise<RangePage> {
+  /** @param maxBytes a larger response is refused: see isResponseTooLarge */
+  async read(
+    range: KeyRange,
+    limit: number,
+    keysOnly: boolean,
+    maxBytes?: number,
+  ): Promise<RangePage> {
     const request = {
       key: fromByteString(range.start === '' ? FROM_KEY : range.start),
       range_end: fromByteString(range.end ?? FROM_KEY),
@@ -57,7 +65,7 @@ export class RangeReader {
     };
     for (;;) {
       try {
-        return await this.#ask({ ...request, revision: toLong(BigInt(this.#revision)) });
+        return await this.#ask({ ...request, revision: toLong(BigInt(this.#revision)) }, maxBytes);
       } catch (error) {
         if (!isEtcdError(error, 'has been compacted')) throw error;
         this.#count += 1;
@@ -66,7 +74,10 @@ export class RangeReader {
     }
   }
 
-  async #ask(request: Parameters<EtcdClient['rangeBytes']>[0]): Promise<RangePage> {
-    return readRangePage(await this.#client.rangeBytes(request));
+  async #ask(
+    request: Parameters<EtcdClient['rangeBytes']>[0],
+    maxBytes?: number,
+  ): Promise<RangePage> {
+    return readRangePage(await this.#client.rangeBytes(request, maxBytes));
   }
 }

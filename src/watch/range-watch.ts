@@ -1,51 +1,75 @@
-import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
-import type { EtcdClient } from '../etcd/etcd-client.ts';
-import { fromGrpcError } from '../etcd/grpc-errors.ts';
+import { status as grpcStatus } from '@grpc/grpc-js';
+import type { EtcdClient, WatchStream } from '../etcd/etcd-client.ts';
+import { isResponseTooLarge } from '../etcd/grpc-errors.ts';
 import { toLong } from '../etcd/int64.ts';
 import { fromByteString } from '../model/bytes.ts';
 import { FROM_KEY, type KeyRange } from '../model/ranges.ts';
 import { SyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { retry } from '../ops/retry.ts';
-import type { etcdserverpb as pb } from '../wire/generated/rpc.js';
-import { type Header, type RevisionPart, readWatchMessage } from './messages.ts';
-import { WholeRevisions } from './whole-revisions.ts';
+import { type Header, type RevisionPart, readWatchMessage, type WatchMessage } from './messages.ts';
 
-/** A watch whose creation the source has not confirmed within this time is opened anew. */
+/** A watch whose creation the source has not confirmed within this time is reopened. */
 const CREATED_MS = 10_000;
 const MAX_DELAY_MS = 2_000;
+/**
+ * The largest watch response. After a larger one the keys are compared instead. Fragments are never requested: etcd
+ * measures a fragment again after each event that it adds, so one large delete would cost the source minutes of CPU.
+ */
+const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
+
+/** Why the next events cannot be had from a watch. */
+export type Gap = 'compacted' | 'too large';
 
 export interface RangeWatchOptions {
-  readonly client: Pick<
-    EtcdClient,
-    'watchBytes' | 'failOver' | 'endpoint' | 'dropToken' | 'dropTokenAfter'
-  >;
+  readonly client: Pick<EtcdClient, 'watchBytes' | 'dropToken'>;
   readonly range: KeyRange;
   /** Returns the revision up to which all events are here: each new stream begins after it. */
   readonly shown: () => number;
-  /** Ensures that the source still has the history that we know, before any event of a new stream is believed. */
-  readonly prove: () => Promise<void>;
+  /** Checks that the source still has our history. No message of a new stream is used until it resolves. */
+  readonly verify: () => Promise<unknown>;
   /** Called with whole revisions, in order; `progress` is a revision up to which there is nothing else. */
   readonly onRevisions: (parts: readonly RevisionPart[], progress: number, header: Header) => void;
-  /** Called when the source has compacted the next revision, so that the watch can't go on. */
-  readonly onCompacted: (compactRevision: number) => void;
+  readonly onGap: (gap: Gap) => void;
   readonly onTrouble: (error: SyncerError) => void;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
-type Stream = ClientDuplexStream<pb.WatchRequest.$Properties, Uint8Array>;
+/** The state of one stream. Messages are held back from the watch's confirmation until the history is verified. */
+class Attempt {
+  stage: 'creating' | 'verifying' | 'open' | 'ended' = 'creating';
+  stream: WatchStream | undefined;
+  readonly held: Uint8Array[] = [];
+  readonly ended: Promise<Gap>;
+  #resolve: (gap: Gap) => void = () => undefined;
+  #reject: (error: unknown) => void = () => undefined;
+
+  constructor() {
+    this.ended = new Promise((resolve, reject) => {
+      [this.#resolve, this.#reject] = [resolve, reject];
+    });
+  }
+
+  finish(gap: Gap): void {
+    this.stage = 'ended';
+    this.#resolve(gap);
+  }
+
+  fail(error: unknown): void {
+    this.stage = 'ended';
+    this.#reject(error);
+  }
+}
 
 /**
- * One watch of one range, on a stream of its own, opened anew as often as it ends: old releases lose events of streams with
- * many watches.
+ * Watches one range, and reopens the watch whenever it ends. Each range has its own stream, because old releases lose
+ * events on streams with many watches.
  */
 export class RangeWatch {
   readonly #options: RangeWatchOptions;
-  #stream: Stream | undefined;
+  #attempt = new Attempt();
   #isPaused = false;
-  #isCreated = false;
-  #isProving = false;
   /** True when the source has cancelled the last stream, and none was confirmed since. */
   #wasRefused = false;
 
@@ -53,133 +77,130 @@ export class RangeWatch {
     this.#options = options;
   }
 
-  /** True once the source has confirmed the watch on the current stream. */
+  /** True once the source has confirmed the watch on the current stream, and its history is verified. */
   get isOpen(): boolean {
-    return this.#isCreated;
+    return this.#attempt.stage === 'open';
   }
 
-  /** Follows the range until the signal is aborted, or the source has compacted what comes next. Errors: those that stop us. */
+  /** Bytes received on the current stream; undefined while the stream is not being read. */
+  get receivedBytes(): number | undefined {
+    return this.isOpen && !this.#isPaused ? this.#attempt.stream?.receivedBytes : undefined;
+  }
+
+  /** Follows the range until the signal is aborted or there is a gap. Rejects with errors that a retry cannot fix. */
   async run(): Promise<void> {
-    const { logger, signal, onTrouble } = this.#options;
-    let isOver = false;
-    while (!isOver && !signal.aborted) {
-      isOver = await retry(() => this.#follow(), {
-        logger,
-        signal,
-        what: 'watch the source',
-        maxDelayMs: MAX_DELAY_MS,
-        onRetry: onTrouble,
-      });
-    }
+    const { logger, signal, onTrouble, onGap } = this.#options;
+    const gap = await retry(() => this.#follow(), {
+      logger,
+      signal,
+      what: 'watch the source',
+      maxDelayMs: MAX_DELAY_MS,
+      onRetry: onTrouble,
+    });
+    onGap(gap);
   }
 
   /** Requests a progress notification, which comes after all events up to its revision. */
   askForProgress(): void {
-    if (this.#isCreated) this.#stream?.write({ progress_request: {} });
+    if (this.isOpen) this.#attempt.stream?.requestProgress();
   }
 
   /** Stops reading the stream: events stay at the source, which sends them later. */
   pause(): void {
     this.#isPaused = true;
-    this.#stream?.pause();
+    this.#attempt.stream?.pause();
   }
 
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    if (!this.#isProving) this.#stream?.resume();
+    if (this.isOpen) this.#attempt.stream?.resume();
   }
 
-  /** Follows one stream from its beginning to its end. True = there is no use in another stream. */
-  async #follow(): Promise<boolean> {
+  /** Replaces a stream that delivers nothing. The next one gets a new connection and a new token. */
+  reopen(reason: SyncerError): void {
+    this.#attempt.fail(reason);
+    this.#options.client.dropToken();
+    this.#attempt.stream?.cancel(grpcStatus.DEADLINE_EXCEEDED, reason.message);
+  }
+
+  /** Follows one stream until it fails or reports a gap. */
+  async #follow(): Promise<Gap> {
     const { client, range, shown, signal } = this.#options;
-    const { endpoint } = client;
-    const stream = await client.watchBytes({
+    const attempt = new Attempt();
+    this.#attempt = attempt;
+    const request = {
       key: fromByteString(range.start === '' ? FROM_KEY : range.start),
       range_end: fromByteString(range.end ?? FROM_KEY),
       start_revision: toLong(BigInt(shown() + 1)),
       progress_notify: true,
-      fragment: true,
+    };
+    attempt.stream = await client.watchBytes(request, MAX_MESSAGE_BYTES, {
+      onMessage: bytes => this.#receive(attempt, bytes),
+      onEnd: error => {
+        if (isResponseTooLarge(error)) attempt.finish('too large');
+        else attempt.fail(error ?? new SyncerError('SOURCE_UNREACHABLE', 'the watch ended'));
+      },
     });
-    this.#stream = stream;
-    this.#isCreated = false;
-    if (this.#isPaused) stream.pause();
-    const whole = new WholeRevisions();
-    const end = (): void => stream.cancel();
-    signal.addEventListener('abort', end);
-    if (signal.aborted) end();
-    const tooLate = setTimeout(() => {
-      if (!this.#isCreated) stream.cancel();
+    const abort = (): void => attempt.fail(signal.reason);
+    signal.addEventListener('abort', abort);
+    if (signal.aborted) abort();
+    const timer = setTimeout(() => {
+      const text = `the source did not confirm the watch within ${CREATED_MS / 1_000} s`;
+      if (attempt.stage === 'creating') this.reopen(new SyncerError('SOURCE_UNREACHABLE', text));
     }, CREATED_MS);
     try {
-      return await new Promise<boolean>((resolve, reject) => {
-        stream.on('data', (bytes: Uint8Array) => {
-          try {
-            const wasCreated = this.#isCreated;
-            if (this.#take(bytes, whole)) resolve(true);
-            else if (!wasCreated && this.#isCreated) this.#proveFirst(stream).catch(reject);
-          } catch (error) {
-            reject(error);
-          }
-        });
-        stream.on('error', (error: ServiceError) => {
-          if (signal.aborted) resolve(true);
-          else reject(this.#failureOf(error, endpoint));
-        });
-        stream.on('end', () => reject(new SyncerError('SOURCE_UNREACHABLE', 'the watch ended')));
-      });
+      return await attempt.ended;
     } finally {
-      clearTimeout(tooLate);
-      signal.removeEventListener('abort', end);
-      this.#isCreated = false;
-      this.#isProving = false;
-      this.#stream = undefined;
-      stream.on('error', () => undefined);
-      stream.cancel();
+      clearTimeout(timer);
+      signal.removeEventListener('abort', abort);
+      attempt.stream.cancel(grpcStatus.CANCELLED, 'the watch is no longer needed');
     }
   }
 
-  /** Holds back the stream's events until `prove` has passed. Errors: those of `prove`. */
-  async #proveFirst(stream: Stream): Promise<void> {
-    stream.pause();
-    this.#isProving = true;
-    await this.#options.prove();
-    if (stream !== this.#stream) return;
-    this.#isProving = false;
-    if (!this.#isPaused) stream.resume();
+  #receive(attempt: Attempt, bytes: Uint8Array): void {
+    if (attempt.stage === 'verifying') attempt.held.push(bytes);
+    else if (attempt.stage !== 'ended') {
+      try {
+        this.#handle(attempt, readWatchMessage(bytes));
+      } catch (error) {
+        attempt.fail(error);
+      }
+    }
   }
 
-  /** Handles one message of the stream. True = the source has compacted the next revision. */
-  #take(bytes: Uint8Array, whole: WholeRevisions): boolean {
-    const { onRevisions, onCompacted } = this.#options;
-    const message = readWatchMessage(bytes);
+  #handle(attempt: Attempt, message: WatchMessage): void {
+    const { onRevisions } = this.#options;
+    const { parts, header } = message;
     if (message.isCanceled) {
       if (message.compactRevision === 0) throw this.#refusalOf(message.cancelReason);
-      onCompacted(message.compactRevision);
-      return true;
-    }
-    if (message.isCreated) {
-      this.#isCreated = true;
+      attempt.finish('compacted');
+    } else if (message.isCreated !== (attempt.stage === 'creating')) {
+      throw new SyncerError(
+        'SOURCE_UNREACHABLE',
+        'the source did not confirm the watch exactly once',
+      );
+    } else if (message.isCreated) {
       this.#wasRefused = false;
       // This header has the source's current revision, not the progress of the watch.
-      onRevisions([], 0, message.header);
-      return false;
-    }
-    const parts = whole.add(message);
-    const isProgress = message.parts.length === 0 && !message.isFragment;
-    onRevisions(parts, isProgress ? message.header.revision : 0, message.header);
-    return false;
+      onRevisions([], 0, header);
+      this.#verify(attempt).catch((error: unknown) => attempt.fail(error));
+    } else onRevisions(parts, parts.length === 0 ? header.revision : 0, header);
   }
 
-  #failureOf(error: ServiceError, endpoint: string): SyncerError {
-    const { client } = this.#options;
-    if (!client.dropTokenAfter(error)) client.failOver(endpoint);
-    return fromGrpcError(error, 'Watch/Watch', endpoint, 'source');
+  async #verify(attempt: Attempt): Promise<void> {
+    attempt.stage = 'verifying';
+    attempt.stream?.pause();
+    await this.#options.verify();
+    if (attempt.stage !== 'verifying') return;
+    attempt.stage = 'open';
+    for (const bytes of attempt.held.splice(0)) this.#receive(attempt, bytes);
+    if (!this.#isPaused) attempt.stream?.resume();
   }
 
   /**
-   * Returns the error for a watch that the source cancels. Old releases say "permission denied" also of a token that they have
-   * forgotten, as after a restart: that we may not read the range is believed only with a new token.
+   * Returns the error for a watch that the source cancels. Old releases also answer "permission denied" to a token that
+   * they have forgotten, as after a restart, so the refusal is final only with a new token.
    */
   #refusalOf(reason: string): SyncerError {
     const isFinal = this.#wasRefused && reason.toLowerCase().includes('permission denied');

@@ -26,6 +26,8 @@ export interface SourceAuthOptions {
   readonly held: () => AuthState;
   /** Fetches the source's database, which has the hashes of passwords, and returns the file. */
   readonly saveDatabase: () => Promise<string>;
+  /** Rejects when the source has another history: a restored source lacks the users that were added since its backup. */
+  readonly verify: () => Promise<unknown>;
 }
 
 /** Users, roles and rights of the source, as far as our user may read them. */
@@ -73,7 +75,9 @@ export class SourceAuth {
       }
       const known = named.users.size === 0 ? named : status && this.#heldAt(status);
       if (known === undefined && !(isUrgent || this.#mayFetch)) return undefined;
-      this.#last = known ?? (await this.#fetch());
+      const auth = known ?? (await this.#fetch());
+      await this.#options.verify();
+      this.#last = auth;
       this.#seen = seen;
       return this.#last;
     } catch (error) {

@@ -3,6 +3,7 @@ import { type ByteString, fromByteString, toByteString } from '../model/bytes.ts
 import type { KeyRange } from '../model/ranges.ts';
 import { errorText, SyncerError } from '../ops/errors.ts';
 import { readIfThere, replaceFile } from '../ops/files.ts';
+import type { HistoryRecord } from './history-evidence.ts';
 import type { Landmark } from './landmark.ts';
 
 const FILE = 'standing.json';
@@ -18,6 +19,8 @@ export interface Standing {
   readonly isBroken: boolean;
   /** Tells the source's history from that of a restored source; undefined = no key was put yet. */
   readonly landmark: Landmark | undefined;
+  /** undefined = the source has not answered yet. */
+  readonly history: HistoryRecord | undefined;
 }
 
 interface Stored {
@@ -26,6 +29,14 @@ interface Stored {
   readonly whole: number;
   readonly broken: boolean;
   readonly landmark?: { readonly key: string; readonly revision: number; readonly hash: string };
+  /** Optional in format 1: releases that do not know it ignore it. */
+  readonly raft?: {
+    readonly revision: number;
+    readonly index: number;
+    readonly term: number;
+    readonly member: string;
+    readonly log_start: number;
+  };
 }
 
 /** undefined = nothing was watched yet. Errors: DATA_DIR. */
@@ -34,7 +45,7 @@ export async function readStanding(dir: string): Promise<Standing | undefined> {
   try {
     const text = await readIfThere(path);
     if (text === undefined) return undefined;
-    const { format, ranges, whole, broken, landmark } = JSON.parse(text) as Stored;
+    const { format, ranges, whole, broken, landmark, raft } = JSON.parse(text) as Stored;
     if (format !== FORMAT) throw new Error(`it has format ${format}, this is ${FORMAT}`);
     return {
       ranges: ranges.map(([start, end]) => ({
@@ -44,6 +55,13 @@ export async function readStanding(dir: string): Promise<Standing | undefined> {
       whole,
       isBroken: broken,
       landmark: landmark && { ...landmark, key: decode(landmark.key) },
+      history: raft && {
+        revision: raft.revision,
+        index: raft.index,
+        term: raft.term,
+        memberId: raft.member,
+        logStart: raft.log_start,
+      },
     };
   } catch (error) {
     throw new SyncerError('DATA_DIR', `${path}: ${errorText(error)}`, {}, { cause: error });
@@ -53,7 +71,7 @@ export async function readStanding(dir: string): Promise<Standing | undefined> {
 /** Errors: DATA_DIR. */
 export async function writeStanding(dir: string, standing: Standing): Promise<void> {
   const path = join(dir, FILE);
-  const { landmark } = standing;
+  const { landmark, history } = standing;
   const stored: Stored = {
     format: FORMAT,
     ranges: standing.ranges.map(({ start, end }) => [
@@ -63,12 +81,18 @@ export async function writeStanding(dir: string, standing: Standing): Promise<vo
     whole: standing.whole,
     broken: standing.isBroken,
     ...(landmark === undefined ? {} : { landmark: { ...landmark, key: encode(landmark.key) } }),
+    ...(history === undefined ? {} : { raft: storedHistory(history) }),
   };
   try {
     await replaceFile(path, JSON.stringify(stored));
   } catch (error) {
     throw new SyncerError('DATA_DIR', `${path}: ${errorText(error)}`, {}, { cause: error });
   }
+}
+
+function storedHistory(history: HistoryRecord): NonNullable<Stored['raft']> {
+  const { revision, index, term, memberId, logStart } = history;
+  return { revision, index, term, member: memberId, log_start: logStart };
 }
 
 export function areSameRanges(a: readonly KeyRange[], b: readonly KeyRange[]): boolean {

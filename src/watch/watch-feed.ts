@@ -1,11 +1,13 @@
 import type { KeyRange } from '../model/ranges.ts';
-import { type SyncerError, toSyncerError } from '../ops/errors.ts';
+import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import { pause } from '../ops/pause.ts';
 import { yieldTurn } from '../ops/yield-turn.ts';
+import { isEverything } from './database-copy.ts';
 import { Lanes } from './lanes.ts';
 import type { LeaseBook } from './lease-book.ts';
 import type { Header, RevisionPart } from './messages.ts';
 import { RangeWatch, type RangeWatchOptions } from './range-watch.ts';
+import { Silence } from './silence.ts';
 import { leasesIn, stepData } from './step-data.ts';
 import type { StepLog } from './step-log.ts';
 
@@ -23,11 +25,15 @@ const ASK_AGAIN_MS = 250;
 export interface WatchFeedOptions
   extends Pick<
     RangeWatchOptions,
-    'client' | 'logger' | 'signal' | 'onTrouble' | 'onCompacted' | 'prove'
+    'client' | 'logger' | 'signal' | 'onTrouble' | 'onGap' | 'verify'
   > {
   readonly ranges: readonly KeyRange[];
   readonly log: StepLog;
   readonly leases: LeaseBook;
+  /** Returns false when the source is known to ignore progress requests. */
+  readonly answersProgress: () => boolean;
+  /** Reads whether a range is the same at two revisions, in place of a progress notification. */
+  readonly isUnchanged: (range: KeyRange, revisions: [number, number]) => Promise<boolean>;
   /** Returns true when a requested progress notification comes after all events that it covers. */
   readonly isProgressTrue: () => boolean;
   /** Returns the highest revision that a progress notification counts for: later events may have been lost. */
@@ -53,6 +59,7 @@ export class WatchFeed {
   readonly #options: WatchFeedOptions;
   readonly #lanes: Lanes;
   readonly #watches: readonly RangeWatch[];
+  readonly #silences: readonly Silence[];
   /** Watches that were asked for their progress and have not answered. */
   readonly #asked = new Set<number>();
   /** The highest revision that a progress was asked for. */
@@ -73,6 +80,7 @@ export class WatchFeed {
     this.#options = options;
     this.#lanes = new Lanes(options.ranges.length, from);
     this.#watches = options.ranges.map((range, lane) => this.#watchOf(range, lane));
+    this.#silences = options.ranges.map(() => new Silence());
   }
 
   /** The revision up to which all events have come. */
@@ -94,12 +102,13 @@ export class WatchFeed {
     return this.#receivedBytes;
   }
 
-  /** Follows until the signal is aborted, or the source has compacted what comes next. Errors: those of RangeWatch.run. */
+  /** Follows until the signal is aborted, which the caller has to do after `onGap`. Rejects with permanent errors. */
   async run(): Promise<void> {
     const keeping = this.#keep().catch((error: unknown) => {
       if (!this.#options.signal.aborted) this.#options.onFailed(toSyncerError(error));
     });
     const asking = setInterval(() => {
+      this.#checkSilence();
       if (this.#isPaused) return this.#options.onWaiting();
       this.#asked.clear();
       this.askForProgress(this.#wanted);
@@ -108,6 +117,8 @@ export class WatchFeed {
     }, ASK_AGAIN_MS);
     try {
       await Promise.all(this.#watches.map(watch => watch.run()));
+    } catch (error) {
+      if (!this.#options.signal.aborted) throw error;
     } finally {
       clearInterval(asking);
       clearTimeout(this.#together);
@@ -118,11 +129,18 @@ export class WatchFeed {
   /** Requests a progress notification from the watches that have not reached this revision. */
   askForProgress(revision: number): void {
     this.#wanted = Math.max(this.#wanted, revision);
+    if (!this.#options.answersProgress()) return;
     for (const lane of this.#lanes.behind(Math.min(revision, this.#options.mostProgress()))) {
       if (this.#asked.has(lane)) continue;
       this.#asked.add(lane);
       this.#watches[lane]?.askForProgress();
     }
+  }
+
+  /** Like `askForProgress`, for a promotion: reads that replace progress notifications are not rate-limited. */
+  hurryTo(revision: number): void {
+    for (const silence of this.#silences) silence.hurry();
+    this.askForProgress(revision);
   }
 
   /** Resolves when the log has all events up to a revision. Errors: the signal's reason. */
@@ -151,6 +169,42 @@ export class WatchFeed {
     });
   }
 
+  /** Deals with watches that are behind the source and receive nothing. */
+  #checkSilence(): void {
+    const { ranges, mostProgress, answersProgress } = this.#options;
+    const target = Math.min(this.#wanted, mostProgress());
+    // Every revision has an event in a watch of all keys, so that needs no progress notifications.
+    const isAnswered = answersProgress() || isEverything(ranges);
+    for (const [lane, watch] of this.#watches.entries()) {
+      const shown = this.#lanes.shownBy(lane);
+      const bytes = shown < target ? watch.receivedBytes : undefined;
+      const action = this.#silences[lane]?.next(bytes, isAnswered, performance.now());
+      if (action === 'read') void this.#readRange(lane, shown, target);
+      else if (action === 'reopen') {
+        const via = answersProgress() ? '' : ' through `etcd grpc-proxy`';
+        const text = `the source is at revision ${target}, but the watch${via} has delivered nothing after revision ${shown}`;
+        watch.reopen(new SyncerError('SOURCE_WATCH_SILENT', text));
+      }
+    }
+  }
+
+  /** Moves a watch to revision `to` if a read shows that its range has not changed since `from`. */
+  async #readRange(lane: number, from: number, to: number): Promise<void> {
+    const { ranges, isUnchanged, onTrouble, signal } = this.#options;
+    let isQuiet = false;
+    try {
+      isQuiet = await isUnchanged(ranges[lane] as KeyRange, [from, to]);
+    } catch (error) {
+      if (!signal.aborted) onTrouble(toSyncerError(error));
+    }
+    // Events that arrived during the read may be the first half of a change that the read could not see.
+    const isCurrent = this.#lanes.shownBy(lane) === from && !signal.aborted;
+    this.#silences[lane]?.readFinished(isCurrent && !isQuiet, performance.now());
+    if (!isCurrent || !isQuiet) return;
+    this.#lanes.skipTo(lane, to);
+    this.#release();
+  }
+
   #receive(lane: number, parts: readonly RevisionPart[], told: number, header: Header): void {
     const { mostProgress, isProgressTrue, onHeard } = this.#options;
     const lanes = this.#lanes;
@@ -162,7 +216,10 @@ export class WatchFeed {
     if (told === 0) lanes.doubt(lane);
     else if (!isTrue) lanes.claim(lane, progress, performance.now());
     // An answer that has brought nothing is not asked for again at once.
-    if (lanes.shownBy(lane) > before) this.#asked.delete(lane);
+    if (lanes.shownBy(lane) > before) {
+      this.#asked.delete(lane);
+      this.#silences[lane]?.delivered();
+    }
     this.#release();
     if (lanes.released >= lanes.highest) return;
     if (isTrue) this.askForProgress(lanes.highest);

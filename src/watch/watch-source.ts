@@ -1,4 +1,3 @@
-import { historyLost } from '../data/one-history.ts';
 import type { Checkpoint } from '../destination/types.ts';
 import type { Applied } from '../model/changes.ts';
 import type { Position } from '../model/position.ts';
@@ -22,6 +21,7 @@ import { LeaseBook } from './lease-book.ts';
 import { givenUp } from './left-over.ts';
 import { Questions } from './questions.ts';
 import { SourceAuth } from './source-auth.ts';
+import { SourceHistory, type SourceHistoryOptions } from './source-history.ts';
 import { decide } from './step-data.ts';
 import type { RevisionStep } from './step-log.ts';
 import { Unwatched } from './unwatched.ts';
@@ -30,7 +30,9 @@ const READ_BYTES = 256 * 1024;
 /** Longest wait of a cut-over for the source's revision, after replication has ended. */
 const LAST_LOOK_MS = 5_000;
 
-export interface OpenWatch extends Omit<FollowingOptions, 'readable' | 'leases' | 'questions'> {
+export interface OpenWatch
+  extends Omit<FollowingOptions, 'readable' | 'leases' | 'questions' | 'history'>,
+    Pick<SourceHistoryOptions, 'raftFromMetrics'> {
   readonly clusterId: bigint;
   /** True when there are several replicas: another may have written to the destination since we did. */
   readonly isShared: boolean;
@@ -51,6 +53,7 @@ export class WatchSource implements SourceStream {
   readonly #options: OpenWatch;
   readonly #context: SourceContext;
   readonly #questions: Questions;
+  readonly #history: SourceHistory;
   readonly #leases: LeaseBook;
   readonly #asked: AskedStand;
   readonly #unwatched: Unwatched;
@@ -66,11 +69,18 @@ export class WatchSource implements SourceStream {
     const readable = options.ranges[0]?.start || FROM_KEY;
     const questions = new Questions({ ...options, readable, signal });
     this.#questions = questions;
+    const history = new SourceHistory({
+      ...options,
+      questions,
+      onFailed: context.onFailed,
+      signal,
+    });
+    this.#history = history;
     this.#leases = new LeaseBook({
       client,
       retry: (what, attempt) => questions.retry(what, attempt),
     });
-    const parts = { readable, leases: this.#leases, questions };
+    const parts = { readable, leases: this.#leases, questions, history };
     this.#following = new Following({ ...options, ...parts }, context);
     this.#asked = new AskedStand({
       ask: () => this.#following.look(),
@@ -85,8 +95,9 @@ export class WatchSource implements SourceStream {
         client,
         held: () => options.state.auth,
         saveDatabase: () => options.saveDatabase({ onProgress: () => undefined, signal }),
+        verify: () => history.verify(),
       }),
-      askRevision: () => questions.revision(),
+      askRevision: () => history.check(),
       isStandingBy: context.isStandingBy,
       onNews: context.onStand,
       onTrouble: error => options.errors.note(error),
@@ -203,8 +214,7 @@ export class WatchSource implements SourceStream {
   async meet({ index }: Checkpoint): Promise<void> {
     // Users change without a revision: a first copy at the checkpoint's own may have others than the destination.
     if (index > 0 && this.#options.state.confirmed.index === 0) this.#unwatched.doubtAuth();
-    // Not waited for: the source may be dead.
-    void this.#expectRevision(index);
+    this.#history.expect(index);
   }
 
   async confirmed(): Promise<void> {
@@ -216,22 +226,23 @@ export class WatchSource implements SourceStream {
   async barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
     return await this.#questions.within(timeoutMs, signal, async late => {
       const askedMs = performance.now();
-      await this.#questions.learnVersion();
       await this.#unwatched.lookNow();
-      const revision = await this.#questions.revision();
+      const revision = await this.#history.check();
       const needed = await this.#following.barrier(revision, late);
       if (needed > revision) this.#asked.answered(needed, askedMs);
       return needed;
     });
   }
 
-  /** The source's revision; undefined = it did not tell in time. */
-  async #revision(signal: AbortSignal): Promise<number | undefined> {
-    return await this.#questions.within(LAST_LOOK_MS, signal, () => this.#questions.revision());
-  }
-
   async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
-    return givenUp(end, await this.#revision(signal));
+    try {
+      const ask = (): Promise<number> => this.#history.check();
+      return givenUp(end, await this.#questions.within(LAST_LOOK_MS, signal, ask));
+    } catch (error) {
+      // The destination is already marked as promoted: a refusal only leaves the source's last revision unknown.
+      this.#options.errors.note(toSyncerError(error));
+      return givenUp(end, undefined);
+    }
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
@@ -244,17 +255,5 @@ export class WatchSource implements SourceStream {
     this.#unwatched.doubtLeases(leasesInDoubt);
     const noting = isAfterGap ? this.#following.gapBefore(index) : undefined;
     return noting === undefined ? applied : noting.then(() => applied);
-  }
-
-  /** Fails us when the source is below this revision, which the destination has: the source was restored. */
-  async #expectRevision(revision: number): Promise<void> {
-    const { onFailed, signal } = this.#context;
-    try {
-      const ask = (): Promise<number | undefined> => this.#revision(signal);
-      const lost = await historyLost(revision, ask, signal);
-      if (lost !== undefined) onFailed(lost);
-    } catch (error) {
-      if (!signal.aborted) this.#options.errors.note(toSyncerError(error));
-    }
   }
 }

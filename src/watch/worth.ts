@@ -1,12 +1,13 @@
-import type { EtcdClient } from '../etcd/etcd-client.ts';
 import type { KeyRange } from '../model/ranges.ts';
-import { expectLandmark, type Landmark, landmarkOf } from './landmark.ts';
+import type { HistoryRecord } from './history-evidence.ts';
+import { type Landmark, landmarkOf } from './landmark.ts';
 import type { RevisionPart } from './messages.ts';
+import type { Gap } from './range-watch.ts';
 import { readStanding, writeStanding } from './standing.ts';
 import type { StepLog } from './step-log.ts';
 
 /** Why all keys are read: there is nothing yet, or events are missing that the source can't send any more. */
-export type Reason = 'first copy' | 'compacted' | 'events lost';
+export type Reason = 'first copy' | Gap | 'events lost';
 
 export interface WorthOptions {
   /** The directory of standing.json. */
@@ -24,6 +25,8 @@ export class Worth {
   whole: number;
   /** Set when events are missing or nothing is here yet: the log may not be read until all keys were compared. */
   broken: Reason | undefined;
+  /** The source's raft position when it was last verified. */
+  history: HistoryRecord | undefined;
   #landmark: Landmark | undefined;
   /** The revision that the next landmark is made of. */
   #newest: RevisionPart | undefined;
@@ -48,6 +51,7 @@ export class Worth {
     }
     // Without standing.json, a learner has brought the state to this position, and nothing is missing.
     const worth = new Worth(options, standing?.whole ?? position, landmark);
+    worth.history = standing?.history;
     if (position === 0) worth.broken = 'first copy';
     else if (standing?.isBroken === true) worth.broken = 'events lost';
     await worth.note();
@@ -63,23 +67,27 @@ export class Worth {
   async mended(revision: number, landmark: Landmark | undefined): Promise<void> {
     this.whole = revision;
     this.broken = undefined;
-    this.#landmark ??= landmark;
+    if ((landmark?.revision ?? 0) > (this.landmark?.revision ?? 0)) this.#landmark = landmark;
     await this.note();
   }
 
-  /** Ensures that the source still has the history that our log and state come from. Errors: those of expectLandmark. */
-  async prove(client: Pick<EtcdClient, 'rangeBytes'>, signal: AbortSignal): Promise<void> {
-    this.#makeLandmark();
-    if (this.#landmark !== undefined) await expectLandmark(client, this.#landmark, signal);
+  /** A recent put of the source; undefined = no key was put yet. */
+  get landmark(): Landmark | undefined {
+    const newest = this.#newest;
+    this.#newest = undefined;
+    if (newest !== undefined) {
+      this.#landmark = landmarkOf(newest.revision, newest.bytes) ?? this.#landmark;
+    }
+    return this.#landmark;
   }
 
   /** Writes standing.json, one write at a time. Errors: DATA_DIR. */
   async note(): Promise<void> {
     const { dir, ranges } = this.#options;
     const write = async (): Promise<void> => {
-      this.#makeLandmark();
+      const { whole, landmark, history } = this;
       const isBroken = this.broken !== undefined;
-      await writeStanding(dir, { ranges, whole: this.whole, isBroken, landmark: this.#landmark });
+      await writeStanding(dir, { ranges, whole, isBroken, landmark, history });
     };
     this.#writing = this.#writing.catch(() => undefined).then(write);
     await this.#writing;
@@ -88,13 +96,5 @@ export class Worth {
   /** Waits for the writes under way. */
   async idle(): Promise<void> {
     await this.#writing.catch(() => undefined);
-  }
-
-  #makeLandmark(): void {
-    const newest = this.#newest;
-    this.#newest = undefined;
-    if (newest !== undefined) {
-      this.#landmark = landmarkOf(newest.revision, newest.bytes) ?? this.#landmark;
-    }
   }
 }

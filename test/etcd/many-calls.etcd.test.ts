@@ -9,6 +9,7 @@ import { writePutOp, writeTouchOp } from '../../src/wire/txn-encode.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
+import { FaultLink } from '../kit/fault-link.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ line }) => line === '3.5') ?? releases.at(-1);
@@ -64,3 +65,19 @@ test('calls by HTTP/2 alone: certificates, a user, refusals and a restart are as
   }
   await expect(touch('there')).rejects.toThrow('the client is closed');
 }, 120_000);
+
+test('a connection to a member without a leader is replaced, since its address may lead to others', async () => {
+  await using broken = await EtcdCluster.start({ programs, size: 2 });
+  await using healthy = await EtcdCluster.start({ programs });
+  await using link = await FaultLink.start(healthy.endpoints[0]);
+  const anonymous = { tls: undefined, user: undefined, password: undefined };
+  using direct = new EtcdClient({ endpoints: broken.endpoints.slice(0, 1), ...anonymous });
+  using client = new EtcdClient({ endpoints: [link.url], ...anonymous });
+  const read = (by: EtcdClient) => by.range({ key: Buffer.from('a') }).then(() => 'read', String);
+  await broken.members[1]?.stop('SIGKILL');
+  await expect.poll(() => read(direct), { timeout: 30_000 }).toContain('no leader');
+  link.target = broken.endpoints[0] ?? '';
+  expect(await read(client.many)).toContain('no leader');
+  link.target = healthy.endpoints[0] ?? '';
+  expect(await read(client.many)).toBe('read');
+});

@@ -29,7 +29,15 @@ async function lose(source: EtcdCluster): Promise<EtcdMember> {
   return left;
 }
 
-function restoredWith(programs: EtcdBinaries, token: (member: EtcdMember) => string): Accident {
+/** What etcd's guide advises for a restore, so that clients notice it. */
+export const BUMP = ['--bump-revision=1000000000', '--mark-compacted'];
+
+/** @param more further flags of `snapshot restore` */
+export function restoredWith(
+  programs: EtcdBinaries,
+  token = tokenOf,
+  more: readonly string[] = [],
+): Accident {
   return async (source, backup) => {
     const member = await lose(source);
     const { name, dataDir, peerUrl } = member;
@@ -40,6 +48,7 @@ function restoredWith(programs: EtcdBinaries, token: (member: EtcdMember) => str
       `--initial-cluster=${name}=${peerUrl}`,
       `--initial-advertise-peer-urls=${peerUrl}`,
       `--initial-cluster-token=${token(member)}`,
+      ...more,
     ];
     await runCommand(snapshotTool(programs), ['snapshot', 'restore', backup, ...flags], {
       env: toolEnvironment(),

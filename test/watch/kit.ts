@@ -1,6 +1,8 @@
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { loadSync, type MessageTypeDefinition } from '@grpc/proto-loader';
+import type { StreamListener } from '../../src/etcd/connection.ts';
+import type { WatchStream } from '../../src/etcd/etcd-client.ts';
 
 const proto = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), 'proto', 'rpc.proto');
 const definitions = loadSync(proto, { longs: Number, defaults: true, keepCase: true });
@@ -20,6 +22,63 @@ export interface TestEvent {
   readonly created?: number;
   readonly value?: string;
   readonly lease?: number;
+}
+
+/** A watch stream whose messages the test supplies. It answers each progress request once `progress` is set. */
+export class FakeStream implements WatchStream {
+  readonly from: number;
+  readonly queued: Uint8Array[] = [];
+  readonly #listener: StreamListener;
+  receivedBytes = 0;
+  progress = 0;
+  asked = 0;
+  isPaused = false;
+  isCancelled = false;
+
+  constructor(from: number, listener: StreamListener) {
+    this.from = from;
+    this.#listener = listener;
+  }
+
+  send(message: Uint8Array): void {
+    this.queued.push(message);
+    setImmediate(() => this.#deliver());
+  }
+
+  put(key: string, revision: number, value = ''): void {
+    this.send(watchResponse([{ key, revision, version: 1, value }]));
+  }
+
+  end(): void {
+    this.#listener.onEnd(undefined);
+  }
+
+  requestProgress(): void {
+    this.asked += 1;
+    if (this.progress > 0) this.send(watchResponse([], { header: { revision: this.progress } }));
+  }
+
+  pause(): void {
+    this.isPaused = true;
+  }
+
+  resume(): void {
+    this.isPaused = false;
+    setImmediate(() => this.#deliver());
+  }
+
+  cancel(): void {
+    this.isCancelled = true;
+  }
+
+  #deliver(): void {
+    while (!this.isPaused && !this.isCancelled) {
+      const message = this.queued.shift();
+      if (message === undefined) return;
+      this.receivedBytes += message.length;
+      this.#listener.onMessage(message);
+    }
+  }
 }
 
 export function watchResponse(

@@ -114,7 +114,7 @@ test('a delete that was lost just before the source came to rest does not surviv
   const { code, status } = await setup.promote(['--source=watch']);
   if (code !== 0) {
     expect(JSON.stringify(status)).toContain('PROMOTE_BEHIND');
-    await syncer.until(({ phase }) => phase === 'catching-up');
+    await syncer.until(({ phase }) => phase === 'catching-up' || phase === 'stalled');
     await source.etcdctl(['put', 'any', 'x']);
     await syncer.caughtUp();
     expect((await setup.promote(['--source=watch'])).code).toBe(0);

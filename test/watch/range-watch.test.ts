@@ -1,50 +1,66 @@
-import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
+import type { StreamListener } from '../../src/etcd/connection.ts';
 import type { ByteString } from '../../src/model/bytes.ts';
+import { SyncerError } from '../../src/ops/errors.ts';
 import { createLogger } from '../../src/ops/logger.ts';
 import { RangeWatch, type RangeWatchOptions } from '../../src/watch/range-watch.ts';
-import { watchResponse } from './kit.ts';
+import { FakeStream, watchResponse } from './kit.ts';
 
-/** A watch that the source serves until it is cancelled. */
-class Stream extends PassThrough {
-  constructor() {
-    super({ objectMode: true });
-    queueMicrotask(() => this.push(watchResponse([], { created: true })));
-  }
-
-  override write(): boolean {
-    return true;
-  }
-
-  cancel(): void {
-    this.destroy(new Error('cancelled'));
-  }
-}
-
-test('ends when it is told to while its stream is being opened', async () => {
-  const ending = new AbortController();
-  const stream = new Stream();
-  const client = {
-    endpoint: 'a',
-    failOver: () => undefined,
-    dropTokenAfter: () => false,
-    // A login takes its time.
-    watchBytes: async () => {
-      ending.abort();
-      return stream;
-    },
-  } as unknown as RangeWatchOptions['client'];
-  const watch = new RangeWatch({
-    client,
+function watchOf(open: (listener: StreamListener) => FakeStream, more: Partial<RangeWatchOptions>) {
+  return new RangeWatch({
+    client: { dropToken: () => undefined, watchBytes: async (_, __, listener) => open(listener) },
     range: { start: '' as ByteString, end: undefined },
     shown: () => 0,
-    prove: async () => undefined,
+    verify: async () => undefined,
     onRevisions: () => undefined,
-    onCompacted: () => undefined,
+    onGap: () => undefined,
     onTrouble: () => undefined,
     logger: createLogger({ level: 'silent', format: 'json' }),
-    signal: ending.signal,
+    signal: new AbortController().signal,
+    ...more,
   });
-  await watch.run().catch(error => expect(error).toBe(ending.signal.reason));
-  expect(stream.destroyed).toBe(true);
+}
+
+test('a watch that is aborted while its stream is being opened cancels that stream', async () => {
+  const ending = new AbortController();
+  let stream: FakeStream | undefined;
+  const open = (listener: StreamListener) => {
+    ending.abort();
+    stream = new FakeStream(1, listener);
+    return stream;
+  };
+  await expect(watchOf(open, { signal: ending.signal }).run()).rejects.toThrow('aborted');
+  expect(stream?.isCancelled).toBe(true);
+});
+
+test('no fragments are requested, since a large delete would cost the source quadratic time', async () => {
+  const refused = new SyncerError('SOURCE_PERMISSION', 'ends the test');
+  const requests: object[] = [];
+  const watchBytes = (request: object) => {
+    requests.push(request);
+    return Promise.reject(refused);
+  };
+  const client = { dropToken: () => undefined, watchBytes };
+  await expect(watchOf(listener => new FakeStream(1, listener), { client }).run()).rejects.toBe(
+    refused,
+  );
+  expect(requests).toEqual([expect.not.objectContaining({ fragment: true })]);
+});
+
+test('events that arrive together with the confirmation are not used when the history is another', async () => {
+  const diverged = new SyncerError('SOURCE_HISTORY_DIVERGED', 'restored');
+  const revisions: number[] = [];
+  const open = (listener: StreamListener) => {
+    setImmediate(() => {
+      listener.onMessage(watchResponse([], { created: true }));
+      listener.onMessage(watchResponse([{ key: 'a', revision: 5, version: 0 }]));
+    });
+    return new FakeStream(1, listener);
+  };
+  const watch = watchOf(open, {
+    verify: () => Promise.reject(diverged),
+    onRevisions: parts => revisions.push(...parts.map(({ revision }) => revision)),
+  });
+  await expect(watch.run()).rejects.toBe(diverged);
+  expect(revisions).toEqual([]);
 });

@@ -3,7 +3,6 @@ import { keyOf } from '../../src/watch/key-walk.ts';
 import { Lanes } from '../../src/watch/lanes.ts';
 import { type RevisionPart, readWatchMessage } from '../../src/watch/messages.ts';
 import { rowsIn } from '../../src/watch/step-data.ts';
-import { WholeRevisions } from '../../src/watch/whole-revisions.ts';
 import { type TestEvent, watchResponse } from './kit.ts';
 
 /** "5: a b-, 6: c": the revisions with their keys, deleted ones with a minus. */
@@ -32,7 +31,6 @@ test('a message is taken apart by revisions, and not further', () => {
   );
   expect(describeParts(message.parts)).toBe('5: a b-, 6: c');
   expect(message.header).toEqual({ clusterId: 1n, memberId: 2n, revision: 1_000 });
-  expect(message.isFragment).toBe(false);
 });
 
 test('what a source says of the watch itself', () => {
@@ -46,14 +44,16 @@ test('revisions that go back are no message of etcd', () => {
   expect(() => readWatchMessage(watchResponse([put('a', 6), put('b', 5)]))).toThrow('behind 6');
 });
 
-test('a revision in fragments is whole with the last one', () => {
-  const whole = new WholeRevisions();
-  const add = (events: readonly TestEvent[], fragment: boolean): string =>
-    describeParts(whole.add(readWatchMessage(watchResponse(events, { fragment }))));
-  expect(add([put('a', 5), put('b', 6)], true)).toBe('5: a');
-  expect(add([put('c', 6)], true)).toBe('');
-  expect(add([put('d', 6), put('e', 7)], false)).toBe('6: b c d, 7: e');
-  expect(add([put('f', 8)], false)).toBe('8: f');
+test('a fragment is refused, since none was requested', () => {
+  const fragment = watchResponse([put('a', 5)], { fragment: true });
+  expect(() => readWatchMessage(fragment)).toThrow('not requested');
+});
+
+test('events up to a revision that a read has covered are dropped', () => {
+  const lanes = new Lanes(1, 4);
+  lanes.skipTo(0, 7);
+  lanes.add(0, partsOf(['a', 6], ['b', 8]));
+  expect(lanes.take()).toMatchObject({ whole: [{ revision: 8 }], late: [] });
 });
 
 test('a revision of several ranges waits until every watch has shown as much', () => {

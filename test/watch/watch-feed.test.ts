@@ -1,7 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import type { ByteString } from '../../src/model/bytes.ts';
@@ -10,37 +9,10 @@ import { LeaseBook, type LeaseBookOptions } from '../../src/watch/lease-book.ts'
 import { StepLog } from '../../src/watch/step-log.ts';
 import { WatchFeed, type WatchFeedOptions } from '../../src/watch/watch-feed.ts';
 import { until } from '../kit/until.ts';
-import { watchResponse } from './kit.ts';
+import { FakeStream, watchResponse } from './kit.ts';
 
 /** Longer than events may be overtaken by a progress notification. */
 const OVERTAKEN_MS = 1_200;
-
-/** A watch as a source serves it, which answers each question for its progress once `progress` is set. */
-class Stream extends PassThrough {
-  readonly from: number;
-  progress = 0;
-  asked = 0;
-
-  constructor(from: number) {
-    super({ objectMode: true });
-    this.from = from;
-  }
-
-  override write(): boolean {
-    this.asked += 1;
-    const header = { revision: this.progress };
-    if (this.progress > 0) setImmediate(() => this.push(watchResponse([], { header })));
-    return true;
-  }
-
-  put(key: string, revision: number, value = ''): void {
-    this.push(watchResponse([{ key, revision, version: 1, value }]));
-  }
-
-  cancel(): void {
-    this.destroy(new Error('cancelled'));
-  }
-}
 
 /** A feed of these prefixes that begins after revision 10. `first` is what each new stream says first. */
 async function start(
@@ -51,22 +23,19 @@ async function start(
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
   const log = await StepLog.open(dir, 1n, 2 ** 30);
   await log.reset(10);
-  const streams: Stream[] = [];
+  const streams: FakeStream[] = [];
   let logins = 0;
-  const client = {
-    endpoint: 'a',
-    failOver: () => undefined,
-    dropTokenAfter: () => false,
+  const client: WatchFeedOptions['client'] = {
     dropToken: () => {
       logins += 1;
     },
-    watchBytes: async ({ start_revision }: { start_revision: unknown }) => {
-      const stream = new Stream(Number(start_revision));
-      stream.push(watchResponse([], first(logins)));
+    watchBytes: async ({ start_revision }, _, listener) => {
+      const stream = new FakeStream(Number(start_revision), listener);
+      stream.send(watchResponse([], first(logins)));
       streams.push(stream);
       return stream;
     },
-  } as unknown as WatchFeedOptions['client'];
+  };
   const ending = new AbortController();
   const ignore = (): void => undefined;
   const feed = new WatchFeed(
@@ -77,9 +46,11 @@ async function start(
       leases: new LeaseBook({} as LeaseBookOptions),
       isProgressTrue: () => true,
       mostProgress: () => Number.POSITIVE_INFINITY,
-      prove: async () => undefined,
+      verify: async () => undefined,
+      answersProgress: () => true,
+      isUnchanged: async () => false,
       ...{ onHeard: ignore, onKept: ignore, onFull: ignore, onWaiting: ignore, onLate: ignore },
-      ...{ onHeldBack: ignore, onCompacted: ignore, onTrouble: ignore, onFailed: ignore },
+      ...{ onHeldBack: ignore, onGap: ignore, onTrouble: ignore, onFailed: ignore },
       logger: createLogger({ level: 'silent', format: 'json' }),
       signal: ending.signal,
       ...more,
@@ -100,12 +71,12 @@ test('a progress that may have overtaken events counts only while its stream liv
   const { feed, log, streams } = await start(['a'], { isProgressTrue: () => false });
   await until(() => feed.isOpen, 'the watch');
   // It answers once, and hangs.
-  streams[0]?.push(watchResponse([], { header: { revision: 500 } }));
+  streams[0]?.send(watchResponse([], { header: { revision: 500 } }));
   await sleep(OVERTAKEN_MS);
   streams[0]?.end();
   await until(() => streams.length === 2 && feed.isOpen, 'another stream');
   expect([streams[1]?.from, log.last]).toEqual([11, 10]);
-  (streams[1] as Stream).progress = 500;
+  (streams[1] as FakeStream).progress = 500;
   await feed.kept(500);
 });
 
@@ -117,7 +88,7 @@ test('a range at rest is not asked on and on for a progress that does not count 
   };
   const { feed, streams } = await start(['a', 'b'], { mostProgress: () => most, onHeldBack });
   await until(() => feed.isOpen, 'the watches');
-  const [busy, quiet] = streams as [Stream, Stream];
+  const [busy, quiet] = streams as [FakeStream, FakeStream];
   quiet.progress = 11;
   busy.put('a', 11);
   await until(() => heldBack > 0, 'the wish for a look');
@@ -129,14 +100,39 @@ test('a range at rest is not asked on and on for a progress that does not count 
 test('a range that is far ahead of another one is not read until that has caught up', async () => {
   const { feed, streams } = await start(['a', 'b']);
   await until(() => feed.isOpen, 'the watches');
-  const [fast, slow] = streams as [Stream, Stream];
+  const [fast, slow] = streams as [FakeStream, FakeStream];
   for (let revision = 11; revision <= 40; revision += 1) {
     fast.put('a', revision, 'v'.repeat(1024 * 1024));
   }
-  await until(() => fast.isPaused(), 'a pause');
-  expect([fast.readableLength > 0, slow.isPaused()]).toEqual([true, false]);
+  await until(() => fast.isPaused, 'a pause');
+  expect([fast.queued.length > 0, slow.isPaused]).toEqual([true, false]);
   slow.progress = 40;
   await feed.kept(40);
+});
+
+test('a read that finds a range unchanged does not count when an event arrived meanwhile', async () => {
+  const reads: number[][] = [];
+  const { feed, streams } = await start(['a'], {
+    answersProgress: () => false,
+    isUnchanged: async (_, revisions) => {
+      reads.push(revisions);
+      if (reads.length > 1) return false;
+      // Created at 11 and deleted at 12, so the range looks the same at 10 and 20.
+      streams[0]?.put('a', 11);
+      await feed.kept(11);
+      return true;
+    },
+  });
+  feed.askForProgress(20);
+  await until(() => reads.length === 2, 'a second read');
+  expect([reads, feed.released, streams[0]?.asked]).toEqual([
+    [
+      [10, 20],
+      [11, 20],
+    ],
+    11,
+    0,
+  ]);
 });
 
 test('what comes during an fsync gets one of its own', async () => {

@@ -50,7 +50,7 @@ export const SOURCE_ERRORS = {
   },
   SOURCE_EVENTS_LOST: {
     what: 'Events of the source are missing, and it can no longer tell them.',
-    why: 'With --source=watch: the source has compacted them before they came, since we were away or its history is short. Or it has lost them: releases before 3.4.36 and 3.5.18 do when a compaction overtakes a watch.',
+    why: 'With --source=watch: the source compacted them before they arrived, because etcd-syncer was stopped or the history is short. Or they did not fit into one message of 64 MiB. Or the source lost them: releases before 3.4.36 and 3.5.18 do when a compaction overtakes a watch.',
     action:
       'All keys are compared at once, and what differs is fetched; if nobody writes to the source, write any key there. If it comes again and again, upgrade the source, or let it keep its history for longer.',
     effect: 'reported',
@@ -60,6 +60,26 @@ export const SOURCE_ERRORS = {
     why: '3.5.0 to 3.5.2 can corrupt members after a crash; lines before 3.4 are not supported.',
     action: 'Upgrade the source.',
     effect: 'stops',
+  },
+  SOURCE_NOT_ETCD: {
+    what: 'The source speaks the etcd API, but is not etcd.',
+    why: 'It reports no cluster ID. kine, the default datastore of k3s, is such a server: it has no raft log, and its ranges, versions and leases differ from those of etcd, so a copy would be incomplete.',
+    action:
+      'Replicate the SQL database behind kine with its own tools, or move k3s to embedded etcd (`k3s server --cluster-init`) and use that as the source.',
+    effect: 'stops',
+  },
+  SOURCE_GRPC_PROXY: {
+    what: 'The watch source is reached through `etcd grpc-proxy`, which does not answer progress requests.',
+    why: 'Without them a quiet prefix looks the same as a broken watch. With --prefix, etcd-syncer reads the keys of a quiet prefix again to tell the two apart. That adds load to the source, and with several prefixes it delays every write.',
+    action: 'If you can, list the client URLs of the members in --source-endpoints instead.',
+    effect: 'reported',
+  },
+  SOURCE_WATCH_SILENT: {
+    what: 'The source has newer revisions, but a watch delivers nothing.',
+    why: 'A proxy or load balancer has lost its own connection to the source without ending ours, or the member is overloaded.',
+    action:
+      'Nothing if it is rare: the watch is reopened on a new connection, after a growing wait. If it repeats, check what is between etcd-syncer and the members.',
+    effect: 'retried',
   },
   SOURCE_PATCH_FIRST: {
     what: 'The source needs a later patch release of 3.5 before it goes to 3.6.',

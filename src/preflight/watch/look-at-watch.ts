@@ -2,10 +2,12 @@ import { openSourceClient } from '../../access/source-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { SourceIdentity } from '../../destination/refuse-source.ts';
 import type { EtcdClient } from '../../etcd/etcd-client.ts';
+import { isGrpcProxy } from '../../etcd/grpc-proxy.ts';
 import { leaseIds } from '../../etcd/leases.ts';
 import { countKeys } from '../../etcd/prefix.ts';
+import type { ByteString } from '../../model/bytes.ts';
 import { toSyncerError } from '../../ops/errors.ts';
-import { type Finding, failed, look, notice, ok, unknown } from '../../ops/finding.ts';
+import { type Finding, failed, look, notice, ok, unknown, warning } from '../../ops/finding.ts';
 import type { LookAtSourceOptions } from '../../source/source.ts';
 import { serversOfSource } from '../../status/certificate-watch.ts';
 import { meetByClientUrls } from '../../watch/open-watch.ts';
@@ -30,6 +32,7 @@ export async function* lookAtWatch(
     yield* await look('source leases', () => lookAtLeases(client));
     yield* await look('source users', () => lookAtUsers(client));
     yield* await look('source release', () => lookAtRelease(client));
+    yield* await look('source proxy', () => checkProxy(options, client));
   } finally {
     client.close();
   }
@@ -44,9 +47,9 @@ export async function* lookAtWatch(
 export async function lookAtWatchInstead(options: LookAtSourceOptions): Promise<Finding> {
   const check = 'without a seat';
   const lacks = ['the time that leases have left is not known'];
-  for await (const { state, text } of lookAtWatch(options)) {
+  for await (const { state, code, text } of lookAtWatch(options)) {
     if (state === 'error') return unknown(check, `--source=watch would not work now: ${text}`);
-    if (state === 'notice') lacks.push(text);
+    if (state === 'notice' || code === 'SOURCE_GRPC_PROXY') lacks.push(text);
   }
   return ok(check, `--source=watch would work: ${lacks.join('; ')}`);
 }
@@ -92,6 +95,16 @@ async function lookAtRelease(client: EtcdClient): Promise<Finding> {
   if (!isSeen || !faultsOf(version).losesEvents) return ok(check, 'its watches lose nothing');
   const text = `${version} can lose events when it compacts: that is noticed, and all keys are compared then`;
   return notice(check, 'SOURCE_EVENTS_LOST', text);
+}
+
+async function checkProxy({ config }: LookAtSourceOptions, client: EtcdClient): Promise<Finding> {
+  const check = 'source proxy';
+  if (!(await isGrpcProxy(client))) return ok(check, 'no `etcd grpc-proxy` is in between');
+  if (keyFilterOf(config).sourcePrefixes.includes('' as ByteString)) {
+    return ok(check, '`etcd grpc-proxy` is in between, which is fine when all keys are watched');
+  }
+  const text = `${client.endpoint} is \`etcd grpc-proxy\`, which answers no progress requests: quiet prefixes are read again instead, which adds lag and load`;
+  return warning(check, 'SOURCE_GRPC_PROXY', text);
 }
 
 /** Returns false when the call is refused for lack of permission. Errors: all others of the call. */

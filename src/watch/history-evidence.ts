@@ -1,0 +1,84 @@
+/*
+ * Recognizes a source that was restored from a backup under its old cluster ID. Pure.
+ *
+ * A raft entry creates at most one revision, so within one history the revision never gains on the raft index. A restore
+ * starts a new raft log at the backup's revision, plus --bump-revision, which breaks that rule. Unlike a key's history,
+ * this evidence survives compaction.
+ */
+
+/** The header of a linearizable read. */
+export interface SourceHeader {
+  readonly revision: number;
+  readonly term: number;
+  /** In hex. */
+  readonly memberId: string;
+}
+
+/** A revision, and a raft index by which the source had reached it. */
+export interface RaftPosition {
+  readonly revision: number;
+  readonly index: number;
+}
+
+export interface Observation extends SourceHeader {
+  /** undefined = the source does not show its raft index to our user. */
+  readonly raft: RaftPosition | undefined;
+}
+
+/** What is stored about the source's history. At raft index `index` its revision was at most `revision`. */
+export interface HistoryRecord extends SourceHeader {
+  /** 0 = not known. */
+  readonly index: number;
+  /** The source's present raft log began at this revision or later. */
+  readonly logStart: number;
+}
+
+export interface KnownHistory {
+  readonly record: HistoryRecord | undefined;
+  /** Revisions that the source is known to have had: those of our log and of the destination. 0 = none. */
+  readonly revisions: readonly number[];
+}
+
+/** Says why an observation cannot belong to the known history; undefined = it can. */
+export function contradiction(known: KnownHistory, seen: Observation): string | undefined {
+  const { record, revisions } = known;
+  const highest = Math.max(record?.revision ?? 0, ...revisions);
+  if (seen.revision < highest) {
+    return `the source is at revision ${seen.revision}, but had already reached ${highest}`;
+  }
+  // Only one member's terms are compared: a member that has just installed a snapshot may report an old term.
+  if (record?.memberId === seen.memberId && seen.term < record.term) {
+    return `the source is in raft term ${seen.term}, but had already reached term ${record.term}`;
+  }
+  const { raft } = seen;
+  if (raft === undefined) return undefined;
+  if (record !== undefined && record.index > 0 && outruns(raft, record)) {
+    return `the source went from revision ${record.revision} to ${raft.revision} while its raft index went from ${record.index} to ${raft.index}, so it was restored from a backup`;
+  }
+  return revisions
+    .map(revision => logStartsAfter(raft.revision - raft.index, revision))
+    .find(reason => reason !== undefined);
+}
+
+/** Says why a raft log that began at `logStart` cannot continue from our `revision`; undefined = it can. */
+export function logStartsAfter(logStart: number, revision: number): string | undefined {
+  if (revision === 0 || logStart <= revision) return undefined;
+  return `the source's raft log begins at revision ${logStart} or later, and replication had reached revision ${revision}, so the source was restored from a backup in between`;
+}
+
+/** @param after a header that was read after `seen`: its revision covers the raft index of `seen` */
+export function recordOf(
+  before: HistoryRecord | undefined,
+  { raft }: Observation,
+  after: SourceHeader,
+): HistoryRecord {
+  const logStart = Math.max(before?.logStart ?? 0, raft ? raft.revision - raft.index : 0);
+  // An older index is still a valid lower bound for a newer revision.
+  return { ...after, index: raft?.index ?? before?.index ?? 0, logStart };
+}
+
+function outruns(now: RaftPosition, before: RaftPosition): boolean {
+  const revisions = now.revision - before.revision;
+  // A member that lags has a lower revision, and proves nothing.
+  return revisions >= 0 && revisions > now.index - before.index;
+}

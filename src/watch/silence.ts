@@ -1,0 +1,69 @@
+/** A stream that is behind the source and receives nothing for this long is reopened. The wait doubles each time. */
+const FIRST_TIMEOUT_MS = 10_000;
+const MAX_TIMEOUT_MS = 160_000;
+/** Events that are in flight get this long to arrive before their range is read. */
+const READ_AFTER_MS = 200;
+/** Reads of a range keep the source busy for at most one part in this many of the time. */
+const READ_SHARE = 10;
+
+/** `read` = read the range to find out whether it has changed; `reopen` = the stream is broken. */
+export type SilenceAction = 'wait' | 'read' | 'reopen';
+
+/**
+ * Decides what to do about a watch that is behind the source and receives nothing. A member answers a progress request
+ * even when no key has changed, so its silence means a broken stream. A proxy does not, so the range has to be read to
+ * tell a quiet range from a broken stream. Pure.
+ */
+export class Silence {
+  #bytes: number | undefined;
+  #sinceMs = 0;
+  #timeoutMs = FIRST_TIMEOUT_MS;
+  #readStartedMs: number | undefined;
+  #nextReadMs = 0;
+  /** A read has shown that events are due. */
+  #isChanged = false;
+
+  /**
+   * @param bytes received on the stream; undefined = nothing is expected from it at the moment
+   * @param answersProgress false when progress requests are known to go unanswered
+   */
+  next(bytes: number | undefined, answersProgress: boolean, nowMs: number): SilenceAction {
+    if (bytes === undefined || bytes !== this.#bytes) {
+      this.#bytes = bytes;
+      this.#sinceMs = nowMs;
+      this.#isChanged = false;
+      return 'wait';
+    }
+    if (this.#readStartedMs !== undefined) return 'wait';
+    const silentMs = nowMs - this.#sinceMs;
+    // When reopening has not helped, the stream may go through a proxy that was not recognized.
+    const needsRead = !answersProgress || this.#timeoutMs > FIRST_TIMEOUT_MS;
+    if (needsRead && !this.#isChanged) {
+      if (silentMs < READ_AFTER_MS || nowMs < this.#nextReadMs) return 'wait';
+      this.#readStartedMs = nowMs;
+      return 'read';
+    }
+    if (silentMs < this.#timeoutMs) return 'wait';
+    this.#timeoutMs = Math.min(2 * this.#timeoutMs, MAX_TIMEOUT_MS);
+    this.#bytes = undefined;
+    return 'reopen';
+  }
+
+  /** Records the result of the read that `next` asked for. */
+  readFinished(isChanged: boolean, nowMs: number): void {
+    this.#nextReadMs = nowMs + (READ_SHARE - 1) * (nowMs - (this.#readStartedMs ?? nowMs));
+    this.#readStartedMs = undefined;
+    this.#isChanged = isChanged;
+    if (!isChanged) this.#sinceMs = nowMs;
+  }
+
+  /** Records that the stream has delivered events or progress, so it works. */
+  delivered(): void {
+    this.#timeoutMs = FIRST_TIMEOUT_MS;
+  }
+
+  /** Lifts the limit on reads once, for a promotion that is waiting. */
+  hurry(): void {
+    this.#nextReadMs = 0;
+  }
+}

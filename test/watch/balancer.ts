@@ -1,0 +1,68 @@
+import { once } from 'node:events';
+import { connect, createServer, type Http2Server, type ServerHttp2Stream } from 'node:http2';
+import type { AddressInfo } from 'node:net';
+
+/** A gRPC load balancer in front of one member. Unlike a real one, it can lose watches on demand. */
+export class Balancer implements Disposable {
+  /** While true, each watch that is sent anything falls silent for good. Other calls pass. */
+  swallowsEvents = false;
+  watches = 0;
+  /** The most bytes that one Range call has delivered. */
+  largestPage = 0;
+  readonly #server: Http2Server;
+  readonly #upstream;
+
+  private constructor(target: string, maxConcurrentStreams: number) {
+    this.#upstream = connect(target, { maxSessionMemory: 256 }).on('error', () => undefined);
+    this.#server = createServer({ settings: { maxConcurrentStreams }, maxSessionMemory: 256 });
+    this.#server.on('stream', (client: ServerHttp2Stream, headers) =>
+      this.#forward(client, headers),
+    );
+  }
+
+  static async start(target = '', maxConcurrentStreams = 128): Promise<Balancer> {
+    const balancer = new Balancer(target, maxConcurrentStreams);
+    await once(balancer.#server.listen(0, '127.0.0.1'), 'listening');
+    return balancer;
+  }
+
+  get url(): string {
+    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
+  #forward(
+    client: ServerHttp2Stream,
+    headers: Record<string, string | string[] | undefined>,
+  ): void {
+    const isWatch = headers[':path'] === '/etcdserverpb.Watch/Watch';
+    if (isWatch) this.watches += 1;
+    const member = this.#upstream.request(headers);
+    let [bytes, trailers, isLost] = [0, {}, false];
+    for (const stream of [client, member]) stream.on('error', () => undefined);
+    client.pipe(member);
+    client.on('close', () => member.destroy());
+    client.on('wantTrailers', () => client.sendTrailers(trailers));
+    member.on('response', response => {
+      if (!client.closed) client.respond(response, { waitForTrailers: !response['grpc-status'] });
+    });
+    member.on('trailers', received => {
+      trailers = received;
+    });
+    member.on('data', (chunk: Buffer) => {
+      // The first message of a watch is its confirmation.
+      isLost ||= isWatch && bytes > 0 && this.swallowsEvents;
+      if (isLost) return;
+      bytes += chunk.length;
+      if (!isWatch) this.largestPage = Math.max(this.largestPage, bytes);
+      if (client.closed || client.write(chunk)) return;
+      member.pause();
+      client.once('drain', () => member.resume());
+    });
+    member.on('end', () => client.end());
+  }
+
+  [Symbol.dispose](): void {
+    this.#server.close();
+    this.#upstream.destroy();
+  }
+}
