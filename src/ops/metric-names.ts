@@ -8,7 +8,10 @@ function of<Kind extends string>(kind: Kind) {
 /** Every metric, once. Dashboards, alerts and docs/metrics.md are checked against this table. */
 export const METRICS = {
   etcd_syncer_build_info: gauge('Always 1; the version is a label.', 'version'),
-  etcd_syncer_phase: gauge('1 for the phase that the replicator is in.', 'phase'),
+  etcd_syncer_phase: gauge(
+    '1 for the phase that the replicator is in. `stalled` = the source is ahead, and the destination makes no progress.',
+    'phase',
+  ),
   etcd_syncer_index: gauge(
     'Raft index by position: received, committed, durable, resolved, confirmed, checkpoint.',
     'position',

@@ -6,6 +6,7 @@ export const PHASES = [
   'catching-up',
   'bootstrapping',
   'replicating',
+  'stalled',
   'promoting',
   'promoted',
   'draining',

@@ -11,6 +11,7 @@ import type { Checkpoint } from '../destination/types.ts';
 import type { EtcdClient } from '../etcd/etcd-client.ts';
 import type { Fence } from '../etcd/write-gate.ts';
 import type { ByteString } from '../model/bytes.ts';
+import { stepsBetween } from '../model/position.ts';
 import { isOfSource } from '../ops/error-codes.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
@@ -27,6 +28,8 @@ import { LagClock } from './lag.ts';
 import { OutcomeCounts } from './outcome-counts.ts';
 import type { Phase, Progress } from './phase.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
+import type { Stall, StallSample } from './stall.ts';
+import { StallMonitor } from './stall-monitor.ts';
 import { StateCommits } from './state-commits.ts';
 
 /*
@@ -75,11 +78,13 @@ export class Pipeline {
   readonly #apply: ApplyLoop;
   readonly #catchUp: CatchUp;
   readonly #install: SnapshotInstall;
+  readonly #stalls: StallMonitor;
   /** undefined until the checkpoint is claimed, and where a chain was declared. */
   #upstream: UpstreamWatch | undefined;
   readonly #abort = new AbortController();
   readonly #ended: Promise<SyncerError | undefined>;
   #end: (error: SyncerError | undefined) => void = () => undefined;
+  #failure: SyncerError | undefined;
   #isDraining = false;
   #isBlocked = false;
   /** Last entry that the destination confirmed. The state follows up to 50 ms later. */
@@ -104,6 +109,7 @@ export class Pipeline {
       logUnmatchedPrefixes(config, state, logger);
       options.onCaughtUp?.();
     });
+    this.#stalls = new StallMonitor(() => this.#stallSample(), options.errors, logger);
     this.#ended = new Promise(resolve => {
       this.#end = resolve;
     });
@@ -158,10 +164,21 @@ export class Pipeline {
   }
 
   get phase(): Phase {
+    if (this.stall !== undefined) return 'stalled';
     if (this.progress !== undefined) return 'bootstrapping';
     if (this.#isDraining) return 'draining';
     const isToCompare = this.destination.writer.checkpoint?.seeding !== undefined;
     return this.#catchUp.isDone && !isToCompare ? 'replicating' : 'catching-up';
+  }
+
+  /** undefined unless the source is ahead and the destination has stopped making progress. */
+  get stall(): Stall | undefined {
+    return this.#isDraining ? undefined : this.#stalls.stall;
+  }
+
+  /** The error that has ended the pipeline, if one has. */
+  get failure(): SyncerError | undefined {
+    return this.#failure;
   }
 
   /** The last attempt to write to the destination has failed, or the checkpoint is not claimed yet. */
@@ -276,6 +293,7 @@ export class Pipeline {
       if (this.#options.isFollowed === true) this.#joinSource();
       else await this.source.start(signal);
       this.#write(signal);
+      this.#stalls.start(this.#abort.signal);
       const error = await this.#ended;
       if (error !== undefined) throw error;
     } finally {
@@ -412,7 +430,7 @@ export class Pipeline {
   }
 
   async #onConfirmed(index: number, checkpointIndex: number): Promise<void> {
-    this.confirmedEntries += Math.max(0, index - this.confirmed);
+    this.confirmedEntries += stepsBetween(this.confirmed, index);
     this.#confirmedIndex = index;
     this.#reached(index);
     try {
@@ -445,6 +463,23 @@ export class Pipeline {
     this.#apply.wake();
   }
 
+  #stallSample(): StallSample {
+    const { source, confirmed, progress } = this;
+    const { writer, leases } = this.destination;
+    const isHere = source.committed > confirmed || this.#install.progress !== undefined;
+    const isBehind = !this.#isFrozen && (isHere || this.sourceCommitted > confirmed);
+    const side = isHere || this.isBlocked ? 'destination' : 'source';
+    // Leases are also polled, so their changes are no sign that missing entries arrive.
+    const leaseWork = isHere || !this.isReady ? leases.stats.granted + leases.stats.revoked : 0;
+    const transfer = { step: 'receiving', done: source.pictureBytes ?? 0 };
+    return {
+      waitingFor: isBehind ? side : undefined,
+      confirmed,
+      work: leaseWork + (writer.checkpoint?.partsDone ?? 0),
+      snapshot: progress ?? (source.isPictureComing ? transfer : undefined),
+    };
+  }
+
   async #shutDown(): Promise<void> {
     const { logger, storage } = this.#options;
     const { writer } = this.destination;
@@ -465,6 +500,7 @@ export class Pipeline {
     if (this.#isPromoted && isOfSource(error.code)) return;
     // Entries received since may belong to the other history: none of them may reach the destination.
     if (error.code === 'SOURCE_HISTORY_DIVERGED') this.destination.writer.stop();
+    this.#failure ??= error;
     this.#end(error);
   }
 }

@@ -56,7 +56,12 @@ const SOURCE_NOT_REACHED =
 /** The stage of the most recently requested promotion. */
 type Stage =
   /** Waiting for a replication that writes, or for the end of the search for a seat. */
-  | { readonly kind: 'waiting'; readonly request: PromotionRequest }
+  | {
+      readonly kind: 'waiting';
+      readonly request: PromotionRequest;
+      /** The status of an attempt that a failure of the source has interrupted. */
+      readonly interrupted?: PromotionStatus;
+    }
   | { readonly kind: 'begun'; readonly promotion: CutOver };
 
 /** The promotions of a replicator: at most one is under way. */
@@ -74,7 +79,7 @@ export class CutOverQueue {
   }
 
   get status(): PromotionStatus | undefined {
-    return this.#promotion?.status;
+    return this.#stage?.kind === 'waiting' ? this.#stage.interrupted : this.#promotion?.status;
   }
 
   get phase(): Phase | undefined {
@@ -281,9 +286,7 @@ export class CutOverQueue {
     if (this.#stage?.kind !== 'waiting') {
       return code === 'DEST_PROMOTED' && this.#options.config.afterPromote ? FINISH : undefined;
     }
-    // An error that is only reported leads to another seat.
-    const isWithoutSource = isOfSource(code) && ERROR_CODES[code].effect !== 'reported';
-    const isDue = this.#search.signal.aborted || isWithoutSource || code === 'DEST_PROMOTED';
+    const isDue = this.#search.signal.aborted || endsSource(code) || code === 'DEST_PROMOTED';
     return isDue ? this.#stage.request : undefined;
   }
 
@@ -333,6 +336,15 @@ export class CutOverQueue {
       await promotion.run(pipeline, AbortSignal.any([pipeline.ending, promotion.calledOff]));
       if (promotion.isOpen) pipeline.stop();
     } catch (thrown) {
+      if (isInterruptedBySource(promotion, pipeline)) {
+        // The error that ends the replication makes it due again, without the source: see `beginWithoutSeat`.
+        this.#stage = {
+          kind: 'waiting',
+          request: promotion.request,
+          interrupted: promotion.status,
+        };
+        return;
+      }
       const error = toSyncerError(thrown);
       promotion.failed(error);
       if (pipeline.ending.aborted) return;
@@ -343,6 +355,17 @@ export class CutOverQueue {
       if (promotion.isMarked || pipeline.isFrozen) pipeline.abandon(error);
     }
   }
+}
+
+/** True when the source has ended the replication under a promotion that accepts the loss of the source. */
+function isInterruptedBySource(promotion: CutOver, { failure }: Pipeline): boolean {
+  const isWanted = promotion.request.acceptLoss && !promotion.calledOff.aborted;
+  return isWanted && failure !== undefined && endsSource(failure.code);
+}
+
+/** True for an error after which the source is not followed any more. One that is only reported leads to another seat. */
+function endsSource(code: ErrorCode): boolean {
+  return isOfSource(code) && ERROR_CODES[code].effect !== 'reported';
 }
 
 function writerOf({ writer, halted }: HaStatus): string {

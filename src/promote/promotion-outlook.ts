@@ -6,7 +6,9 @@ import type { EtcdClient } from '../etcd/etcd-client.ts';
 import { readHeader } from '../etcd/header.ts';
 import { toNumber } from '../etcd/int64.ts';
 import { utf8ToByteString } from '../model/bytes.ts';
-import { SyncerError } from '../ops/errors.ts';
+import { isSourceFailure } from '../ops/error-codes.ts';
+import { SyncerError, toSyncerError } from '../ops/errors.ts';
+import type { Logger } from '../ops/logger.ts';
 import { pause } from '../ops/pause.ts';
 import type { CutOverPipeline } from './cut-over-pipeline.ts';
 import { PromotedMark } from './promoted-mark.ts';
@@ -50,6 +52,7 @@ interface OutlookOptions {
   readonly isLate?: boolean;
   readonly config: Pick<DestinationConfig, 'checkpointPrefix'>;
   readonly clusterId: bigint;
+  readonly logger: Logger;
   /** Repeats a request while the destination is away. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>, signal: AbortSignal) => Promise<T>;
 }
@@ -120,12 +123,25 @@ export class Outlook {
   async ask(replication: CutOverPipeline, signal: AbortSignal): Promise<number | undefined> {
     // The indexes of a source with another history can't be compared with ours.
     const isOther = this.#standing.diverged !== undefined;
-    const barrier = isOther ? undefined : await replication.readIndex(ASK_MS, signal);
+    const barrier = isOther ? undefined : await this.#readIndex(replication, signal);
     this.#asked = { atMs: performance.now(), index: barrier ?? replication.committed };
     this.#hasAnswered ??= barrier !== undefined;
     const sourceCommitted = barrier ?? replication.sourceCommitted;
     this.look(replication, { isSourceAnswering: barrier !== undefined, sourceCommitted });
     return barrier;
+  }
+
+  /** With --accept-loss, a source that refuses us counts as one that does not answer. */
+  async #readIndex(replication: CutOverPipeline, signal: AbortSignal): Promise<number | undefined> {
+    const { request, logger } = this.#options;
+    try {
+      return await replication.readIndex(ASK_MS, signal);
+    } catch (error) {
+      const { code, message } = toSyncerError(error);
+      if (!request.acceptLoss || !isSourceFailure(code)) throw error;
+      logger.warn({ code, reason: message }, 'promoting without an answer from the source');
+      return undefined;
+    }
   }
 
   /**

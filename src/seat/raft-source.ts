@@ -141,6 +141,10 @@ export class RaftSource implements SourceStream, HeardSource {
     return this.#link.transport.isReceivingSnapshot;
   }
 
+  get pictureBytes(): number {
+    return this.#link.transport.snapshotBytes;
+  }
+
   get receivedBytes(): number {
     return this.#link.transport.stats.receivedBytes;
   }

@@ -1,3 +1,4 @@
+import type { DataDir } from '../data/data-dir.ts';
 import { closeKeptState, type KeptState, openKeptState } from '../data/storage.ts';
 import type { SourceKind } from '../model/position.ts';
 import type {
@@ -8,6 +9,8 @@ import type {
   SourceStream,
 } from './source.ts';
 
+const RECORD_MS = 1_100;
+
 /**
  * An open source, with its data on our disk. It can serve two consumers in turn: first a replica that stands by, then the
  * pipeline that writes, without anything being sent twice.
@@ -16,14 +19,23 @@ export class KeptSource {
   readonly kind: SourceKind;
   readonly kept: KeptState;
   readonly #opened: OpenedSource;
+  readonly #recording: NodeJS.Timeout;
   #relay: SourceRelay | undefined;
   #stream: SourceStream | undefined;
   #isFollowed = false;
 
-  private constructor(kind: SourceKind, kept: KeptState, opened: OpenedSource) {
+  private constructor(kind: SourceKind, kept: KeptState, opened: OpenedSource, dataDir: DataDir) {
     this.kind = kind;
     this.kept = kept;
     this.#opened = opened;
+    // A promotion after this process has ended estimates from these files how much may be missing.
+    const { sourceHeard, sourceLevel } = dataDir;
+    this.#recording = setInterval(() => {
+      if (this.#stream === undefined) return;
+      const { silentMs, stand } = this.#stream;
+      if (silentMs !== undefined) sourceHeard.note(silentMs);
+      if (stand.sinceLevelMs !== undefined) sourceLevel.note(stand.sinceLevelMs, stand.rate);
+    }, RECORD_MS).unref();
   }
 
   /** Errors: those of openKeptState and of its kind; nothing is left open then. */
@@ -35,7 +47,7 @@ export class KeptSource {
     const { dataDir, source } = options.config;
     const kept = await openKeptState(dataDir, clusterId, source);
     try {
-      return new KeptSource(source, kept, await kind.open(options, clusterId, kept));
+      return new KeptSource(source, kept, await kind.open(options, clusterId, kept), dataDir);
     } catch (error) {
       await closeKeptState(kept);
       throw error;
@@ -82,6 +94,7 @@ export class KeptSource {
 
   /** Errors: those of SourceStream.stop and closeKeptState. */
   async close(): Promise<void> {
+    clearInterval(this.#recording);
     try {
       await this.unfollow();
     } finally {

@@ -211,6 +211,8 @@ export interface SourceStream {
   readonly isPictureComing: boolean;
   /** The progress of that picture; undefined = none is coming, or its progress is not known. */
   readonly pictureProgress?: PictureProgress | undefined;
+  /** Bytes received so far of the snapshot that is on its way, for sources without `pictureProgress`. */
+  readonly pictureBytes?: number | undefined;
   /** Bytes that have come from the source. */
   readonly receivedBytes: number;
   readonly status: SourceStatus;

@@ -31,12 +31,13 @@ type PartStatus = Omit<
 >;
 
 function statusOfParts(pipeline: Pipeline): PartStatus {
-  const { source, destination, lag, progress, confirmed } = pipeline;
+  const { source, destination, lag, progress, stall, confirmed } = pipeline;
   const { backlog, received, committed } = source;
   const { client, leases, writer, auth } = destination;
   const { state } = pipeline.storage;
   return {
     ...(progress === undefined ? {} : { bootstrap: progress }),
+    ...(stall === undefined ? {} : { stall }),
     source: source.status,
     positions: {
       received,

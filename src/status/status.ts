@@ -1,6 +1,7 @@
 import type { HaStatus } from '../ha/ha-status.ts';
 import type { RevisionState } from '../pair/revisions.ts';
 import type { Phase, Progress } from '../pipeline/phase.ts';
+import type { Stall } from '../pipeline/stall.ts';
 import type { PromotionStatus } from '../promote/types.ts';
 import type { SourceSections, SourceStatus } from '../source/source.ts';
 import type { Throughput } from './history.ts';
@@ -67,6 +68,8 @@ export interface Status extends SourceSections {
   readonly promotion?: PromotionStatus;
   /** While a snapshot is being brought to the destination. */
   readonly bootstrap?: Progress;
+  /** While the phase is `stalled`. */
+  readonly stall?: Stall;
   readonly source: SourceStatus;
   readonly positions: {
     readonly received: number;

@@ -1,5 +1,6 @@
 import { ERROR_CODES, isErrorCode, isOfSource } from '../ops/error-codes.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../ops/units.ts';
+import { describeStall } from '../pipeline/stall.ts';
 import { describeStep } from '../promote/types.ts';
 import type { Status, Verdict } from './status.ts';
 
@@ -69,7 +70,7 @@ function isAbout(code: string, side: Side): boolean {
 }
 
 function judge(status: Status): Judgement {
-  const { phase, lag, source, destination } = status;
+  const { phase, lag, source, destination, stall } = status;
   if (phase === 'bootstrapping') return bootstrapping(status.bootstrap);
   if (phase === 'stopped') return STOPPED;
   if (phase === 'standby') return standby(status.ha);
@@ -78,8 +79,19 @@ function judge(status: Status): Judgement {
   if (phase === 'catching-up' && status.replica?.members.some(awaitsDatabase)) {
     return { kind: 'database', state: 'warning', text: SEEDING, detail: '', side: 'destination' };
   }
-  if (phase !== 'replicating') {
+  if (phase !== 'replicating' && phase !== 'stalled') {
     return { kind: phase, state: 'warning', text: PHASE_TEXT[phase], detail: '', side: 'source' };
+  }
+  // A silent source and a blocked destination have more specific advice below.
+  if (stall !== undefined && source.silent_seconds <= SILENT_SECONDS && !destination.blocked) {
+    return {
+      kind: 'stalled',
+      ...stall,
+      state: 'bad',
+      text: describeStall(stall),
+      detail: `${capital(behind(lag))}.`,
+      action: ERROR_CODES.REPLICATION_STALLED.action,
+    };
   }
   if (!source.peers.some(peer => peer.msgappStream)) {
     return {

@@ -134,8 +134,8 @@ async function follow(
     await refuseReversed(config, environment, logger);
   };
   try {
-    // With --ha this was checked when the replica started.
-    if (lead === undefined) await ensureOneWay();
+    // A promotion skips this check, since it ends this direction. With --ha it was made when the instance started.
+    if (lead === undefined && !options.promotions.awaitsSeat) await ensureOneWay();
     await replicate(
       {
         storage: source.kept,

@@ -68,6 +68,10 @@ export class Routes {
     return this.#snapshots.isBusy;
   }
 
+  get snapshotBytes(): number {
+    return this.#snapshots.receivedBytes;
+  }
+
   handle(request: IncomingMessage, response: ServerResponse): void {
     const { logger } = this.#options;
     request.on('error', error => logger.debug({ reason: errorText(error) }, 'request broken off'));

@@ -44,6 +44,7 @@ export class SnapshotRoute {
   readonly #options: SnapshotRouteOptions;
   /** Connection of the snapshot that is being received, or looked at. */
   #sender: Socket | undefined;
+  #transfer: Transfer | undefined;
   #refusals = 0;
   #refusedUntilMs = 0;
 
@@ -54,6 +55,11 @@ export class SnapshotRoute {
   /** A snapshot is being received, or looked at. */
   get isBusy(): boolean {
     return this.#sender !== undefined;
+  }
+
+  /** Bytes received of the current or last snapshot. */
+  get receivedBytes(): number {
+    return this.#transfer?.receivedBytes() ?? 0;
   }
 
   handle(request: IncomingMessage, response: ServerResponse): void {
@@ -79,6 +85,7 @@ export class SnapshotRoute {
     const transfer = new Transfer(request);
     let received: ReceivedSnapshot;
     this.#sender = socket;
+    this.#transfer = transfer;
     try {
       this.#options.onComing?.(transfer);
       received = await receiveSnapshot(request, receiver).finally(() => transfer.end());

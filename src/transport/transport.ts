@@ -127,6 +127,11 @@ export class Transport {
     return this.#routes.isReceivingSnapshot;
   }
 
+  /** Bytes received of the current or last snapshot. */
+  get snapshotBytes(): number {
+    return this.#routes.snapshotBytes;
+  }
+
   /** True when a member has a stream open to us, which shows that a snapshot can reach us too. */
   get isServing(): boolean {
     return this.peers().some(peer => peer.servedMessageStream);

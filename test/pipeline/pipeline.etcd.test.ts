@@ -59,6 +59,18 @@ test('steps that a source gives again are not written again', async () => {
   expect(await destination.etcdctl(['get', 'a', '-w', 'fields'])).toContain('"Version" : 1\n');
 });
 
+test('a new ZooKeeper epoch does not count as four billion confirmed entries', async () => {
+  await using destination = await EtcdCluster.start({ programs });
+  await replicate(destination, async (source, pipeline) => {
+    source.commit('a=1');
+    await until(() => pipeline.confirmed === 1, 'the first entry');
+    source.nextIndex = 2 ** 32 + 1;
+    source.commit('a=2');
+    await until(() => pipeline.confirmed > 1, 'the entry of the next epoch');
+    expect(pipeline.confirmedEntries).toBe(2);
+  });
+});
+
 test('a frozen pipeline takes no further step', async () => {
   await using destination = await EtcdCluster.start({ programs });
   await replicate(destination, async (source, pipeline) => {

@@ -138,13 +138,13 @@ test('a dry run that fails does not end a replication that another promotion has
     isFrozen: true,
     source: { clusterId: 1n },
     ending: new AbortController().signal,
-    readIndex: () => Promise.reject(new SyncerError('SOURCE_UNREACHABLE', 'away')),
+    readIndex: () => Promise.reject(new SyncerError('DATA_DIR', 'full')),
     abandon: (error: unknown) => ended.push(error),
   };
   const promotions = promotionsOf({}, replication as unknown as Partial<Pipeline>);
   promotions.begin(request);
   await promotions.idle();
-  expect(promotions.status).toMatchObject({ error: { code: 'SOURCE_UNREACHABLE' } });
+  expect(promotions.status).toMatchObject({ error: { code: 'DATA_DIR' } });
   expect(ended).toEqual([]);
 });
 

@@ -1,4 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
+import { createLogger } from '../../src/ops/logger.ts';
 import type { CutOverPipeline } from '../../src/promote/cut-over-pipeline.ts';
 import { Outlook } from '../../src/promote/promotion-outlook.ts';
 
@@ -31,6 +32,7 @@ test('a source that comes back and commits what was on its way has written, also
       leaseLimit: 30,
     },
     config: { checkpointPrefix: '' },
+    logger: createLogger({ level: 'silent', format: 'json' }),
     clusterId: 1n,
     retry: async (_, attempt) => await attempt(),
   });

@@ -79,6 +79,11 @@ class Followed implements AsyncDisposable {
     return { code, output: program.stdout + program.stderr };
   }
 
+  /** Freezes or thaws the destination. */
+  signalDestination(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.#destination.members[0]?.signal(signal);
+  }
+
   async holds(keys: Readonly<Record<string, string>>): Promise<void> {
     await until(async () => {
       expect(await this.keys()).toEqual(keys);
@@ -98,6 +103,36 @@ for (const [kind, [open, missing]] of Object.entries(KINDS)) {
   describe.skipIf(missing !== undefined)(`a source of the kind ${kind}`, () =>
     contract(open, kind),
   );
+}
+
+// These mostly wait, so they run side by side.
+for (const [kind, [open, missing]] of Object.entries(KINDS)) {
+  test
+    .skipIf(missing !== undefined)
+    .concurrent(`a source of the kind ${kind} never stalls silently`, async () => {
+      await using followed = await Followed.start(open);
+      const { registry, syncer } = followed;
+      await registry.set('/key', '1');
+      syncer.start();
+      await syncer.caughtUp();
+      followed.signalDestination('SIGSTOP');
+      await registry.set('/key', '2');
+      await syncer.until(({ phase }) => phase === 'stalled');
+      expect(await syncer.status()).toMatchObject({
+        stall: { side: 'destination' },
+        verdict: { state: 'bad', side: 'destination', code: 'DEST_UNREACHABLE' },
+      });
+      expect(await syncer.code('/readyz')).toBe(503);
+      expect(await syncer.get('/metrics')).toContain('etcd_syncer_phase{phase="stalled"} 1');
+      await until(
+        () => /REPLICATION_STALLED.*DEST_UNREACHABLE/.test(syncer.output),
+        'the log line',
+      );
+      followed.signalDestination('SIGCONT');
+      await followed.holds({ '/key': '2' });
+      await syncer.caughtUp();
+      expect(await syncer.code('/readyz')).toBe(200);
+    });
 }
 
 function contract(open: () => Promise<Registry>, kind: string): void {

@@ -31,11 +31,12 @@ export class NoopSource implements SourceStream {
   readonly #log: Step[] = [];
   readonly #context: SourceContext;
   isStopped = false;
+  nextIndex = 1;
 
   constructor(state: StateReader, context: SourceContext) {
     this.#context = context;
     this.steps = {
-      read: async (from, to) => this.#log.slice(from - 1, to),
+      read: async (from, to) => this.#log.filter(({ index }) => index >= from && index <= to),
       decide: ({ data }) => {
         const [key = '', value = ''] = Buffer.from(data).toString().split('=');
         const txn = new WriteTxn(state);
@@ -47,7 +48,8 @@ export class NoopSource implements SourceStream {
 
   commit(...puts: readonly string[]): void {
     for (const put of puts) {
-      this.#log.push({ index: this.committed + 1, term: 0, type: 0, data: Buffer.from(put) });
+      this.#log.push({ index: this.nextIndex, term: 0, type: 0, data: Buffer.from(put) });
+      this.nextIndex += 1;
     }
     this.#context.onCommitted(this.committed);
     this.#context.onStand();
@@ -58,7 +60,7 @@ export class NoopSource implements SourceStream {
   }
 
   get committed(): number {
-    return this.#log.length;
+    return this.#log.at(-1)?.index ?? 0;
   }
 
   get received(): number {

@@ -156,6 +156,13 @@ export const LOCAL_ERRORS = {
       'Have it made for servers and for clients, with the host of --initial-advertise-peer-urls and the address that members see us come from.',
     effect: 'reported',
   },
+  REPLICATION_STALLED: {
+    what: 'The source is ahead, and the destination has made no progress for 20 s (2 min during a snapshot).',
+    why: 'Either the changes do not arrive from the source, or the destination does not confirm them. The message says which, and names the last error.',
+    action:
+      'Act on that error; `etcd-syncer status` lists the recent ones. Replication keeps retrying and continues by itself. Until then, a failover would lose the changes that are missing.',
+    effect: 'reported',
+  },
   INTERNAL: {
     what: 'A fault of etcd-syncer itself.',
     why: 'The message and the log have what is known.',
