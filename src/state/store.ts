@@ -354,6 +354,9 @@ function openFile(dir: string): OpenFile {
       maxDbs: 8,
       mapSize: MAP_BYTES,
       separateFlushed: true,
+      // Neighbours in the tree are not neighbours in the file. When the file is larger than the memory limit, reading ahead
+      // at each page fault evicts the pages that are needed next.
+      noReadAhead: true,
       // With batching, lmdb's internal promise of a batch would be rejected unhandled when a commit fails.
       eventTurnBatching: false,
       permissionsMode: 0o600,

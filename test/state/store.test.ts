@@ -169,3 +169,15 @@ test('a store of another source is refused', async () => {
   // Its room on the disk would stay taken when the directory is removed.
   expect(readFileSync('/proc/self/maps', 'utf8')).not.toContain(dir);
 });
+
+test.runIf(process.platform === 'linux')(
+  'the file is mapped without read-ahead, which thrashes under a memory limit',
+  async () => {
+    await using _ = await Store.open(dir, 5n);
+    const maps = readFileSync('/proc/self/smaps', 'utf8');
+    const [, flags = ''] =
+      /^VmFlags: (.*)$/m.exec(maps.split(join(dir, 'data.mdb'))[1] ?? '') ?? [];
+    // `rr` is MADV_RANDOM, see proc(5).
+    expect(flags.split(' ')).toContain('rr');
+  },
+);
