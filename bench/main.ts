@@ -20,6 +20,7 @@ import { steady } from './scenarios/steady.ts';
 import { wan } from './scenarios/wan.ts';
 import { watch } from './scenarios/watch.ts';
 import { zookeeper } from './scenarios/zookeeper.ts';
+import { zookeeperMemory } from './scenarios/zookeeper-memory.ts';
 import type { Build, Sample, Scenario } from './types.ts';
 
 const SCENARIOS: readonly Scenario[] = [
@@ -33,6 +34,7 @@ const SCENARIOS: readonly Scenario[] = [
   wan,
   watch,
   zookeeper,
+  zookeeperMemory,
   slowLink,
   big,
   growth,
