@@ -1,5 +1,6 @@
-// Writes the public surface of a release to testdata/surface.json; test/surface.test.ts holds later versions to it.
-//   git worktree add ../released COMMIT && (cd ../released && npm ci)
+// Writes the public surface of a release to testdata/surface.json; test/surface.test.ts and test/upgrade/ hold later
+// versions to it.
+//   git worktree add ../released COMMIT && (cd ../released && npm ci && npm run build)
 //   npx tsx scripts/list-surface.ts ../released && npm run format
 // A release has passed that test itself, so its surface includes that of the releases before it.
 import { spawnSync } from 'node:child_process';
@@ -7,6 +8,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { runCommand } from '../test/kit/run-command.ts';
+import { CONFIGURATIONS, listJsonFields } from '../test/upgrade/json-output.ts';
 import {
   listCommands,
   listRoutes,
@@ -18,6 +20,8 @@ import {
 const [given] = process.argv.slice(2);
 if (given === undefined) throw new Error('usage: list-surface.ts BUILT_CHECKOUT');
 const checkout = resolve(given);
+const json: Record<string, unknown> = {};
+for (const name of CONFIGURATIONS) json[name] = await listJsonFields(name, programOf(checkout));
 const surface = {
   commit: (await runCommand('git', ['rev-parse', '--short=7', 'HEAD'], { cwd: checkout })).trim(),
   commands: await listCommands(programOf(checkout)),
@@ -25,6 +29,7 @@ const surface = {
   ...readDeploySurface(checkout),
   routes: await listRoutes(programOf(checkout)),
   status: Object.fromEntries(statusFields().map(field => [field, true])),
+  json,
 };
 const path = join(import.meta.dirname, '../testdata/surface.json');
 writeFileSync(path, `${JSON.stringify(surface, null, 2)}\n`);

@@ -1,0 +1,15 @@
+import { describe, expect, test } from 'vitest';
+// Written by scripts/list-surface.ts.
+import released from '../../testdata/surface.json' with { type: 'json' };
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../zookeeper/kit/jars.ts';
+import { CONFIGURATIONS, listJsonFields } from './json-output.ts';
+
+describe.concurrent(`commands print the JSON fields of release ${released.commit}, with their types`, () => {
+  for (const configuration of CONFIGURATIONS) {
+    const cannotRun =
+      configuration === 'zookeeper' && whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined;
+    test.skipIf(cannotRun)(configuration, async () => {
+      expect(await listJsonFields(configuration)).toMatchObject(released.json[configuration]);
+    });
+  }
+});

@@ -1,0 +1,92 @@
+import { join } from 'node:path';
+import { binariesFor } from '../kit/binaries.ts';
+import { runCommand } from '../kit/run-command.ts';
+import { BULK, Sample } from './sample.ts';
+
+/** By path, such as `pairs[].index`: the JSON type. */
+export type Fields = Readonly<Record<string, string>>;
+
+export const CONFIGURATIONS = ['raft', 'watch', 'zookeeper', 'replica'] as const;
+type Configuration = (typeof CONFIGURATIONS)[number];
+
+/** Fields that are there only when something is amiss, such as a nearly full disk, or that is a matter of timing. */
+const OCCASIONAL = /^(findings\[\]\.code|warnings\[\]|progress|leases\.)/;
+
+/** Runs every command that prints JSON on a restored sample, and returns the fields of each. */
+export async function listJsonFields(
+  configuration: Configuration,
+  program?: string,
+): Promise<Record<string, Fields>> {
+  await using sample = await Sample.restore(`370c6cc/${configuration}`, program);
+  const syncer = await sample.run();
+  await syncer.caughtUp();
+  // A difference, so that `check` prints the fields of one.
+  if (configuration !== 'replica') await sample.destination.put(`${BULK.prefix}1000`, 'changed');
+  const fields: Record<string, Fields> = {};
+  for (const [name, args] of Object.entries(await commandsFor(configuration, sample))) {
+    const { exitCode, stdout, stderr } = await sample.command([...args, '--json']);
+    const expected = name.startsWith('check') ? 1 : 0;
+    if (exitCode !== expected)
+      throw new Error(`${name} exited with ${exitCode}: ${stdout}${stderr}`);
+    // `log dump` prints one object per line.
+    const json = name === 'log dump' ? (stdout.split('\n')[0] ?? '') : stdout;
+    const found = fieldsOf(JSON.parse(json), '').filter(([path]) => !OCCASIONAL.test(path));
+    fields[name] = Object.fromEntries(found);
+  }
+  return fields;
+}
+
+async function commandsFor(
+  configuration: Configuration,
+  sample: Sample,
+): Promise<Record<string, readonly string[]>> {
+  const run = sample.runFlags();
+  const promote = ['promote', ...sample.operatorFlags()];
+  return {
+    preflight: ['preflight', ...run],
+    ...(configuration === 'replica'
+      ? {}
+      : {
+          'check --repair': ['check', '--repair', ...sample.checkFlags],
+          probe: ['probe', '--count=2', ...sample.clusterFlags],
+          resync: ['resync', '--dry-run', '--force', ...run],
+        }),
+    ...(configuration === 'raft' ? await commandsOfRaft(sample) : {}),
+    'promote --dry-run': [...promote, '--dry-run'],
+    promote: [...promote, '--leases-in-background'],
+  };
+}
+
+async function commandsOfRaft(sample: Sample): Promise<Record<string, readonly string[]>> {
+  const file = join(sample.dir, 'backup.db');
+  const source = sample.source.clientUrl;
+  const { etcdctl } = await binariesFor('3.5');
+  await runCommand(etcdctl, [`--endpoints=${source}`, 'snapshot', 'save', file]);
+  const bootstrap = ['bootstrap', `--snapshot=${file}`, `--source-endpoints=${source}`];
+  return {
+    lift: ['lift', ...sample.runFlags()],
+    'log dump': ['log', 'dump', `--from-wal=${sample.source.dataDir}`],
+    'snapshot inspect': ['snapshot', 'inspect', file],
+    'bootstrap --dry-run': [
+      ...bootstrap,
+      ...['--dry-run', '--data-dir=second', `--dest-endpoints=${sample.destination.clientUrl}`],
+    ],
+    'bootstrap --standby-out': [
+      ...bootstrap,
+      ...['--standby-out=standby.db', '--data-dir=third'],
+      `--initial-cluster=s1=${sample.destination.peerUrl}`,
+    ],
+  };
+}
+
+function fieldsOf(value: unknown, path: string): [string, string][] {
+  if (Array.isArray(value)) {
+    return [[path, 'array'], ...value.flatMap(item => fieldsOf(item, `${path}[]`))];
+  }
+  if (typeof value !== 'object' || value === null) {
+    return [[path, value === null ? 'null' : typeof value]];
+  }
+  return Object.entries(value).flatMap(([key, child]) =>
+    fieldsOf(child, path === '' ? key : `${path}.${key}`),
+  );
+}
