@@ -76,12 +76,12 @@ async function fillSource({ source }: Sample): Promise<void> {
   const { ID } = await source.call<{ ID: string }>('lease/grant', { TTL: LEASE_TTL });
   await source.put(LEASED, 'leased', ID);
   await source.put(`${DATA}deleted`, 'soon');
-  await source.call('auth/user/add', { name: 'alice', password: 'a-password-of-the-tests' });
 }
 
 /** Fills the source, and replicates that and one later write. */
 async function replicate(sample: Sample, overrides: readonly string[] = []): Promise<Syncer> {
   await fillSource(sample);
+  await sample.source.call('auth/user/add', { name: 'alice', password: 'a-password-of-the-tests' });
   const syncer = await sample.run(0, overrides);
   await syncer.caughtUp();
   await sample.source.put(`${DATA}followed`, 'yes');
@@ -130,7 +130,10 @@ async function twoInstances(sample: Sample): Promise<void> {
   assert(records.some(({ value }) => value.includes('"hand_over"')));
 }
 
-/** The first copy is complete on disk, and none of it has reached the destination. */
+/**
+ * The first copy is complete on disk, and none of it has reached the destination. The source has no user: a watch would
+ * download its database after the first copy, for the password hash.
+ */
 async function withPendingSnapshot(sample: Sample): Promise<void> {
   await fillSource(sample);
   await using link = await slowLinkTo(sample);
