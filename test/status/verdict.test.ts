@@ -26,6 +26,13 @@ describe('the verdict', () => {
     expect(detail).toBe('1 entry is on the way, the oldest for 3 ms.');
   });
 
+  test('allows two heartbeat intervals of silence where the source has a long one', () => {
+    const stateAt = (silent_seconds: number): string =>
+      verdictOf({ ...fine, source: { ...fine.source, silent_seconds, heartbeat_seconds: 15 } })
+        .state;
+    expect([stateAt(14), stateAt(31)]).toEqual(['good', 'bad']);
+  });
+
   test.each<[string, Partial<Status>, string]>([
     ['no stream, though the lag is 0', { source: base.source }, 'bad'],
     ['the leader is not heard', { source: { ...fine.source, silent_seconds: 40 } }, 'bad'],
