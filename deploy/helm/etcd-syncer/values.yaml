@@ -22,7 +22,7 @@ imagePullSecrets: []
 # One writes; with more, the others follow it, and one of them takes over when it is gone.
 replicas: 1
 
-# Memory limit; Node.js gets five eighths of it for its heap.
+# Memory limit; Node.js gets five eighths of it for its heap. The mapped state file need not fit: see docs/performance.md.
 memoryMiB: 1024
 cpu: 500m
 # Volume of each replica. The raft log may take two fifths of it: a snapshot and the state lie beside it.
