@@ -129,7 +129,7 @@ export class Comparison {
     // Checked after the revision is chosen, and before the log moves: the source may have been restored during the wait.
     await this.#retry(VERIFY, async () => {
       if (isBlank) await history.verifyFirstCopy(this.#signal);
-      else this.#isContinuous = await history.continuesFrom(gapAfter);
+      else this.#isContinuous = await history.verifyGap(gapAfter, this.#signal);
     });
     // Events up to that revision may be missing in the log. Nothing is passed on until all keys were read.
     if (isBlank) await log.reset(this.#reader.first);

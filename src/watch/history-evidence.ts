@@ -18,6 +18,8 @@ export interface SourceHeader {
 export interface RaftPosition {
   readonly revision: number;
   readonly index: number;
+  /** The member that reported it, in hex; undefined = not known. */
+  readonly memberId?: string;
 }
 
 export interface Observation extends SourceHeader {
@@ -52,7 +54,7 @@ export function contradiction(known: KnownHistory, seen: Observation): string | 
   }
   const { raft } = seen;
   if (raft === undefined) return undefined;
-  if (record !== undefined && record.index > 0 && outruns(raft, record)) {
+  if (record !== undefined && record.index > 0 && outruns(raft, record, seen.memberId)) {
     return `the source went from revision ${record.revision} to ${raft.revision} while its raft index went from ${record.index} to ${raft.index}, so it was restored from a backup`;
   }
   return revisions
@@ -74,11 +76,13 @@ export function recordOf(
 ): HistoryRecord {
   const logStart = Math.max(before?.logStart ?? 0, raft ? raft.revision - raft.index : 0);
   // An older index is still a valid lower bound for a newer revision.
-  return { ...after, index: raft?.index ?? before?.index ?? 0, logStart };
+  return { ...after, index: Math.max(raft?.index ?? 0, before?.index ?? 0), logStart };
 }
 
-function outruns(now: RaftPosition, before: RaftPosition): boolean {
+/** @param upToDate a member that has just served a linearizable read */
+function outruns(now: RaftPosition, before: RaftPosition, upToDate: string): boolean {
   const revisions = now.revision - before.revision;
-  // A member that lags has a lower revision, and proves nothing.
-  return revisions >= 0 && revisions > now.index - before.index;
+  // A member that lags proves nothing. It may have the same revision: logins and lease grants move only the index.
+  const isCurrent = revisions > 0 || (revisions === 0 && now.memberId === upToDate);
+  return isCurrent && revisions > now.index - before.index;
 }

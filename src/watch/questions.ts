@@ -78,7 +78,8 @@ export class Questions {
     try {
       const { header, version, raftIndex } = await this.#options.client.status();
       [this.#version, this.#mayCallStatus] = [version ?? undefined, true];
-      return { revision: toNumber(header?.revision), index: toNumber(raftIndex) };
+      const memberId = toId(header?.member_id).toString(16);
+      return { revision: toNumber(header?.revision), index: toNumber(raftIndex), memberId };
     } catch (error) {
       if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
       // Only releases without known watch faults refuse it.

@@ -82,23 +82,35 @@ export class SourceHistory {
     return this.#queued;
   }
 
+  /**
+   * Checks the gap after `revision`. Returns false when a restore cannot be ruled out, so that no key of the state may be
+   * deleted. Errors: SOURCE_HISTORY_DIVERGED if the destination may also hold keys that the state does not know.
+   */
+  async verifyGap(revision: number, signal: AbortSignal): Promise<boolean> {
+    if (await this.#continuesFrom(revision)) return true;
+    return await this.#verifyDestinationBeyond(revision, signal);
+  }
+
+  /** Checks a first copy before it replaces what the destination may hold from an earlier data directory. */
+  async verifyFirstCopy(signal: AbortSignal): Promise<void> {
+    if (!(await this.verify())) await this.#verifyDestinationBeyond(0, signal);
+  }
+
+  /** Returns false when the destination is not beyond `revision`. Otherwise the source has to continue from it. */
+  async #verifyDestinationBeyond(revision: number, signal: AbortSignal): Promise<boolean> {
+    await orAborted(this.#destinationKnown, signal);
+    if (this.#destination <= revision) return false;
+    if (await this.#continuesFrom(this.#destination)) return true;
+    throw unprovenGap(this.#destination, 'copying it again could delete keys');
+  }
+
   /** Returns false when the source has compacted `revision`, and a restore since then cannot be ruled out. */
-  async continuesFrom(revision: number): Promise<boolean> {
+  async #continuesFrom(revision: number): Promise<boolean> {
     const { questions, signal } = this.#options;
     if ((await this.verify()) || !(await questions.isCompacted(revision))) return true;
     // One slow response of /metrics must not stop replication.
     await pause(RECHECK_MS, signal);
     return await this.verify();
-  }
-
-  /** Checks a first copy before it replaces what the destination may hold from an earlier data directory. */
-  async verifyFirstCopy(signal: AbortSignal): Promise<void> {
-    if (await this.verify()) return;
-    await orAborted(this.#destinationKnown, signal);
-    const revision = this.#destination;
-    if (revision > 0 && !(await this.continuesFrom(revision))) {
-      throw unprovenGap(revision, 'copying it again could delete keys');
-    }
   }
 
   async #observe(isFull: boolean): Promise<Observation> {

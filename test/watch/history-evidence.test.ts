@@ -6,7 +6,7 @@ const seen = (revision: number, index: number | undefined, term = 5, memberId = 
   revision,
   term,
   memberId,
-  raft: index === undefined ? undefined : { revision, index },
+  raft: index === undefined ? undefined : { revision, index, memberId },
 });
 const recorded = (observation: ReturnType<typeof seen>) =>
   recordOf(undefined, observation, observation);
@@ -27,6 +27,14 @@ test.each([
   ['a long gap', seen(1e9, 1e9 + 200)],
   ['an older term of another member', seen(1_000, 1_200, 4, 'b')],
   ['the status of a lagging member', { ...seen(1_100, 0), raft: { revision: 900, index: 950 } }],
+  [
+    'a member that lags by entries without a revision',
+    { ...seen(1_000, 0), raft: { revision: 1_000, index: 1_190, memberId: 'b' } },
+  ],
+  [
+    'a lower index from /metrics, which may be of such a member',
+    { ...seen(1_000, 0), raft: { revision: 1_000, index: 1_190 } },
+  ],
   ['a source that hides its raft index', seen(1e9, undefined)],
 ])('%s is not', (_, observation) => {
   expect(contradiction(known, observation)).toBeUndefined();

@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
@@ -170,6 +170,32 @@ test('without the raft index, a gap is closed only if that deletes no key', asyn
   rmSync(syncer.dataDir, { recursive: true });
   syncer.start(flags);
   await expectStopped(pair, 'SOURCE_HISTORY_DIVERGED');
+});
+
+test('without the raft index, a data directory that is behind the destination deletes nothing', async () => {
+  await using pair = await Pair.start(watched);
+  const { source, destination, syncer } = pair;
+  await addReader(source);
+  using balancer = await Balancer.start(source.endpoints[0]);
+  const flags = [...READER, `--source-endpoints=${balancer.url}`];
+  await putAll(source, 'k/old');
+  syncer.start(flags);
+  await syncer.caughtUp();
+  await syncer.kill('SIGTERM');
+  const backup = await backUp(source);
+  // What a passive instance has that was down meanwhile.
+  const outdated = `${backup}.data`;
+  cpSync(syncer.dataDir, outdated, { recursive: true });
+  syncer.start(flags);
+  await putAll(source, 'k/new');
+  await hasKey(destination, 'k/new');
+  await syncer.kill('SIGTERM');
+  rmSync(syncer.dataDir, { recursive: true });
+  cpSync(outdated, syncer.dataDir, { recursive: true });
+  await restore(pair, backup);
+  using afterRestore = await Balancer.start(source.endpoints[0]);
+  syncer.start([...READER, `--source-endpoints=${afterRestore.url}`]);
+  await expectStopped(pair, 'copying it again could delete keys');
 });
 
 test('an ordinary user follows deletions across a gap when /metrics shows the raft index', async () => {
