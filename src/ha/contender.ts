@@ -232,7 +232,7 @@ export class Contender<Has> {
   }
 
   async #campaign(standby: Follower<Has>): Promise<Leadership> {
-    const { client, signal, errors, logger, config } = this.#options;
+    const { client, signal, errors, logger, config, isPromoting } = this.#options;
     const options = {
       client,
       key: this.#key,
@@ -242,7 +242,8 @@ export class Contender<Has> {
     };
     let vacantSinceMs: number | undefined;
     for (let looks = 0; ; looks += 1) {
-      if (standby.failure !== undefined) throw standby.failure;
+      // A promotion can do without the source.
+      if (standby.failure !== undefined && !isPromoting()) throw standby.failure;
       try {
         const leader = await this.#findLeader();
         // A new leader may follow another history of the source: its log must not be appended to ours.

@@ -248,6 +248,8 @@ export class MirrorMode {
       onWaiting: () => {
         this.#phase = 'stopped';
         this.#pipeline = undefined;
+        // It takes no part in the election now, so it must not refuse a promotion as a passive instance.
+        this.#replica = undefined;
       },
     });
     for (;;) {

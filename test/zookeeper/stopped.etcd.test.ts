@@ -38,7 +38,30 @@ async function stopWithProvider(pair: RegistryPair): Promise<void> {
   expect((await syncer.status()).verdict?.state).toBe('bad');
 }
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a diverged ensemble', () => {
+const noZooKeeper = whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined;
+
+test.skipIf(noZooKeeper)(
+  'under --ha, an instance that waits after an error can be promoted',
+  async () => {
+    using folder = new CertificateFolder();
+    const token = folder.write('token', `${'0123456789abcdef'.repeat(2)}\n`);
+    await using pair = await RegistryPair.start({ args: [`--http-token-file=${token}`] });
+    const { syncer, ensemble } = pair;
+    await using shell = new Shell(ensemble);
+    await shell.run('open a 30000');
+    await shell.run(`create a EPHEMERAL ${PROVIDER} 1`);
+    syncer.start(['--ha']);
+    await syncer.caughtUp();
+    await syncer.kill('SIGTERM');
+    syncer.start(['--ha', `--source-endpoints=127.0.0.1:${ensemble.servers[0]?.clientPort}`]);
+    await syncer.until(({ phase }) => phase === 'stopped');
+    const running = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
+    await using promote = new Program(['promote', '--accept-loss', ...running, ...pair.args]);
+    expect(await promote.exited(), promote.stdout + promote.stderr).toBe(0);
+  },
+);
+
+describe.skipIf(noZooKeeper)('a diverged ensemble', () => {
   test.each([
     { command: ['resync'], flags: [] },
     { command: ['promote', '--accept-loss'], flags: [] },
