@@ -3,6 +3,7 @@ import type { KeyHead, StateReader } from '../model/changes.ts';
 import { successor } from '../model/ranges.ts';
 import { yieldTurn } from '../ops/yield-turn.ts';
 import type { Picture } from '../snapshot/snapshot-file.ts';
+import { pathsAbove } from './keys.ts';
 import { hex } from './packets.ts';
 import type { DataTree, PlacedNode } from './tree.ts';
 
@@ -69,7 +70,11 @@ async function findLost(
         if (node?.modified === record.modRevision && !tree.holds(path, record.value)) {
           return `${JSON.stringify(key)} has another value than transaction ${hex(node.modified)} gave it`;
         }
-        survivors.count(node, record.modRevision);
+        const isLost = node === undefined || node.created > record.modRevision;
+        // An empty node at the top of what we read may be a container, which goes with its last ephemeral child.
+        const mayBeContainer =
+          record.value.length === 0 && !isCommon(pathsAbove(key).at(-1) ?? key);
+        if (!(isLost && mayBeContainer)) survivors.count(node, record.modRevision);
       }
       last = key;
       count += 1;

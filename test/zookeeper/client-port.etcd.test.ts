@@ -71,6 +71,22 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('as a client of 
     expect(provider).toContain('"Version" : 1\n');
   });
 
+  test('a prefix with only ephemeral children may be recreated while we are stopped', async () => {
+    await using pair = await RegistryPair.start({ ...AS_CLIENT, args: ['--prefix=/services/a'] });
+    const { syncer, ensemble } = pair;
+    await using shell = await shellWith(ensemble, '/services');
+    await shell.run('create a PERSISTENT /services/a');
+    await shell.run('create a EPHEMERAL /services/a/old 1');
+    syncer.start();
+    await syncer.caughtUp();
+    await syncer.kill('SIGTERM');
+    await shell.run('multi a delete:/services/a/old delete:/services/a');
+    await shell.run('create a PERSISTENT /services/a');
+    await shell.run('create a EPHEMERAL /services/a/new 1');
+    syncer.start();
+    await holds(pair, '/services/a', '/services/a/new');
+  });
+
   test('a node that we may not read stops it, and no key goes', async () => {
     await using pair = await RegistryPair.start(AS_CLIENT);
     const { syncer } = pair;

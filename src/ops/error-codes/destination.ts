@@ -72,7 +72,7 @@ export const DESTINATION_ERRORS = {
     what: 'The destination holds ZooKeeper nodes under wrong names, written by an earlier release.',
     why: 'Only one of --prefix and --dest-prefix ends in a slash, and that release concatenated them as text: `/dubbo/Foo` became `/newFoo` or `/new//Foo` instead of `/new/Foo`. Continuing would leave both forms side by side.',
     action:
-      "Delete the wrongly named keys and the checkpoint key that the message names, then start with an empty data directory. The keys all start with --dest-prefix, but other applications' keys may too: list them first with `etcdctl get --prefix --keys-only`.",
+      "Delete the wrongly named keys and the checkpoint key that the message names, then start with an empty data directory. The keys all start with --dest-prefix, but other applications' keys may too: list them first with `etcdctl get --prefix --keys-only`. Leases are not renewed meanwhile. To promote the destination as it is, use the earlier release.",
     effect: 'stops',
   },
   DEST_CHECKPOINT_FOREIGN: {
