@@ -43,7 +43,7 @@ export async function requireOperator(
 ): Promise<void> {
   const { tokenFile, hasClientCa } = access;
   if (tokenFile === undefined && !hasClientCa) {
-    const text = `${request.url?.split('?', 1)[0]} is for operators, and this etcd-syncer knows none: start it with --http-token-file (or --http-client-ca-file). \`promote\` does without: stop this etcd-syncer, and run the command again where its --data-dir is`;
+    const text = `${request.url?.split('?', 1)[0]} is for operators, and this etcd-syncer knows none: start it with --http-token-file (or --http-client-ca-file). Except with --mode=replica, \`promote\` also works without one: stop this etcd-syncer, and run the command again where its --data-dir is`;
     throw new SyncerError('HTTP_FORBIDDEN', text);
   }
   const { origin, host, authorization } = request.headers;
