@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { keyFilterOf } from '../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig, loadLogin, loadPassword } from '../src/config/load.ts';
 import { advertiseUrls } from '../src/config/own-urls.ts';
-import { requireRunnable } from '../src/config/required.ts';
+import { requireReplica, requireRunnable } from '../src/config/required.ts';
 import { DataDir } from '../src/data/data-dir.ts';
 
 function withFile(text: string, use: (path: string) => void): void {
@@ -124,6 +124,8 @@ test('the seat has no address at which members would dial themselves', async () 
   for (const url of ['http://0.0.0.0:2390', 'https://[::]:2390', 'http://[0:0::0]:2390']) {
     const listening = { ...RUNNABLE, listenPeerUrls: [url] };
     await expect(requireGiven(listening)).rejects.toMatchObject(refusal);
+    const replica = { mode: 'replica', sourceEndpoints: 'a:1', listenPeerUrls: [url] };
+    expect(() => requireReplica(loadConfig(replica, {}))).toThrow('--initial-advertise-peer-urls');
     const asGiven = { ...RUNNABLE, initialAdvertisePeerUrls: [url] };
     await expect(requireGiven(asGiven)).rejects.toMatchObject(refusal);
     const initialAdvertisePeerUrls = ['http://10.0.0.9:2390'];

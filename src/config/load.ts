@@ -4,6 +4,7 @@ import type { TlsFiles } from '../ops/tls-files.ts';
 import { type Given, readConfigFile } from './config-file.ts';
 import type { Option } from './option.ts';
 import type { SeatConfig } from './options/seat.ts';
+import type { StandbyConfig } from './options/standby.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from './options.ts';
 import { parseBoolean } from './values.ts';
 import { isZooKeeperFlag, normalizeZooKeeperEndpoints } from './zookeeper-endpoints.ts';
@@ -103,6 +104,18 @@ export function tlsFilesOf<S extends Side>(
 export function peerFilesOf(config: SeatConfig): TlsFiles {
   const { peerTrustedCaFile: ca, peerCertFile: cert, peerKeyFile: key } = config;
   return { ca, cert, key };
+}
+
+/** The certificate files for the members of the standby in replica mode. Those for the source serve where none are given. */
+export function standbyFilesOf(config: SeatConfig & StandbyConfig): TlsFiles {
+  const {
+    standbyPeerTrustedCaFile: ca,
+    standbyPeerCertFile: cert,
+    standbyPeerKeyFile: key,
+  } = config;
+  const peer = peerFilesOf(config);
+  const identity = cert === undefined && key === undefined ? peer : { cert, key };
+  return { ...identity, ca: ca ?? peer.ca };
 }
 
 /**

@@ -62,6 +62,7 @@ export function requireReplica(config: Config): void {
   const { standbyPeers, standbyListenPeerUrls, source } = config;
   const other = Object.entries(OF_MIRROR).find(([name]) => isGiven(config[name as OptionName]));
   const flaw =
+    flawOfWildcard(config) ??
     flawOfAllowed(config) ??
     (source === 'raft' ? undefined : '--mode=replica needs --source=raft') ??
     (config.ha
@@ -88,12 +89,16 @@ function isGiven(value: unknown): boolean {
   return Array.isArray(value) ? value.length > 0 : Boolean(value);
 }
 
-function flawOf(config: Config): string | undefined {
-  const { initialAdvertisePeerUrls, listenPeerUrls, source, sourceEndpoints } = config;
+function flawOfWildcard({ initialAdvertisePeerUrls, listenPeerUrls }: Config): string | undefined {
   const wildcard = listenPeerUrls.find(isWildcard);
-  if (wildcard !== undefined && initialAdvertisePeerUrls.length === 0) {
-    return `members cannot dial ${wildcard}: name our address with --initial-advertise-peer-urls`;
-  }
+  if (wildcard === undefined || initialAdvertisePeerUrls.length > 0) return undefined;
+  return `members cannot dial ${wildcard}: name our address with --initial-advertise-peer-urls`;
+}
+
+function flawOf(config: Config): string | undefined {
+  const { source, sourceEndpoints } = config;
+  const ofWildcard = flawOfWildcard(config);
+  if (ofWildcard !== undefined) return ofWildcard;
   if (source === 'watch' && sourceEndpoints.length === 0) {
     return '--source=watch needs --source-endpoints';
   }

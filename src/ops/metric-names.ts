@@ -89,6 +89,9 @@ export const METRICS = {
   etcd_syncer_standbys: gauge(
     'Standbys that follow this replica; 0 where each follows the source for itself.',
   ),
+  etcd_syncer_source_direct_write_timestamp_seconds: gauge(
+    "With --mode=replica: when a client last wrote to the source's own endpoints, as Unix time; 0 = not since etcd-syncer caught up.",
+  ),
   etcd_syncer_replica_members_absent: gauge(
     'With --mode=replica: real members of the standby that are away, or wait for a database.',
   ),

@@ -255,12 +255,19 @@ function sourceRows({ source, watch, zookeeper }) {
  * @param {NonNullable<Status['replica']>} replica
  * @returns {[string, string][]}
  */
-function memberRows({ members, compared_at }) {
+function memberRows({ members, compared_at, last_direct_write_at: written }) {
+  const writtenSeconds = (Date.now() - Date.parse(written ?? '')) / 1_000;
   const agoSeconds = (Date.now() - Date.parse(compared_at ?? '')) / 1_000;
   return [
     ['mode', 'replica'],
     ['hashes equal', compared_at === undefined ? 'not compared yet' : ago(agoSeconds)],
-    ...members.map(({ id, state }) => /** @type {[string, string]} */ ([id, state])),
+    ['last direct write', written === undefined ? 'none seen' : ago(writtenSeconds)],
+    ...members.map(({ id, state, snapshot }) => {
+      const sent =
+        snapshot &&
+        `${bytes(snapshot.sent_bytes)} of ${bytes(snapshot.total_bytes)}, ${snapshot.seconds_left} s left`;
+      return /** @type {[string, string]} */ ([id, sent ?? state]);
+    }),
   ];
 }
 

@@ -376,7 +376,7 @@ function writerOf({ writer, halted }: HaStatus): string {
 }
 
 /** Errors: PROMOTE_UNDER_WAY unless both ask for the same. */
-function refuseOther(under: PromotionRequest, request: PromotionRequest): void {
+export function refuseOther(under: PromotionRequest, request: PromotionRequest): void {
   const command = commandOf(under);
   if (commandOf(request) === command) return;
   throw new SyncerError('PROMOTE_UNDER_WAY', `what is under way was asked for as: ${command}`);

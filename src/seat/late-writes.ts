@@ -1,11 +1,11 @@
 import type { SegmentedLog } from '../log/segmented-log.ts';
 import { decodePayload } from '../wire/internal-raft-request.ts';
-import { type Entry, EntryType, type Request } from '../wire/types.ts';
+import { EntryType, type Request } from '../wire/types.ts';
 import { isRequestOf } from './request-id.ts';
 
 const READ_BYTES = 256 * 1024;
 /** The kinds of requests that count as writes. A transaction that only reads makes no entry. */
-const WRITES: ReadonlySet<Request['kind']> = new Set([
+export const WRITES: ReadonlySet<Request['kind']> = new Set([
   'put',
   'delete-range',
   'txn',
@@ -32,20 +32,31 @@ export async function countWrites(
   log: Pick<SegmentedLog, 'base' | 'lastIndex' | 'read'>,
   index: number,
   except: readonly bigint[] = [],
+  kinds = WRITES,
 ): Promise<number | undefined> {
   if (log.base.index > index) return undefined;
   let writes = 0;
-  for (let next = index + 1; next <= log.lastIndex; ) {
-    const entries = await log.read(next, log.lastIndex, READ_BYTES);
-    writes += entries.filter(entry => isWrite(entry, except)).length;
-    next += entries.length;
+  for await (const { kind } of requestsAfter(log, index, log.lastIndex, except)) {
+    if (kinds.has(kind)) writes += 1;
   }
   return writes;
 }
 
-function isWrite({ type, data }: Entry, except: readonly bigint[]): boolean {
-  if (type !== EntryType.Normal) return false;
-  const payload = decodePayload(data, { v2Requests: true });
-  if (payload.kind !== 'v3' || !WRITES.has(payload.request.kind)) return false;
-  return !except.some(member => isRequestOf(payload.header.id, member));
+/** Yields the requests of the entries after `index` up to `last`, without those that the members `except` proposed. */
+export async function* requestsAfter(
+  log: Pick<SegmentedLog, 'read'>,
+  index: number,
+  last: number,
+  except: readonly bigint[],
+): AsyncGenerator<Request> {
+  for (let next = index + 1; next <= last; ) {
+    const entries = await log.read(next, last, READ_BYTES);
+    for (const { type, data } of entries) {
+      if (type !== EntryType.Normal) continue;
+      const payload = decodePayload(data, { v2Requests: true });
+      if (payload.kind !== 'v3') continue;
+      if (!except.some(member => isRequestOf(payload.header.id, member))) yield payload.request;
+    }
+    next += entries.length;
+  }
 }

@@ -1,20 +1,20 @@
 import { randomBytes } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Learner } from '../raft/learner.ts';
 import type { Message } from '../wire/types.ts';
 
 const CONTEXT_BYTES = 8;
 /** A question is lost with its leader, so it is asked again. */
 const ASK_MS = 1_000;
-const POLL_MS = 20;
+/** While no leader is heard, no question is sent. This is how often that is checked again. */
+const NO_LEADER_MS = 20;
 
 /** Asks the leader where the cluster stands (raft ReadOnlySafe). */
 export class ReadIndex {
   readonly #learner: Learner;
   readonly #send: (message: Message | undefined) => void;
   readonly #isLeaderHeard: () => boolean;
-  /** The contexts of pending questions, each with its answer once that has come. */
-  readonly #answers = new Map<string, number | undefined>();
+  /** What to call with the answer to each pending question, by its context. */
+  readonly #pending = new Map<string, (index: number) => void>();
 
   /**
    * @param isLeaderHeard whether the leader was heard lately. A silent one may be a follower by now, which forwards the
@@ -33,8 +33,7 @@ export class ReadIndex {
 
   /** An answer of the leader; one that nobody asked for is passed over. */
   answered(context: Uint8Array, index: number): void {
-    const key = Buffer.from(context).toString('hex');
-    if (this.#answers.has(key)) this.#answers.set(key, index);
+    this.#pending.get(Buffer.from(context).toString('hex'))?.(index);
   }
 
   /**
@@ -42,25 +41,32 @@ export class ReadIndex {
    *
    * @param leader the member to ask in place of the leader that we follow
    */
-  async ask(timeoutMs: number, signal: AbortSignal, leader?: bigint): Promise<number | undefined> {
+  ask(timeoutMs: number, signal: AbortSignal, leader?: bigint): Promise<number | undefined> {
+    if (signal.aborted) return Promise.resolve(undefined);
     const asked: string[] = [];
-    const deadline = performance.now() + timeoutMs;
-    try {
-      for (let next = 0; performance.now() < deadline && !signal.aborted; ) {
-        if (performance.now() >= next && this.#isLeaderHeard()) {
-          const context = randomBytes(CONTEXT_BYTES);
-          asked.push(context.toString('hex'));
-          this.#answers.set(context.toString('hex'), undefined);
-          this.#send(this.#learner.proposals.readIndex(context, leader));
-          next = performance.now() + ASK_MS;
-        }
-        await sleep(POLL_MS, undefined, { ref: false });
-        const answer = asked.map(key => this.#answers.get(key)).find(index => index !== undefined);
-        if (answer !== undefined) return answer;
-      }
-      return undefined;
-    } finally {
-      for (const key of asked) this.#answers.delete(key);
-    }
+    const deadlineMs = performance.now() + timeoutMs;
+    return new Promise(resolve => {
+      let timer: NodeJS.Timeout | undefined;
+      const end = (index?: number): void => {
+        clearTimeout(timer);
+        signal.removeEventListener('abort', abort);
+        for (const key of asked) this.#pending.delete(key);
+        resolve(index);
+      };
+      const abort = (): void => end();
+      const attempt = (): void => {
+        const leftMs = deadlineMs - performance.now();
+        const isHeard = leftMs > 0 && this.#isLeaderHeard();
+        const waitMs = Math.min(leftMs, isHeard ? ASK_MS : NO_LEADER_MS);
+        timer = setTimeout(leftMs > 0 ? attempt : abort, Math.max(0, waitMs)).unref();
+        if (!isHeard) return;
+        const context = randomBytes(CONTEXT_BYTES);
+        asked.push(context.toString('hex'));
+        this.#pending.set(context.toString('hex'), end);
+        this.#send(this.#learner.proposals.readIndex(context, leader));
+      };
+      signal.addEventListener('abort', abort);
+      attempt();
+    });
   }
 }

@@ -164,7 +164,7 @@ export class SourceLink {
     this.#readIndex = new ReadIndex(
       this.learner,
       message => this.node.propose(message),
-      () => (this.silentMs ?? Number.POSITIVE_INFINITY) < config.sourceElectionTimeout * 1_000,
+      () => this.isLeaderHeard,
     );
     this.#level = config.dataDir.sourceLevel;
     this.leaderCommit = new AskedStand({
@@ -226,6 +226,17 @@ export class SourceLink {
   /** All other members of the source. */
   get members(): readonly Member[] {
     return this.#membership.others;
+  }
+
+  /** The same members, with --source-peers ahead of their advertised URLs. */
+  get dialedMembers(): readonly Member[] {
+    return this.#dialed(this.members);
+  }
+
+  /** True while the leader is heard within the source's election timeout. */
+  get isLeaderHeard(): boolean {
+    const timeoutMs = this.#options.config.sourceElectionTimeout * 1_000;
+    return (this.silentMs ?? Number.POSITIVE_INFINITY) < timeoutMs;
   }
 
   /** How many members vote at the moment. */

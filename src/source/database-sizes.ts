@@ -25,6 +25,11 @@ export interface DatabaseSize {
   readonly entries: number;
 }
 
+export interface ClientStreams {
+  readonly keepalives: number;
+  readonly watches: number;
+}
+
 type SizedMember = Pick<Member, 'id' | 'clientUrls'>;
 
 interface Login {
@@ -82,6 +87,21 @@ export class DatabaseSizes {
     const revision = metric(text, 'etcd_debugging_mvcc_current_revision');
     const index = metric(text, 'etcd_server_proposals_committed_total');
     return revision && index ? { revision, index } : undefined;
+  }
+
+  /** The streams that clients have open at these members, from /metrics; undefined = a voting member does not tell. */
+  async clientStreams(members: readonly Member[]): Promise<ClientStreams | undefined> {
+    const named = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
+    const urls = [...new Set([...this.#endpoints, ...named])];
+    const texts = await Promise.all(urls.map(url => this.#metricsText(url).catch(() => '')));
+    const streams = { keepalives: 0, watches: 0 };
+    for (const { id } of members.filter(({ isLearner }) => !isLearner)) {
+      const text = texts.find(each => parseMetrics(each)?.memberId === id);
+      if (text === undefined) return undefined;
+      streams.keepalives += openStreams(text, 'LeaseKeepAlive');
+      streams.watches += openStreams(text, 'Watch');
+    }
+    return streams;
   }
 
   close(): void {
@@ -153,6 +173,15 @@ export function parseMetrics(text: string): DatabaseSize | undefined {
     quotaBytes: quotaOf(metric(text, 'etcd_server_quota_backend_bytes') ?? 0),
     entries: metric(text, 'etcd_server_proposals_committed_total') ?? 0,
   };
+}
+
+/** The calls of a gRPC method that have started and not ended. */
+function openStreams(text: string, method: string): number {
+  const total = (name: string): number =>
+    [
+      ...text.matchAll(new RegExp(`^${name}\\{.*grpc_method="${method}".*\\} (\\S+)$`, 'gm')),
+    ].reduce((sum, [, value]) => sum + Number(value), 0);
+  return Math.max(0, total('grpc_server_started_total') - total('grpc_server_handled_total'));
 }
 
 function metric(text: string, name: string): number | undefined {

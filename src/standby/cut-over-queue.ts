@@ -1,6 +1,6 @@
 import { SyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
-import { FINISH } from '../promote/cut-over-queue.ts';
+import { FINISH, refuseOther } from '../promote/cut-over-queue.ts';
 import { commandOf, type PromotionRequest, type PromotionStatus } from '../promote/types.ts';
 import { type LedStandby, StandbyCutOver } from './cut-over.ts';
 
@@ -42,12 +42,13 @@ export class StandbyCutOverQueue {
     const { standby, logger, signal } = this.#options;
     refuseForeign(request);
     const current = this.#current;
-    if (current !== undefined && (!current.hasEnded || current.phase === 'promoted')) {
-      if (commandOf(current.request) === commandOf(request) || current.phase === 'promoted') {
-        return current.status;
-      }
-      const text = `it was asked for by \`${commandOf(current.request)}\``;
-      throw new SyncerError('PROMOTE_UNDER_WAY', text);
+    // A dry run changes nothing, so it gives way to any other request.
+    const isOtherDryRun =
+      current?.request.dryRun === true && commandOf(current.request) !== commandOf(request);
+    if (isOtherDryRun) current.callOff();
+    else if (current !== undefined && (!current.hasEnded || current.phase === 'promoted')) {
+      if (current.phase !== 'promoted') refuseOther(current.request, request);
+      return current.status;
     }
     const fed = standby();
     if (fed === undefined) {
@@ -55,7 +56,7 @@ export class StandbyCutOverQueue {
     }
     const promotion = new StandbyCutOver({ request, standby: fed, logger });
     this.#current = promotion;
-    this.#running = promotion.run(signal);
+    this.#running = this.#running.then(() => promotion.run(signal));
     return promotion.status;
   }
 
@@ -64,7 +65,10 @@ export class StandbyCutOverQueue {
     if (this.#current === undefined) this.begin(FINISH);
   }
 
-  async callOff(): Promise<PromotionStatus | undefined> {
+  /** Cancels the promotion with these options. Errors: PROMOTE_UNDER_WAY when it has other ones. */
+  async callOff(request: PromotionRequest): Promise<PromotionStatus | undefined> {
+    const running = this.#current?.request;
+    if (running !== undefined && running !== FINISH) refuseOther(running, request);
     if (this.#current?.callOff() === true) await this.#running;
     return this.#current?.status;
   }

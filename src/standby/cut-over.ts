@@ -4,12 +4,18 @@ import { pause } from '../ops/pause.ts';
 import { formatCount } from '../ops/units.ts';
 import type { Phase } from '../pipeline/phase.ts';
 import type { PromotionRequest, PromotionStatus, Remark, Step } from '../promote/types.ts';
+import type { ClientStreams } from '../source/database-sizes.ts';
+import { quote } from '../wire/describe.ts';
+import type { DirectWrite } from './direct-writes.ts';
 import type { LostRevisions } from './raise-revision.ts';
 
 const ASK_MS = 5_000;
 const LOOK_MS = 5;
 /** The source has to be without writes of its own clients for this long. */
 const QUIET_MS = 1_000;
+/** A direct write this recent counts as a client that still uses the source. An idle kube-apiserver writes every 10 s. */
+const LOOK_BACK_MS = 30_000;
+const KEY_CHARACTERS = 80;
 /** How long members may need to come level before clients are kept waiting. */
 const LEVEL_MS = 30_000;
 /** How long members that are behind are waited for when a majority has all. */
@@ -31,6 +37,12 @@ export interface LedStandby {
   readonly committed: number;
   /** The last entry of the source that a majority of the standby has. */
   readonly confirmed: number;
+  /** The same for all connected members. */
+  readonly confirmedByAll: number;
+  /** True with --forward-writes. */
+  readonly forwardsWrites: boolean;
+  /** The standby's revision before revisions were skipped; undefined = none were, by this process. */
+  readonly revisionAtEnd: number | undefined;
   /** False = we need an answer of the source before we can lead the standby, or most of its members are away. */
   readonly isLeading: boolean;
   /** True when our data directory has all entries of the source that the standby's log refers to. */
@@ -46,6 +58,12 @@ export interface LedStandby {
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
   /** Counts clients' writes to the source after `index`, except those through the standby; undefined = not known. */
   writesAfter(index: number): Promise<number | undefined>;
+  lastDirectWrite(): Promise<DirectWrite | undefined>;
+  /** undefined = the source does not tell. */
+  clientStreams(): Promise<ClientStreams | undefined>;
+  sourceRevision(): Promise<number>;
+  /** Members may read all their keys to answer this. */
+  standbyRevision(): Promise<number>;
   holdWrites(): void;
   releaseWrites(): void;
   /** @param isSourceLost true = the source may have given out revisions that never came: they are skipped, and returned */
@@ -81,6 +99,10 @@ export class StandbyCutOver {
   /** Writes that the source took between the end of replication and the removal of our seat; undefined = not known. */
   #missed: number | undefined;
   #lost: LostRevisions | undefined;
+  /** The source's last revision that the standby has, and the standby's own revision; 0 = not known. */
+  #revision = 0;
+  #standbyRevision = 0;
+  readonly #notes: string[] = [];
   #seat: string | undefined;
   #hindrances: readonly Remark[] = [];
   #error: SyncerError | undefined;
@@ -103,6 +125,7 @@ export class StandbyCutOver {
   get status(): PromotionStatus {
     const { standby } = this.#options;
     const { received, committed, confirmed, silentMs, clusterId } = standby;
+    const isComplete = this.#missed === 0 && !this.#isSourceWritten;
     return {
       step: this.#step,
       dry_run: this.request.dryRun,
@@ -116,16 +139,16 @@ export class StandbyCutOver {
       received,
       committed,
       confirmed,
-      unapplied: Math.max(0, received - confirmed),
-      // The standby has those of the source.
-      revision: 0,
-      highest_revision: 0,
-      destination_revision: 0,
+      // After a complete promotion the only later entries are no writes, such as the removal of our learner.
+      unapplied: isComplete ? 0 : Math.max(0, received - confirmed),
+      revision: this.#revision,
+      highest_revision: this.#revision + (this.#missed ?? 0),
+      destination_revision: this.#standbyRevision,
       ...(this.#promotedAt === undefined
         ? {}
         : {
             promoted_at: this.#promotedAt.toISOString(),
-            complete: this.#missed === 0 && !this.#isSourceWritten,
+            complete: isComplete,
           }),
       ...(this.#seat === undefined ? {} : { seat: this.#seat }),
       ...(this.#seconds === undefined ? {} : { seconds: this.#seconds }),
@@ -143,6 +166,7 @@ export class StandbyCutOver {
         `the source took ${this.#missed} more writes before the seat was given up: they are not here`,
       beyond > 0 &&
         `only ${formatCount(skipped)} revisions were left out, and a source that went on serving may have given out ${formatCount(skipped + beyond)}: restart clients that kept revisions of it`,
+      ...this.#notes,
     ];
     return texts.filter(text => text !== false).map(text => ({ text }));
   }
@@ -165,6 +189,7 @@ export class StandbyCutOver {
         await this.#level(signal);
         if (!this.#isSourceAnswering) leaveMs = SILENT_LEAVE_MS;
         if (this.request.dryRun) {
+          if (!this.#isSourceAnswering) await this.#readRevision(() => standby.standbyRevision());
           this.#step = 'done';
           return;
         }
@@ -181,6 +206,7 @@ export class StandbyCutOver {
       this.#promotedAt = new Date();
       this.#seconds = (performance.now() - this.#startedMs) / 1_000;
       logger.info({ seconds: this.#seconds }, 'the standby leads itself: clients may come');
+      await this.#verifySkip();
       this.#seat = await this.#leave(leaveMs, until);
       await this.#countMissed();
       this.#step = 'done';
@@ -190,6 +216,36 @@ export class StandbyCutOver {
       if (!standby.hasEnded) this.#step = 'refused';
       logger.warn({ code: this.#error.code, reason: this.#error.message }, 'not promoted');
     }
+  }
+
+  /** Reads the revision for the report, which must not hold up a promotion by failing. */
+  async #readRevision(read: () => Promise<number>): Promise<void> {
+    try {
+      this.#revision = await read();
+      this.#standbyRevision = this.#revision;
+    } catch (error) {
+      this.#options.logger.warn({ reason: errorText(error) }, 'could not read the revision');
+    }
+  }
+
+  /** Checks that the skipped revisions took effect: under a CORRUPT alarm of the source, members refuse every write. */
+  async #verifySkip(): Promise<void> {
+    const { standby, logger } = this.#options;
+    const { revisionAtEnd } = standby;
+    if (revisionAtEnd === undefined) return;
+    this.#revision = revisionAtEnd;
+    const wanted = revisionAtEnd + (this.#lost?.skipped ?? 1);
+    let problem: string;
+    try {
+      this.#standbyRevision = await standby.standbyRevision();
+      if (this.#standbyRevision >= wanted) return;
+      problem = `the standby is at revision ${this.#standbyRevision} instead of ${wanted}, probably because of a CORRUPT alarm of the source (\`etcdctl alarm list\`)`;
+    } catch (error) {
+      problem = `the skipped revisions could not be verified (${errorText(error)})`;
+    }
+    const text = `${problem}: revisions of the source may be given out again, so restart all clients that keep revisions`;
+    logger.warn(text);
+    this.#notes.push(text);
   }
 
   /** Counts the source's writes that the standby did not get. Never rejects: the standby leads itself by now. */
@@ -232,13 +288,17 @@ export class StandbyCutOver {
       return;
     }
     await pause(QUIET_MS, signal);
-    await this.#reach(first, STRAGGLER_MS, signal);
+    // Writes through the standby go on, so its members may never be level with the newest entry.
+    const isEnough = (isLate: boolean): boolean => isLate || standby.confirmedByAll >= first;
+    await this.#reach(first, STRAGGLER_MS, signal, isEnough);
     await this.#refuseWritten(first);
+    await this.#refuseSourceInUse();
     const quietUpTo = standby.committed;
     // From here on clients of the standby wait.
     if (!dryRun) standby.holdWrites();
     const second = await standby.readIndex(ASK_MS, signal);
     if (second !== undefined) await this.#reach(second, HELD_MS, signal);
+    const reading = this.#readRevision(() => standby.sourceRevision());
     const last = await standby.readIndex(ASK_MS, signal);
     if (second === undefined || last === undefined) {
       // The source may have acknowledged writes since its first answer.
@@ -250,6 +310,8 @@ export class StandbyCutOver {
     }
     await this.#reach(last, HELD_MS, signal);
     await this.#refuseWritten(quietUpTo);
+    // Clients are waiting: the source's client port may be unreachable while its peer port works.
+    await Promise.race([reading, pause(HELD_MS, signal)]);
   }
 
   /**
@@ -262,8 +324,46 @@ export class StandbyCutOver {
     if (writes === 0) return;
     this.#isSourceWritten = this.request.acceptLoss;
     if (this.#isSourceWritten) return;
-    const text = `the source was written to while it was looked at (${writes} writes): stop its clients first, or move them to the standby`;
+    const last = describeWrite(await this.#options.standby.lastDirectWrite());
+    const text = `the source is still receiving writes (${writes}, last: ${last}): stop its clients first, or move them to the standby`;
     throw this.#refused(new SyncerError('PROMOTE_SOURCE_WRITTEN', text));
+  }
+
+  /** Refuses while clients use the source in ways that one second of its log does not show. With --accept-loss it warns. */
+  async #refuseSourceInUse(): Promise<void> {
+    const { standby } = this.#options;
+    const [write, streams] = await Promise.all([
+      standby.lastDirectWrite(),
+      standby.clientStreams(),
+    ]);
+    const reasons: string[] = [];
+    const agoMs = performance.now() - (write?.atMs ?? Number.NEGATIVE_INFINITY);
+    if (agoMs < LOOK_BACK_MS && !this.#isSourceWritten) {
+      const text = `a client wrote directly to the source ${Math.round(agoMs / 1_000)} s ago (${describeWrite(write)})`;
+      // Without forwarding, clients have to use the source until just before the promotion, and are down while it waits.
+      if (!standby.forwardsWrites) this.#notes.push(`${text}: make sure that it has stopped`);
+      else
+        reasons.push(
+          `${text}: move it to the standby, and try again ${LOOK_BACK_MS / 1_000} s after its last write`,
+        );
+    }
+    if (streams === undefined) {
+      this.#notes.push(
+        'a member of the source does not serve /metrics here, so its open client streams are unknown: stop the source after the promotion',
+      );
+    } else if (streams.keepalives > 0) {
+      reasons.push(
+        `clients still renew leases at the source (open keepalive streams: ${streams.keepalives}), so a lock could get a second holder: close their connections`,
+      );
+    } else if (streams.watches > 0) {
+      this.#notes.push(
+        `clients still watch the source (open streams: ${streams.watches}), and will miss all later changes: close their connections, or stop the source`,
+      );
+    }
+    if (this.request.acceptLoss) this.#notes.push(...reasons);
+    else if (reasons.length > 0) {
+      throw this.#refused(new SyncerError('PROMOTE_SOURCE_WRITTEN', reasons.join('; ')));
+    }
   }
 
   /** Brings members level with our log while the source is silent. If we do not lead, that is done after `end`. */
@@ -281,13 +381,17 @@ export class StandbyCutOver {
    * Waits until all members have the source's entry `index`. Once a majority has it, the others get no more than
    * `patienceMs` in all: they may hang, or need a database that nobody can give them.
    */
-  async #reach(index: number, patienceMs: number, signal: AbortSignal): Promise<void> {
+  async #reach(
+    index: number,
+    patienceMs: number,
+    signal: AbortSignal,
+    isEnough = this.#isLevel,
+  ): Promise<void> {
     const { standby } = this.#options;
     const startedMs = performance.now();
     for (;;) {
       const waitedMs = performance.now() - startedMs;
-      const isEnough = standby.isLevel || (standby.isSafe && waitedMs >= patienceMs);
-      if (standby.confirmed >= index && isEnough) return;
+      if (standby.confirmed >= index && isEnough(waitedMs >= patienceMs)) return;
       if (waitedMs >= LEVEL_MS) {
         const text = `members of the standby lack entries that the source had at ${index}`;
         throw this.#refused(new SyncerError('PROMOTE_INCONSISTENT', text));
@@ -296,8 +400,18 @@ export class StandbyCutOver {
     }
   }
 
+  readonly #isLevel = (isLate: boolean): boolean => {
+    const { isLevel, isSafe } = this.#options.standby;
+    return isLevel || (isSafe && isLate);
+  };
+
   #refused(error: SyncerError): SyncerError {
     this.#hindrances = [{ code: error.code, text: error.message }];
     return error;
   }
+}
+
+function describeWrite(write: DirectWrite | undefined): string {
+  if (write?.key === undefined) return write?.kind ?? 'not known';
+  return `key ${quote(write.key.slice(0, KEY_CHARACTERS))}`;
 }

@@ -1,12 +1,16 @@
 import type { Config } from '../config/options.ts';
 import type { Storage } from '../data/storage.ts';
+import { readHeader } from '../etcd/header.ts';
+import { toNumber } from '../etcd/int64.ts';
 import type { SegmentedLog } from '../log/segmented-log.ts';
+import { utf8ToByteString } from '../model/bytes.ts';
 import type { ErrorLog } from '../ops/error-log.ts';
-import { SyncerError } from '../ops/errors.ts';
+import { errorText, SyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import type { Metrics } from '../ops/metrics.ts';
 import { pause } from '../ops/pause.ts';
 import { retry } from '../ops/retry.ts';
+import type { TlsSource } from '../ops/tls.ts';
 import { CatchUp } from '../pipeline/catch-up.ts';
 import { LagClock } from '../pipeline/lag.ts';
 import { countWrites } from '../seat/late-writes.ts';
@@ -15,16 +19,25 @@ import { requestId } from '../seat/request-id.ts';
 import type { Seat } from '../seat/seat.ts';
 import type { SourceAccess } from '../seat/source-access.ts';
 import { SourceLink } from '../seat/source-link.ts';
+import type { ClientStreams } from '../source/database-sizes.ts';
 import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
 import { listOf, refuseEqualIds, requireMajority, type StandbyCluster } from './cluster.ts';
 import type { LeaderRecord } from './core/leader.ts';
 import { withReadsGuarded } from './core/rewrite.ts';
 import type { LedStandby } from './cut-over.ts';
+import { CLIENT_WRITES, type DirectWrite, DirectWrites } from './direct-writes.ts';
 import { noteDiverged, notePromoted } from './end-notes.ts';
 import { HashWatch } from './hash-watch.ts';
 import { MembersWatch } from './members-watch.ts';
+import type { LeaseResponse } from './peer/routes.ts';
 import { StandbyLink } from './peer/standby-link.ts';
-import { type LostRevisions, lostRevisions, skipRevisions } from './raise-revision.ts';
+import {
+  clearNoSpace,
+  type LostRevisions,
+  lostRevisions,
+  type SourceAlarms,
+  skipRevisions,
+} from './raise-revision.ts';
 import { readRecord, writeRecord } from './record-file.ts';
 import { ReleaseWatch } from './release-watch.ts';
 import { Seeder } from './seeding/seeder.ts';
@@ -37,6 +50,11 @@ const VERSIONS_MS = 5_000;
 const MEMBERS_MS = 10_000;
 const CHANGED_MS = 500;
 const LOOK_MS = 5;
+const SCAN_MS = 1_000;
+/** The source counts as lost after this many of its election timeouts without a message: an election takes one or two. */
+const LOST_ELECTION_TIMEOUTS = 5;
+/** Where members ask their leader for the TTL of a lease. It changes nothing, unlike a keepalive at /leases. */
+const TIME_TO_LIVE_PATH = '/leases/internal';
 
 export interface FedStandbyOptions {
   readonly config: Config;
@@ -45,6 +63,8 @@ export interface FedStandbyOptions {
   readonly metrics: Metrics;
   readonly errors: ErrorLog;
   readonly source: SourceAccess;
+  /** Our identity towards the standby, which usually has another CA than the source. */
+  readonly standbyTls: TlsSource;
   readonly storage: Storage;
   readonly seat: Seat;
   readonly cluster: StandbyCluster;
@@ -60,18 +80,21 @@ export class FedStandby implements LedStandby {
   readonly standby: StandbyLink;
   readonly node: StandbyNode;
   readonly hashes: HashWatch;
+  readonly seeder: Seeder;
+  readonly directWrites: DirectWrites;
   readonly #options: FedStandbyOptions;
   readonly #lag = new LagClock();
   readonly #catchUp: CatchUp;
   readonly #end = new AbortController();
   /** Aborted when the standby has removed our last member. */
   readonly #removed = new AbortController();
-  /** HTTP client for the peer ports of both clusters. */
+  /** HTTP client for the peer ports of the standby. */
   readonly #http: PeerHttp;
   readonly #members: MembersWatch;
   readonly #releases: ReleaseWatch;
   #lookedMs = performance.now();
   #isLooking = false;
+  #revisionAtEnd: number | undefined;
   #successor: StandbyCluster | undefined;
   /** True when our seat has no connection to the source, so nothing can be sent on it. */
   #isCutOff: boolean;
@@ -101,6 +124,7 @@ export class FedStandby implements LedStandby {
         const { index, isMissing } = this.link.leaderCommit;
         this.#lag.committed(index, performance.now());
         this.#catchUp.told(index, isMissing);
+        this.directWrites.startAfter(index);
       },
       checkpoint: () => undefined,
       onSnapshot: () => undefined,
@@ -108,13 +132,14 @@ export class FedStandby implements LedStandby {
       onLogFull: () => undefined,
       onFailed: fail,
     });
-    const http = new PeerHttp(source.peerTls);
+    this.directWrites = new DirectWrites(storage.log, this.#forwarders);
+    const http = new PeerHttp(options.standbyTls);
     this.#http = http;
     this.standby = new StandbyLink({
       cluster,
       listenUrls: config.standbyListenPeerUrls,
       http,
-      tls: source.peerTls,
+      tls: options.standbyTls,
       allowed: {
         commonNames: config.peerCertAllowedCn,
         hostnames: config.peerCertAllowedHostname,
@@ -131,9 +156,12 @@ export class FedStandby implements LedStandby {
       },
     });
     this.hashes = new HashWatch({
-      http,
-      source: { clusterId: seat.clusterId, members: () => this.link.members },
-      standby: { clusterId: cluster.clusterId, members: () => cluster.real },
+      source: {
+        clusterId: seat.clusterId,
+        http: source.http,
+        members: () => this.link.dialedMembers,
+      },
+      standby: { clusterId: cluster.clusterId, http, members: () => cluster.real },
       intervalSeconds: config.checkInterval,
       logger,
       report: error => errors.report(error),
@@ -161,6 +189,18 @@ export class FedStandby implements LedStandby {
     });
     const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
     const of = { source: seat.clusterId, standby: cluster.clusterId, seat: seat.memberId };
+    this.seeder = new Seeder({
+      client,
+      sizes: source.sizes,
+      snapshots: storage.snapshots,
+      http,
+      members: listOf(cluster, seat.clusterId),
+      from: id,
+      headers: () => peerHeaders(identity, this.#version),
+      clusterVersion: () => this.#releases.clusterVersion,
+      logger,
+      signal: until,
+    });
     this.node = new StandbyNode({
       id,
       others: others.map(other => other.id),
@@ -177,18 +217,8 @@ export class FedStandby implements LedStandby {
       maxLogBytes: config.logMaxSize,
       source: this.link,
       paths: this.standby.links,
-      seeder: new Seeder({
-        client,
-        sizes: source.sizes,
-        snapshots: storage.snapshots,
-        http,
-        members: listOf(cluster, seat.clusterId),
-        from: id,
-        headers: () => peerHeaders(identity, this.#version),
-        clusterVersion: () => this.#releases.clusterVersion,
-        logger,
-        signal: until,
-      }),
+      seeder: this.seeder,
+      isSourceLost: () => this.isSourceLost,
       highestRevision: () => this.hashes.highestRevision(),
       logger,
       note: error => void errors.note(error),
@@ -260,6 +290,23 @@ export class FedStandby implements LedStandby {
     return this.node.leader.endedAt;
   }
 
+  get confirmedByAll(): number {
+    return this.node.leader.confirmedByAll;
+  }
+
+  get isSourceLost(): boolean {
+    const timeoutMs = this.#options.config.sourceElectionTimeout * 1_000;
+    return this.link.waitingMs > LOST_ELECTION_TIMEOUTS * timeoutMs;
+  }
+
+  get forwardsWrites(): boolean {
+    return this.#options.config.forwardWrites;
+  }
+
+  get revisionAtEnd(): number | undefined {
+    return this.#revisionAtEnd;
+  }
+
   get isLeading(): boolean {
     return this.node.leader.isLeading;
   }
@@ -286,12 +333,31 @@ export class FedStandby implements LedStandby {
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
-    const forwarding = this.#options.config.forwardWrites ? this.cluster.real : [];
-    return await countWrites(
-      this.log,
-      index,
-      forwarding.map(({ id }) => id),
-    );
+    // Before the end a revoke may be an expiry. After it, the standby lacks the revoke whoever caused it.
+    const kinds = this.hasEnded
+      ? new Set([...CLIENT_WRITES, 'lease-revoke' as const])
+      : CLIENT_WRITES;
+    return await countWrites(this.log, index, this.#forwarders, kinds);
+  }
+
+  async lastDirectWrite(): Promise<DirectWrite | undefined> {
+    await this.directWrites.scan();
+    return this.directWrites.last;
+  }
+
+  async clientStreams(): Promise<ClientStreams | undefined> {
+    return await this.#options.source.sizes.clientStreams(this.link.members);
+  }
+
+  async sourceRevision(): Promise<number> {
+    const { config, source } = this.#options;
+    if (source.client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
+    const readable = utf8ToByteString(config.checkpointPrefix);
+    return toNumber((await readHeader(source.client, readable)).revision);
+  }
+
+  async standbyRevision(): Promise<number> {
+    return await this.hashes.highestRevision();
   }
 
   holdWrites(): void {
@@ -334,6 +400,7 @@ export class FedStandby implements LedStandby {
 
   async #skipRevisions(count: number): Promise<readonly Uint8Array[]> {
     const revision = await this.hashes.highestRevision();
+    this.#revisionAtEnd = revision;
     this.#options.logger.info(
       { revision, count },
       'leaves out revisions that the source may have given out',
@@ -342,9 +409,18 @@ export class FedStandby implements LedStandby {
       count,
       revision,
       key: Buffer.from(`${this.#options.config.checkpointPrefix}revision`),
-      sourceMembers: this.link.members.map(({ id }) => id),
-      requestId: () => requestId(this.#speaker),
+      ...this.#alarms,
     });
+  }
+
+  get #alarms(): SourceAlarms {
+    const sourceMembers = this.link.members.map(({ id }) => id);
+    return { sourceMembers, requestId: () => requestId(this.#speaker) };
+  }
+
+  /** The members whose clients' writes reach the source through us. */
+  get #forwarders(): readonly bigint[] {
+    return this.forwardsWrites ? this.cluster.real.map(({ id }) => id) : [];
   }
 
   async giveAway(signal: AbortSignal): Promise<void> {
@@ -358,7 +434,7 @@ export class FedStandby implements LedStandby {
       const skip = (count: number): Promise<readonly Uint8Array[]> =>
         retry(() => this.#skipRevisions(count), { logger, signal: until, what });
       await this.node.leaveOut(skip, until);
-      await this.node.giveAway(until);
+      await this.node.giveAway(() => clearNoSpace(this.#alarms), until);
       while (!removed.aborted) await pause(LOOK_MS, running);
     } catch (error) {
       // Our members were removed already by a former process, and no member that we asked knew it yet.
@@ -390,6 +466,7 @@ export class FedStandby implements LedStandby {
     let comparing: Promise<void> | undefined;
     const watching = setInterval(() => this.#releases.compare(), VERSIONS_MS);
     const looking = setInterval(() => void this.#lookAtMembers(), CHANGED_MS);
+    const scanning = setInterval(() => void this.#scanForWrites(), SCAN_MS);
     try {
       const what = 'learn what the standby runs';
       await retry(() => this.standby.start(), { logger, signal, what });
@@ -402,6 +479,7 @@ export class FedStandby implements LedStandby {
     } finally {
       clearInterval(watching);
       clearInterval(looking);
+      clearInterval(scanning);
       this.#end.abort();
       this.node.stop();
       await comparing;
@@ -448,26 +526,39 @@ export class FedStandby implements LedStandby {
     this.#end.abort();
   }
 
+  async #scanForWrites(): Promise<void> {
+    try {
+      await this.directWrites.scan();
+    } catch (error) {
+      // The log was trimmed or replaced during the scan. The next one covers what is left of it.
+      this.#options.logger.debug({ reason: errorText(error) }, 'could not scan for direct writes');
+    }
+  }
+
   #wasRemoved(): void {
     if (this.hasEnded) this.#removed.abort();
     else this.#fail(new SyncerError('STANDBY_REMOVED', 'the standby has removed our members'));
   }
 
-  #propose(data: Uint8Array): void {
-    const { node, learner } = this.link;
+  #propose(data: Uint8Array): boolean {
+    const { node, learner, isLeaderHeard } = this.link;
+    if (!isLeaderHeard || learner.leader === 0n) return false;
     // Nobody waits for it at the source, whose members would drop its reads.
     node.propose(learner.proposals.propose(withReadsGuarded(data)));
+    return true;
   }
 
   /** The leases of the standby are those of the source, whose leader keeps them. */
-  async #askLeases(path: string, question: Uint8Array): Promise<Uint8Array | undefined> {
-    const { learner, members } = this.link;
-    const leader = members.find(({ id }) => id === learner.leader);
-    const mayAsk = this.#options.config.forwardWrites && !this.hasEnded;
+  async #askLeases(path: string, question: Uint8Array): Promise<LeaseResponse> {
+    const { learner, dialedMembers } = this.link;
+    const leader = dialedMembers.find(({ id }) => id === learner.leader);
+    const mayAsk = (this.forwardsWrites || path === TIME_TO_LIVE_PATH) && !this.hasEnded;
     if (leader === undefined || !mayAsk) return undefined;
     const url = peerUrl(leader.peerUrls[0] ?? '', path);
     const { status, body } = await this.#options.source.http.post(url, {}, question);
-    return status === 200 ? body : undefined;
+    if (status === 200) return body;
+    // A proxy or another server may answer 404 too.
+    return status === 404 && body.includes('lease not found') ? 'not found' : undefined;
   }
 
   #fail(error: SyncerError): void {

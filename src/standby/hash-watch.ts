@@ -13,15 +13,17 @@ const HASH_MS = 120_000;
 const STRAGGLER_MS = 3_000;
 /** How long a member of the standby may be behind what is compared. */
 const BEHIND_MS = 30_000;
+/** Comparisons in a row that may fail before that is reported: a member may be restarting. */
+const MAX_FAILURES = 3;
 
 /** A cluster whose members are asked. */
 export interface HashedCluster {
   readonly clusterId: bigint;
+  readonly http: PeerHttp;
   readonly members: () => readonly Member[];
 }
 
 export interface HashWatchOptions {
-  readonly http: PeerHttp;
   readonly source: HashedCluster;
   readonly standby: HashedCluster;
   /** Pause between two comparisons of all keys; 0 = hashes are compared only after compactions. */
@@ -64,6 +66,7 @@ export class HashWatch {
   #lastCompaction = { index: 0, revision: 0 };
   #comparedMs = performance.now();
   #compared = 0;
+  #failures = 0;
   #lastSuccess: Date | undefined;
 
   constructor(options: HashWatchOptions) {
@@ -118,7 +121,7 @@ export class HashWatch {
 
   /** Compares hashes until the signal is aborted. */
   async run(): Promise<void> {
-    const { signal, logger, intervalSeconds } = this.#options;
+    const { signal, intervalSeconds } = this.#options;
     while (!signal.aborted) {
       try {
         await pause(LOOK_MS, signal);
@@ -129,11 +132,18 @@ export class HashWatch {
           await this.#compareAll();
         }
       } catch (error) {
-        if (!signal.aborted) {
-          logger.info({ reason: errorText(error) }, 'could not compare source and standby now');
-        }
+        if (!signal.aborted) this.#failed(errorText(error));
       }
     }
+  }
+
+  #failed(reason: string): void {
+    const { logger, report } = this.#options;
+    this.#failures += 1;
+    if (this.#failures % MAX_FAILURES === 0) {
+      const text = `${this.#failures} comparisons of the hashes in a row have failed: ${reason}`;
+      report(new SyncerError('STANDBY_UNCOMPARED', text));
+    } else logger.info({ reason }, 'could not compare source and standby now');
   }
 
   /** Compares the oldest compaction that is due. The newest one is tried again while no member has its hash. */
@@ -181,6 +191,7 @@ export class HashWatch {
         }
       }
     }
+    if (hashes.length === 0) throw new Error('no member of the standby has returned its hash');
     await this.#judge(hashes, expected);
   }
 
@@ -196,6 +207,7 @@ export class HashWatch {
     }
     if (comparable.length === 0) return;
     this.#compared += 1;
+    this.#failures = 0;
     this.#lastSuccess = new Date();
     const facts = { revision: expected.revision, members: comparable.length };
     this.#options.logger.debug(facts, 'the standby has the hash of the source');
@@ -232,11 +244,11 @@ export class HashWatch {
   }
 
   /** @param revision 0 = the member's newest */
-  async #ask({ clusterId }: HashedCluster, member: Member, revision: number): Promise<Hash> {
+  async #ask({ clusterId, http }: HashedCluster, member: Member, revision: number): Promise<Hash> {
     const url = peerUrl(member.peerUrls[0] ?? '', '/members/hashkv');
     const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
     const question = Buffer.from(JSON.stringify({ revision }));
-    const { http, signal } = this.#options;
+    const { signal } = this.#options;
     const { status, body } = await http.get(url, headers, question, { limitMs: HASH_MS, signal });
     const text = body.toString('utf8');
     if (status !== 200) throw new Error(`${url} answers with status ${status}: ${text.trim()}`);

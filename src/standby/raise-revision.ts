@@ -26,51 +26,57 @@ export function lostRevisions(rate = 0, silentSeconds = 0): LostRevisions {
   return { skipped: Math.min(MOST, estimate), beyond: Math.max(0, estimate - MOST) };
 }
 
-export interface SkippedRevisions {
+export interface SourceAlarms {
+  /** Members of the source, which may have raised a NOSPACE alarm. */
+  readonly sourceMembers: readonly bigint[];
+  readonly requestId: () => bigint;
+}
+
+export interface SkippedRevisions extends SourceAlarms {
   readonly count: number;
   /** The standby's revision before the skip, or a little less. */
   readonly revision: number;
   /** The key that is put to raise the revision, and deleted at the end. */
   readonly key: Uint8Array;
-  /** Members of the source, which may have raised a NOSPACE alarm. */
-  readonly sourceMembers: readonly bigint[];
-  readonly requestId: () => bigint;
 }
 
 /**
  * Returns requests that raise the standby's revision by `count`, one each, and compact all before: a client that comes
  * with a revision of the source that never was here is told "compacted", and reads anew. No old revision is taken for a
  * new one.
- *
- * A source that was out of space has its alarm here, too, which would block all writes: the alarm is cleared. Members
- * that lack space themselves raise their own.
  */
-export function skipRevisions({
-  count,
-  revision,
-  key,
-  sourceMembers,
-  requestId,
-}: SkippedRevisions): readonly Uint8Array[] {
-  const header = (): Uint8Array =>
-    new Writer()
-      .int64Field(1, requestId())
-      .textField(2, ROOT.name)
-      .uintField(3, ROOT.authRevision)
-      .finish();
-  const request = (field: number, body: Uint8Array): Uint8Array =>
-    new Writer().bytesField(field, body).bytesField(100, header()).finish();
+export function skipRevisions(options: SkippedRevisions): readonly Uint8Array[] {
+  const { count, revision, key, requestId } = options;
+  const request = (field: number, body: Uint8Array): Uint8Array => asRoot(field, body, requestId());
   const named = new Writer().bytesField(1, key).finish();
-  // AlarmRequest: 1 action, 2 memberID, 3 alarm
-  const alarms = sourceMembers.map(id =>
-    request(
-      ALARM,
-      new Writer().uintField(1, DEACTIVATE).int64Field(2, id).uintField(3, NO_SPACE).finish(),
-    ),
-  );
   const puts = Array.from({ length: count - 1 }, () => request(PUT, named));
   const compaction = new Writer().uintField(1, revision + count).finish();
-  return [...alarms, ...puts, request(DELETE, named), request(COMPACTION, compaction)];
+  return [
+    ...clearNoSpace(options),
+    ...puts,
+    request(DELETE, named),
+    request(COMPACTION, compaction),
+  ];
+}
+
+/**
+ * Returns requests that clear the NOSPACE alarms of the source's members, which would block all writes at the standby too.
+ * Members of the standby that lack space raise their own.
+ */
+export function clearNoSpace({ sourceMembers, requestId }: SourceAlarms): readonly Uint8Array[] {
+  return sourceMembers.map(id => {
+    // AlarmRequest: 1 action, 2 memberID, 3 alarm
+    const alarm = new Writer().uintField(1, DEACTIVATE).int64Field(2, id).uintField(3, NO_SPACE);
+    return asRoot(ALARM, alarm.finish(), requestId());
+  });
+}
+
+function asRoot(field: number, body: Uint8Array, id: bigint): Uint8Array {
+  const header = new Writer()
+    .int64Field(1, id)
+    .textField(2, ROOT.name)
+    .uintField(3, ROOT.authRevision);
+  return new Writer().bytesField(field, body).bytesField(100, header.finish()).finish();
 }
 
 /** Fields of InternalRaftRequest. */

@@ -1,4 +1,5 @@
 import { httpOptionsOf } from '../access/running-syncer.ts';
+import { standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import type { Identity } from '../data/identity.ts';
 import { inOneHistory } from '../data/one-history.ts';
@@ -12,12 +13,13 @@ import { HttpServer } from '../ops/http/server.ts';
 import type { Logger } from '../ops/logger.ts';
 import { Metrics } from '../ops/metrics.ts';
 import { retry } from '../ops/retry.ts';
+import { TlsSource } from '../ops/tls.ts';
 import type { Phase } from '../pipeline/phase.ts';
 import { promotionRoutes } from '../promote/promotion-routes.ts';
 import { expectFormerSeat } from '../seat/former-seat.ts';
 import { leaveSeat } from '../seat/leave-seat.ts';
 import type { Seat } from '../seat/seat.ts';
-import { meetSource, openSource, type SourceAccess } from '../seat/source-access.ts';
+import { meetSource, openSource } from '../seat/source-access.ts';
 import { takeSeat } from '../seat/take-seat.ts';
 import { findClusterId } from '../source/find-cluster-id.ts';
 import { CertificateWatch } from '../status/certificate-watch.ts';
@@ -40,7 +42,7 @@ const MAX_DELAY_MS = 2_000;
 /** Time that a source is given to answer: its members may just be electing a leader. */
 const SILENT_MS = 3_000;
 
-type Parts = Pick<FedStandbyOptions, 'source' | 'storage' | 'cluster'>;
+type Parts = Pick<FedStandbyOptions, 'source' | 'standbyTls' | 'storage' | 'cluster'>;
 type FedParts = Parts & Pick<FedStandbyOptions, 'seat' | 'isAlone' | 'signal'>;
 
 /**
@@ -74,9 +76,10 @@ export class ReplicaMode {
     this.#metrics.set('etcd_syncer_check_interval_seconds', config.checkInterval);
     this.#certificates = new CertificateWatch({
       config,
-      members: () => [...status().source.peers.map(({ url }) => url), ...config.standbyPeers],
+      members: () => status().source.peers.map(({ url }) => url),
       metrics: this.#metrics,
       logger,
+      warnsAtStart: true,
     });
     this.#recorder = new Recorder(status, () => undefined, logger);
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => this.#errors.note(error));
@@ -92,7 +95,7 @@ export class ReplicaMode {
       ...pageRoutes(),
       ...healthRoutes(this.#metrics, {
         status,
-        ready: () => this.status().phase === 'replicating',
+        ready: () => this.status().phase === 'replicating' && this.#fed?.isSourceLost === false,
         reason: () => this.status().verdict?.text ?? this.#phase,
       }),
     );
@@ -149,7 +152,8 @@ export class ReplicaMode {
     const { signal } = this.#abort;
     const logger = this.#logger;
     this.#phase = 'seating';
-    const source = await openSource(this.#config, this.#environment, logger, this.#note);
+    using source = await openSource(this.#config, this.#environment, logger, this.#note);
+    const standbyTls = await TlsSource.open(standbyFilesOf(this.#config), logger, this.#note);
     try {
       const asked = { signal, onRetry: this.#note };
       const clusterId = await findClusterId(
@@ -161,17 +165,17 @@ export class ReplicaMode {
       );
       const { dataDir, logMaxSize } = this.#config;
       const head = await readRecordHead(dataDir.standby);
-      const cluster = await this.#meetStandby(source, clusterId, head?.hasEnded === true);
+      const cluster = await this.#meetStandby(standbyTls, clusterId, head?.hasEnded === true);
       const storage = await openStorage(dataDir, clusterId, logMaxSize, seconds =>
         this.#metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
       );
       await closing(
-        () => this.#onSeat({ source, storage, cluster }, head),
+        () => this.#onSeat({ source, standbyTls, storage, cluster }, head),
         () => closeStorage(storage),
         logger,
       );
     } finally {
-      source.close();
+      standbyTls.close();
     }
   }
 
@@ -232,7 +236,7 @@ export class ReplicaMode {
     const ready = async (): Promise<void> => {
       await stopAlone();
       if (isPromoted()) throw new SyncerError('STANDBY_REMOVED', 'the standby was promoted');
-      await this.#tryToListen(parts.source);
+      await this.#tryToListen(parts.standbyTls);
     };
     try {
       const signal = AbortSignal.any([this.#abort.signal, seeking.signal]);
@@ -278,7 +282,7 @@ export class ReplicaMode {
   }
 
   /** Errors: LISTEN_FAILED, TLS_FILES. */
-  async #tryToListen({ peerTls: tls }: SourceAccess): Promise<void> {
+  async #tryToListen(tls: TlsSource): Promise<void> {
     const server = new PeerServer(
       {
         tls,
@@ -295,11 +299,11 @@ export class ReplicaMode {
 
   /** Errors: those of meetStandby but STANDBY_UNREACHABLE. */
   async #meetStandby(
-    source: SourceAccess,
+    tls: TlsSource,
     clusterId: bigint,
     hasEnded: boolean,
   ): Promise<StandbyCluster> {
-    const http = new PeerHttp(source.peerTls);
+    const http = new PeerHttp(tls);
     const { standbyPeers, dataDir } = this.#config;
     try {
       return await retry(() => meetStandby(http, standbyPeers, clusterId, hasEnded), {

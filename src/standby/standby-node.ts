@@ -13,6 +13,11 @@ import { DatabaseSupply, type DatabaseSupplyOptions, READ_MS } from './seeding/d
 const TICK_MS = 50;
 const TIDY_MS = 5_000;
 const LOOK_MS = 5;
+/** ReadIndex requests in flight at the source. Further ones wait, and share the next request. */
+const MAX_READS_IN_FLIGHT = 8;
+/** Writes wait this long for the source to elect a leader: etcd's request timeout, after which no client waits for them. */
+const LEADERLESS_MS = 7_000;
+const MAX_LEADERLESS_BYTES = 16 * 1024 * 1024;
 /** How long members that lack something are waited for when the others have all. */
 const STRAGGLER_MS = 3_000;
 /** Time that members may need to apply a change of members. */
@@ -37,8 +42,10 @@ export interface StandbyNodeOptions
   readonly record: LeaderRecord | undefined;
   readonly write: (record: LeaderRecord) => Promise<void>;
   readonly paths: ReadonlyMap<bigint, MemberPath>;
-  /** Proposes a client's write to the source; undefined = it is refused. */
-  readonly forward: ((data: Uint8Array) => void) | undefined;
+  /** Proposes a client's write to the source, or returns false while that has no leader. undefined = writes are refused. */
+  readonly forward: ((data: Uint8Array) => boolean) | undefined;
+  /** Returns true when the source has been silent for so long that its followers would have lost their leader. */
+  readonly isSourceLost: () => boolean;
   /** Returns a new ID for each request of ours. */
   readonly requestId: () => bigint;
   /** Reports an error that an operator should know of, and that does not stop us. */
@@ -61,7 +68,10 @@ export class StandbyNode {
   /** Requests by which members publish their names, until the log has begun: a member repeats one only after 7 s. */
   readonly #names = new Map<bigint, Uint8Array>();
   #questions: { readonly member: bigint; readonly context: Uint8Array }[] = [];
-  #isAsking = false;
+  #readsInFlight = 0;
+  /** Forwarded writes that wait for the source to have a leader. */
+  #leaderless: { readonly entry: Entry; readonly sinceMs: number }[] = [];
+  #leaderlessBytes = 0;
   #isLearningFloor = false;
   #timer: NodeJS.Timeout | undefined;
   #tidying: NodeJS.Timeout | undefined;
@@ -120,9 +130,15 @@ export class StandbyNode {
     return performance.now() - this.#changedMs < CHANGE_MS;
   }
 
+  /** True while members are left without a leader, as the source's followers are. A promotion ends it with its first entries. */
+  get isCutOff(): boolean {
+    const isPromoted = this.leader.hasEnded && this.leader.owed === 0;
+    return !isPromoted && this.#options.isSourceLost();
+  }
+
   /** Adds an entry of our own to the standby's log, when we lead. */
   add(data: Uint8Array): void {
-    this.#take(this.leader.add([data]));
+    if (!this.isCutOff) this.#take(this.leader.add([data]));
   }
 
   /** Holds clients' writes: none is forwarded to the source any more. */
@@ -166,8 +182,10 @@ export class StandbyNode {
   /**
    * Removes all our members of the standby but the one that speaks, and has a real member lead. The hand-over is
    * complete when our last member was removed, too.
+   *
+   * @param lastRequests returns requests that members apply before that; they may be applied more than once
    */
-  async giveAway(signal: AbortSignal): Promise<void> {
+  async giveAway(lastRequests: () => readonly Uint8Array[], signal: AbortSignal): Promise<void> {
     const { requestId, others } = this.#options;
     // With writes going on, members would never be level. They are passed on to the member that leads next.
     this.holdWrites();
@@ -179,6 +197,7 @@ export class StandbyNode {
       if (asked === leadershipOf(term)) break;
       // Removals that a former leadership has added may not have reached the members.
       asked = leadershipOf(term);
+      this.#take(this.leader.add(lastRequests()));
       this.#take(this.leader.leave(others.map(id => removalOf(id, requestId()))));
     }
     const { members, end } = this.leader;
@@ -230,13 +249,21 @@ export class StandbyNode {
       this.#send(this.#handOver.tick(nowMs));
       return;
     }
-    this.#take(this.leader.tick(nowMs));
+    this.#take(this.leader.tick(nowMs, this.isCutOff));
+    this.#retryLeaderless(nowMs);
     const own = [...this.#refusals.take(nowMs)];
     if (this.leader.takesEntries) {
       own.push(...this.#names.values());
       this.#names.clear();
     }
     if (own.length > 0) this.#take(this.leader.add(own));
+  }
+
+  #retryLeaderless(nowMs: number): void {
+    this.#leaderlessBytes = 0;
+    for (const { entry, sinceMs } of this.#leaderless.splice(0)) {
+      if (nowMs - sinceMs < LEADERLESS_MS) this.#write(entry, sinceMs);
+    }
   }
 
   #send(messages: readonly Message[]): void {
@@ -291,6 +318,8 @@ export class StandbyNode {
   }
 
   #proposed(from: bigint, entries: readonly Entry[]): void {
+    // Every entry of ours would restart the members' election timers.
+    if (this.isCutOff && !this.leader.hasEnded) return;
     const own: Uint8Array[] = [];
     for (const entry of entries) {
       if (entry.type === EntryType.ConfChange) {
@@ -342,14 +371,17 @@ export class StandbyNode {
   }
 
   /** Takes a write of a client of the standby. Its member answers it when the entry comes back with the log. */
-  #write(entry: Entry): void {
+  #write(entry: Entry, sinceMs = performance.now()): void {
     // No write may get a revision that the source has given out.
     if (this.leader.owed > 0 && this.#handOver === undefined) this.holdWrites();
     if (this.#held !== undefined) this.#held.push(entry);
     else if (this.#handOver !== undefined) this.#handOver.hold([entry]);
     else if (this.leader.hasEnded) this.#take(this.leader.add([entry.data]));
-    else if (this.#options.forward !== undefined) this.#options.forward(entry.data);
-    else this.#refusals.add(entry.data);
+    else if (this.#options.forward === undefined) this.#refusals.add(entry.data);
+    else if (!this.#options.forward(entry.data) && this.#leaderlessBytes < MAX_LEADERLESS_BYTES) {
+      this.#leaderless.push({ entry, sinceMs });
+      this.#leaderlessBytes += entry.data.length;
+    }
   }
 
   /**
@@ -357,8 +389,8 @@ export class StandbyNode {
    * been acknowledged since the last.
    */
   async #answerReads(): Promise<void> {
-    if (this.#isAsking) return;
-    this.#isAsking = true;
+    if (this.#readsInFlight >= MAX_READS_IN_FLIGHT) return;
+    this.#readsInFlight += 1;
     const { source, signal } = this.#options;
     while (this.#questions.length > 0 && !signal.aborted) {
       const asked = this.#questions;
@@ -369,7 +401,7 @@ export class StandbyNode {
         this.#take(this.leader.answerRead(member, context, index));
       }
     }
-    this.#isAsking = false;
+    this.#readsInFlight -= 1;
   }
 
   async #learnFloor(): Promise<void> {

@@ -27,6 +27,8 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
   const { commit: committed, received } = link.node;
   const { confirmed } = leader;
   const { count, at } = fed.hashes.done;
+  const { transfer } = fed.seeder;
+  const directWrite = fed.directWrites.last;
   const isFed = leader.isLeading && confirmed > 0;
   const there = leader.members.filter(({ state }) => state !== 'away');
   // Without writes at the source no lag shows that the members have gone.
@@ -70,10 +72,20 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
       committed: leader.commit,
       compared: count,
       ...(at === undefined ? {} : { compared_at: at.toISOString() }),
+      ...(directWrite === undefined ? {} : { last_direct_write_at: directWrite.at.toISOString() }),
       members: leader.members.map(({ id, state, match }) => ({
         id: id.toString(16),
         state,
         index: match,
+        ...(transfer?.member === id
+          ? {
+              snapshot: {
+                sent_bytes: transfer.sentBytes,
+                total_bytes: transfer.totalBytes,
+                seconds_left: transfer.secondsLeft,
+              },
+            }
+          : {}),
       })),
     },
   };

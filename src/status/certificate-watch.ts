@@ -1,9 +1,10 @@
 import { httpOptionsOf } from '../access/running-syncer.ts';
-import { peerFilesOf, tlsFilesOf } from '../config/load.ts';
+import { peerFilesOf, standbyFilesOf, tlsFilesOf } from '../config/load.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import type { HttpConfig } from '../config/options/http.ts';
 import type { SeatConfig } from '../config/options/seat.ts';
 import type { SourceConfig } from '../config/options/source.ts';
+import type { StandbyConfig } from '../config/options/standby.ts';
 import { urlOf } from '../etcd/endpoints.ts';
 import {
   type CertificateEnd,
@@ -25,7 +26,11 @@ const AGAIN_MS = 60_000;
 const WARN_MS = 86_400_000;
 
 /** All options that name certificates, and the servers that show us theirs. */
-export type CertificateConfig = SourceConfig & SeatConfig & DestinationConfig & HttpConfig;
+export type CertificateConfig = SourceConfig &
+  SeatConfig &
+  DestinationConfig &
+  StandbyConfig &
+  HttpConfig;
 
 interface CertificateWatchOptions {
   readonly config: CertificateConfig;
@@ -33,6 +38,8 @@ interface CertificateWatchOptions {
   readonly members: () => readonly string[];
   readonly metrics: Metrics;
   readonly logger: Logger;
+  /** True where no preflight checks run at the start. Otherwise they warn, and the first warning here is a day later. */
+  readonly warnsAtStart?: boolean;
 }
 
 /** Exports the expiry of each certificate that `run` depends on as a metric, and logs once a day those that expire soon. */
@@ -43,11 +50,12 @@ export class CertificateWatch {
   /** The expiry of our certificate files, as of the last time that all could be read. */
   #files: readonly CertificateEnd[] = [];
   #timer: NodeJS.Timeout | undefined;
-  /** Time of the next warning. The first is a day away, since the preflight checks have just warned. */
-  #warnMs = Date.now() + WARN_MS;
+  /** Time of the next warning. */
+  #warnMs: number;
 
   constructor(options: CertificateWatchOptions) {
     this.#options = options;
+    this.#warnMs = options.warnsAtStart === true ? 0 : Date.now() + WARN_MS;
   }
 
   start(): void {
@@ -90,7 +98,11 @@ export class CertificateWatch {
 
   async #ofServers(nowMs: number): Promise<readonly CertificateEnd[]> {
     const { config, members } = this.#options;
-    const servers = [...serversOfSource(config, members()), ...serversOfDestination(config)];
+    const servers = [
+      ...serversOfSource(config, members()),
+      ...serversOfDestination(config),
+      ...serversOfStandby(config),
+    ];
     const urls = new Set(servers.map(({ url }) => url));
     for (const url of this.#servers.keys()) if (!urls.has(url)) this.#servers.delete(url);
     await Promise.all(
@@ -129,6 +141,7 @@ export function filesInUse(config: CertificateConfig): readonly TlsFiles[] {
     tlsFilesOf('source', config),
     tlsFilesOf('dest', config),
     peerFilesOf(config),
+    standbyFilesOf(config),
     httpOptionsOf(config).tls,
   ];
 }
@@ -143,6 +156,10 @@ export function serversOfSource(
     ...config.sourceEndpoints.map(endpoint => ({ url: urlOf(endpoint), files })),
     ...members.map(url => ({ url, files: peerFilesOf(config) })),
   ];
+}
+
+export function serversOfStandby(config: SeatConfig & StandbyConfig): readonly SecureServer[] {
+  return config.standbyPeers.map(url => ({ url, files: standbyFilesOf(config) }));
 }
 
 export function serversOfDestination(config: DestinationConfig): readonly SecureServer[] {

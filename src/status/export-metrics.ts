@@ -81,13 +81,19 @@ function exportHa(metrics: Metrics, { role, takeovers, standby, standbys }: HaSt
 
 function exportReplica(
   metrics: Metrics,
-  { members, compared_at }: NonNullable<Status['replica']>,
+  { members, compared_at, last_direct_write_at }: NonNullable<Status['replica']>,
   lag: Status['lag'],
 ): void {
   const absent = members.filter(({ state }) => state !== 'following');
   metrics.set('etcd_syncer_replica_members_absent', absent.length);
   // Members confirm no batches: they have had all that is older than the oldest entry that waits.
   metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', Date.now() / 1_000 - lag.seconds);
+  if (last_direct_write_at !== undefined) {
+    metrics.set(
+      'etcd_syncer_source_direct_write_timestamp_seconds',
+      Date.parse(last_direct_write_at) / 1_000,
+    );
+  }
   if (compared_at === undefined) return;
   metrics.set('etcd_syncer_check_last_success_timestamp_seconds', Date.parse(compared_at) / 1_000);
 }

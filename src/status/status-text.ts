@@ -5,6 +5,7 @@ import type { PromotionStatus } from '../promote/types.ts';
 import { describeStep } from '../promote/types.ts';
 import type { PublishStatus, WatchStatus, ZooKeeperStatus } from '../source/source.ts';
 import type { CheckStatus, Status } from './status.ts';
+import { describeSnapshot } from './verdict.ts';
 
 /** A leader sends heartbeats several times a second. */
 const LONG_SILENCE_SECONDS = 10;
@@ -88,8 +89,12 @@ function formatTable(status: Status, { columns }: Paper): string {
       ].join(', '),
     ],
     ...(replica?.members ?? []).map(
-      ({ id, state, index }): Row => [`  ${id}`, `${state}, at ${index}`],
+      ({ id, state, index, snapshot }): Row => [
+        `  ${id}`,
+        `${state}, ${snapshot ? describeSnapshot(snapshot) : `at ${index}`}`,
+      ],
     ),
+    ['last direct write', replica && (replica.last_direct_write_at ?? 'none seen at the source')],
     [
       'hashes',
       replica &&

@@ -46,12 +46,22 @@ interface ReplicaStatus {
   /** How often the hashes of both sides were compared, and found equal; when last, ISO 8601. */
   readonly compared: number;
   readonly compared_at?: string;
+  /** When a client last wrote to the source's own endpoints, ISO 8601; undefined = not since we caught up. */
+  readonly last_direct_write_at?: string;
   readonly members: readonly {
     readonly id: string;
     /** following, behind, away ... */
     readonly state: string;
     readonly index: number;
+    /** While a snapshot is being sent to it. */
+    readonly snapshot?: SnapshotProgress;
   }[];
+}
+
+export interface SnapshotProgress {
+  readonly sent_bytes: number;
+  readonly total_bytes: number;
+  readonly seconds_left: number;
 }
 
 /** The answer of /status; IDs are hex strings. */

@@ -2,7 +2,7 @@ import { ERROR_CODES, isErrorCode, isOfSource } from '../ops/error-codes.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../ops/units.ts';
 import { describeStall } from '../pipeline/stall.ts';
 import { describeStep } from '../promote/types.ts';
-import type { Status, Verdict } from './status.ts';
+import type { SnapshotProgress, Status, Verdict } from './status.ts';
 
 /** A lag that nobody has to look at. */
 const FINE_SECONDS = 5;
@@ -77,7 +77,11 @@ function judge(status: Status): Judgement {
   if (phase === 'promoted') return promoted(status.promotion);
   if (phase === 'promoting') return promoting(status.promotion);
   if (phase === 'catching-up' && status.replica?.members.some(awaitsDatabase)) {
-    return { kind: 'database', state: 'warning', text: SEEDING, detail: '', side: 'destination' };
+    const sending = status.replica.members.find(({ snapshot }) => snapshot !== undefined);
+    const detail = sending?.snapshot
+      ? `Member ${sending.id}: ${describeSnapshot(sending.snapshot)}.`
+      : '';
+    return { kind: 'database', state: 'warning', text: SEEDING, detail, side: 'destination' };
   }
   if (phase !== 'replicating' && phase !== 'stalled') {
     return { kind: phase, state: 'warning', text: PHASE_TEXT[phase], detail: '', side: 'source' };
@@ -185,6 +189,14 @@ function following(status: Status): Judgement {
         detail,
         action: first.action,
       };
+}
+
+export function describeSnapshot({
+  sent_bytes,
+  total_bytes,
+  seconds_left,
+}: SnapshotProgress): string {
+  return `${formatBytes(sent_bytes)} of ${formatBytes(total_bytes)} sent, ${formatSeconds(seconds_left)} left`;
 }
 
 function awaitsDatabase({ state }: { readonly state: string }): boolean {

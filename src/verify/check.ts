@@ -1,8 +1,8 @@
 import { type FilterConfig, keyFilterOf } from '../config/key-filter.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import { checkpointKey, type FoundCheckpoint, readCheckpoint } from '../destination/checkpoint.ts';
-import { keepsForeign, type OnNonempty } from '../destination/on-nonempty.ts';
 import { LeaseScope } from '../destination/lease-scope.ts';
+import { keepsForeign, type OnNonempty } from '../destination/on-nonempty.ts';
 import { type Ownership, ownershipOf } from '../destination/ownership.ts';
 import type { KeyFilter } from '../destination/planner/filter.ts';
 import { renamedAuth } from '../destination/planner/renamed-auth.ts';

@@ -22,6 +22,8 @@ export interface ReplicaPairOptions {
   readonly syncerOptions?: SyncerOptions;
   /** Of both clusters. */
   readonly tls?: ClusterTls;
+  /** Of the standby's peer ports, in place of those of `tls`. */
+  readonly standbyPeerTls?: readonly string[];
   /** Flags of every etcdctl call. */
   readonly ctlFlags?: readonly string[];
 }
@@ -91,7 +93,7 @@ export class ReplicaPair {
       ...(process.env.VITEST === undefined ? [] : ['--unsafe-no-fsync']),
       ...standbyFlags,
       ...(tls.client ?? []),
-      ...(tls.peer ?? []),
+      ...(options.standbyPeerTls ?? tls.peer ?? []),
     ];
     const make: MakeMember = async (name, url, replaced = -1) => {
       const port = Number(new URL(url).port);

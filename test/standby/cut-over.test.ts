@@ -1,7 +1,12 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
+import type { ByteString } from '../../src/model/bytes.ts';
+import { FINISH } from '../../src/promote/cut-over-queue.ts';
 import type { PromotionRequest } from '../../src/promote/types.ts';
+import type { ClientStreams } from '../../src/source/database-sizes.ts';
 import { type LedStandby, StandbyCutOver } from '../../src/standby/cut-over.ts';
+import { StandbyCutOverQueue } from '../../src/standby/cut-over-queue.ts';
+import type { DirectWrite } from '../../src/standby/direct-writes.ts';
 
 /** A standby that is level with a source, which answers as often as it is told to. */
 class LevelStandby implements LedStandby {
@@ -11,6 +16,13 @@ class LevelStandby implements LedStandby {
   readonly received = 50;
   readonly committed = 50;
   readonly confirmed = 50;
+  readonly confirmedByAll = 50;
+  forwardsWrites = true;
+  revisionAtEnd: number | undefined;
+  revision = 20;
+  isCorrupt = false;
+  directWrite: DirectWrite | undefined;
+  streams: ClientStreams | undefined = { keepalives: 0, watches: 0 };
   readonly isWhole: boolean = true;
   readonly isSafe = true;
   readonly isLevel = true;
@@ -35,6 +47,11 @@ class LevelStandby implements LedStandby {
     return 0;
   }
 
+  lastDirectWrite = async () => this.directWrite;
+  clientStreams = async () => this.streams;
+  sourceRevision = async () => 20;
+  standbyRevision = async () => this.revision;
+
   holdWrites(): void {
     this.done.push('hold');
   }
@@ -46,6 +63,8 @@ class LevelStandby implements LedStandby {
   async end(isSourceLost: boolean) {
     this.done.push(isSourceLost ? 'end without a source' : 'end');
     this.hasEnded = true;
+    if (isSourceLost) this.revisionAtEnd = this.revision;
+    if (isSourceLost && !this.isCorrupt) this.revision += this.lost.skipped;
     return isSourceLost ? this.lost : undefined;
   }
 
@@ -106,6 +125,69 @@ test('a source that may have given out more revisions than are left out is warne
   standby.lost = { skipped: 100_000, beyond: 20_000 };
   const { warnings } = await promote(standby, true);
   expect(warnings).toEqual([{ text: expect.stringContaining('given out 120,000') }]);
+});
+
+test('the report has the revisions of both sides', async () => {
+  expect(await promote(new LevelStandby(3))).toMatchObject({
+    revision: 20,
+    destination_revision: 20,
+  });
+  expect(await promote(new LevelStandby(0), true)).toMatchObject({
+    revision: 20,
+    destination_revision: 1_020,
+  });
+});
+
+test('revisions that were not skipped after all are warned of', async () => {
+  const standby = Object.assign(new LevelStandby(0), { isCorrupt: true });
+  const { warnings } = await promote(standby, true);
+  expect(warnings).toEqual([{ text: expect.stringContaining('at revision 20 instead of 1020') }]);
+});
+
+const writtenAgo = (seconds: number): DirectWrite => {
+  const key = '/registry/masterleases/a' as ByteString;
+  return { at: new Date(), atMs: performance.now() - 1_000 * seconds, kind: 'put', key };
+};
+
+test.concurrent.each<[string, Partial<LevelStandby>, string, string | undefined]>([
+  ['a write 10 s ago', { directWrite: writtenAgo(10) }, 'refused', 'masterleases/a'],
+  ['a write a minute ago', { directWrite: writtenAgo(60) }, 'done', undefined],
+  [
+    'a write without forwarding',
+    { directWrite: writtenAgo(1), forwardsWrites: false },
+    'done',
+    'masterleases/a',
+  ],
+  ['a keepalive stream', { streams: { keepalives: 1, watches: 0 } }, 'refused', 'renew leases'],
+  ['a watch', { streams: { keepalives: 0, watches: 2 } }, 'done', 'still watch'],
+  ['unknown streams', { streams: undefined }, 'done', '/metrics'],
+])('a source with %s', async (_, use, step, text) => {
+  const status = await promote(Object.assign(new LevelStandby(3), use));
+  const remarks = [...status.hindrances, ...status.warnings].map(remark => remark.text);
+  expect([status.step, remarks]).toEqual([step, text ? [expect.stringContaining(text)] : []]);
+});
+
+test('members that are never level under steady writes do not block a promotion', async () => {
+  const standby = new LevelStandby(3);
+  const isIdle = () => standby.done.includes('hold');
+  Object.defineProperties(standby, { isLevel: { get: isIdle }, isSafe: { get: isIdle } });
+  expect(await promote(standby)).toMatchObject({ step: 'done', complete: true });
+});
+
+test('a dry run neither blocks a promotion nor cancels it', async () => {
+  const standby = new LevelStandby(10);
+  const queue = new StandbyCutOverQueue({
+    standby: () => standby,
+    logger: pino({ enabled: false }),
+    signal: new AbortController().signal,
+  });
+  const real = { ...FINISH, acceptLoss: false };
+  const dryRun = { ...real, dryRun: true };
+  queue.begin(dryRun);
+  queue.begin(real);
+  await expect(queue.callOff(dryRun)).rejects.toMatchObject({ code: 'PROMOTE_UNDER_WAY' });
+  await queue.idle();
+  expect(queue.current?.status).toMatchObject({ step: 'done', dry_run: false, complete: true });
 });
 
 test('writes that the source takes behind the end are told as lost', async () => {

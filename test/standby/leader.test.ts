@@ -152,7 +152,9 @@ describe('a new life', () => {
     standby.write(5);
     const empty = { record: undefined, former: [] };
     expect(standby.settles(standby.start(empty))).toBe(true);
-    expect(empty.record).toMatchObject({ places: { base: { index: last + 1 } } });
+    expect(empty.record).toMatchObject({
+      places: { base: { index: Math.max(last, standby.source) + 1 } },
+    });
   });
 
   test('whose directory is an old copy is not believed', () => {
@@ -281,4 +283,30 @@ test('without a word of the source, a standby is closed with all that our log ho
   standby.goOn(next, 60);
   expect(next.leader.isEven).toBe(true);
   expect(next.events).toEqual(['leading']);
+});
+
+test('a member installs a snapshot that was sent before any number of entries of our own', () => {
+  const standby = new ModelStandby(1, new Dice(1), true);
+  const life = standby.start(directoryOf(standby));
+  const { leader } = life;
+  const [member] = standby.members;
+  standby.goOn(life, 60, { losesDatabases: true });
+  // The term and the position of a transfer are fixed when it begins.
+  const [term, source] = [leader.term, standby.source];
+  standby.write(5);
+  for (let i = 0; i < 1_100; i += 1) {
+    life.add();
+    life.write();
+  }
+  standby.goOn(life, 5, { losesDatabases: true });
+  expect([leader.isLeading, leader.term, member?.source === source]).toEqual([true, term, false]);
+  for (let i = 0; i < 50 && member?.source !== source; i += 1) {
+    standby.pass(50);
+    life.install(source, false);
+    for (let j = 0; j < 40; j += 1) standby.deliver(life, 1n);
+  }
+  expect(member?.source).toBe(source);
+  // The model sends one span per round.
+  standby.goOn(life, 1_200, { losesDatabases: true });
+  expect(member?.source).toBe(standby.source);
 });

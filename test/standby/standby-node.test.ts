@@ -20,13 +20,16 @@ interface Snapshots {
   readonly logEnd: () => number;
   /** What the source has committed. */
   readonly committed: () => number;
+  /** A snapshot that the source's leader has sent. */
+  readonly held?: { readonly index: number; readonly revision: number };
+  readonly standbyRevision?: number;
 }
 
 /** A node with one new member of the standby, and a source that is as it is told. */
-function newStandby({ next, logEnd, committed }: Snapshots) {
+function newStandby({ next, logEnd, committed, held, standbyRevision = 50 }: Snapshots) {
   const abort = new AbortController();
   const member = new RaftMember(MEMBER.id, 3, true);
-  const saved: { index: number; revision: number }[] = [];
+  const saved: { index: number; revision: number }[] = held ? [held] : [];
   const sent: number[] = [];
   const failures: SyncerError[] = [];
   const notes: SyncerError[] = [];
@@ -64,9 +67,10 @@ function newStandby({ next, logEnd, committed }: Snapshots) {
       send: async (_, { index }) => void sent.push(index),
       clear: async () => undefined,
     },
-    highestRevision: async () => 50,
+    highestRevision: async () => standbyRevision,
     logger: pino({ enabled: false }),
     forward: undefined,
+    isSourceLost: () => false,
     requestId: () => 1n,
     onCompaction: () => undefined,
     note: error => void notes.push(error),
@@ -117,8 +121,8 @@ test('the name that a member publishes before the log has begun is not lost', as
   const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: encodeMemberAttrSet(name) }];
   node.received(message({ type: MessageType.Prop, from: MEMBER.id, to: SELF, entries }));
   index = 100;
-  // The member has three entries of its own, and the database takes the fourth place.
-  await until(() => node.leader.end === 5, 'a place for the name', 10_000);
+  // The snapshot takes the index after the source's.
+  await until(() => node.leader.end === 102, 'a place for the name', 10_000);
 });
 
 test('a snapshot that is older than what is committed is not asked for again at once', async () => {
@@ -131,6 +135,32 @@ test('a snapshot that is older than what is committed is not asked for again at 
   await sleep(500);
   expect(standby.saved).toHaveLength(1);
   expect(standby.notes.map(({ code }) => code)).toEqual(['STANDBY_SNAPSHOT_OLD']);
+});
+
+test.each([
+  ['an empty standby is seeded with it', 1, 1],
+  ['a standby that has served clients gets a current one', 50, 2],
+])("the leader's snapshot is older than the source: %s", async (_, standbyRevision, snapshots) => {
+  using standby = newStandby({
+    held: { index: 80, revision: 55 },
+    standbyRevision,
+    next: () => ({ index: 100, revision: 60 }),
+    logEnd: () => 100,
+    committed: () => 100,
+  });
+  await until(() => standby.sent.length > 0, 'a snapshot for the member');
+  expect(standby.saved).toHaveLength(snapshots);
+});
+
+test('a snapshot that the member does not install is reported', async () => {
+  // This seeder never delivers what it sends.
+  using standby = newStandby({
+    next: () => ({ index: 100, revision: 60 }),
+    logEnd: () => 100,
+    committed: () => 100,
+  });
+  await until(() => standby.sent.length === 2, 'a second attempt');
+  expect(standby.notes[0]).toMatchObject({ code: 'STANDBY_SNAPSHOT_REJECTED' });
 });
 
 test('a standby with revisions that the source has not is left as it is', async () => {

@@ -1,4 +1,4 @@
-import type { OptionTable } from '../option.ts';
+import { file, type OptionTable, type ValuesOf } from '../option.ts';
 import { flag, list, peerUrl, word } from '../values.ts';
 
 /** How the destination comes to have what the source has, and what --mode=replica needs for it. */
@@ -24,6 +24,15 @@ export const STANDBY_OPTIONS = {
     help: 'with --mode=replica: where to listen for our members of the standby, one URL for each of them',
     commands: ['run'],
   },
+  standbyPeerTrustedCaFile: file(
+    "with --mode=replica: CA of the standby's peer ports, both directions (default: --peer-trusted-ca-file)",
+    ['run'],
+  ),
+  standbyPeerCertFile: file(
+    'with --mode=replica: our certificate towards the standby, both directions (default: --peer-cert-file)',
+    ['run'],
+  ),
+  standbyPeerKeyFile: file('key of --standby-peer-cert-file', ['run']),
   forwardWrites: {
     schema: flag,
     default: false,
@@ -31,3 +40,5 @@ export const STANDBY_OPTIONS = {
     commands: ['run'],
   },
 } as const satisfies OptionTable;
+
+export interface StandbyConfig extends ValuesOf<typeof STANDBY_OPTIONS> {}

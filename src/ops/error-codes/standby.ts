@@ -50,6 +50,20 @@ export const STANDBY_ERRORS = {
       'None; another one is asked for, after a minute at most. If it stays so, name other members in --source-endpoints.',
     effect: 'retried',
   },
+  STANDBY_SNAPSHOT_REJECTED: {
+    what: 'A member of the standby received a snapshot, but did not install it.',
+    why: "The member restarted before it had installed the snapshot, or raft's term changed during the transfer.",
+    action:
+      'The snapshot is sent again, after a growing pause. If this repeats, search the log of that member for `MsgSnap`.',
+    effect: 'retried',
+  },
+  STANDBY_UNCOMPARED: {
+    what: 'The hashes of source and standby could not be compared three times in a row.',
+    why: 'A peer URL of the source or the standby does not answer /members/hashkv from here. These comparisons are the only check for a standby that has diverged.',
+    action:
+      'Make the peer URL in the message reachable. For a source with one member, name a reachable one with --source-peers.',
+    effect: 'reported',
+  },
   STANDBY_SPACE: {
     what: 'A member of the standby has a lower quota than the members of the source, or is above its own.',
     why: 'It follows all the same. But from the moment on that the standby is promoted it takes no writes.',

@@ -1,8 +1,9 @@
-import { peerFilesOf } from '../../config/load.ts';
+import { standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import type { SourceIdentity } from '../../destination/refuse-source.ts';
 import type { Member } from '../../model/changes.ts';
 import { type Finding, look, ok, unknown, warning } from '../../ops/finding.ts';
+import { TlsSource } from '../../ops/tls.ts';
 import { formatBytes } from '../../ops/units.ts';
 import { openSource, type SourceAccess } from '../../seat/source-access.ts';
 import { assumedQuota } from '../../source/judge-transfer.ts';
@@ -15,7 +16,8 @@ import {
   type StandbyCluster,
 } from '../../standby/cluster.ts';
 import { mayDiffer, refuseVersions } from '../../standby/versions.ts';
-import type { PeerHttp } from '../../transport/peer-http.ts';
+import { serversOfStandby } from '../../status/certificate-watch.ts';
+import { PeerHttp } from '../../transport/peer-http.ts';
 import { VersionCache } from '../../transport/version-cache.ts';
 import { lookAtServerEnds } from '../certificate-ends.ts';
 import { lookAtMembers } from '../members.ts';
@@ -28,20 +30,23 @@ export async function* lookAtStandby(
   identity: SourceIdentity | undefined,
 ): AsyncGenerator<Finding> {
   const { config, environment, logger, signal, withInbound } = options;
-  const source = await openSource(config, environment, logger);
-  const close = (): void => source.close();
+  using source = await openSource(config, environment, logger);
+  const tls = await TlsSource.open(standbyFilesOf(config), logger);
+  const http = new PeerHttp(tls);
+  const close = (): void => {
+    for (const part of [source, http, tls]) part.close();
+  };
   // Closing the source makes requests under way fail at once.
   signal.addEventListener('abort', close);
   try {
     const { standbyPeers: urls } = config;
-    yield* await look('standby members', () =>
-      lookAtMembers('standby', urls, source.peerTls, signal),
+    yield* await look('standby members', () => lookAtMembers('standby', urls, tls, signal));
+    yield* await look('standby certificates', () =>
+      lookAtServerEnds('standby', serversOfStandby(config)),
     );
-    const servers = urls.map(url => ({ url, files: peerFilesOf(config) }));
-    yield* await look('standby certificates', () => lookAtServerEnds('standby', servers));
     let cluster: StandbyCluster | undefined;
     yield* await look('standby', async () => {
-      cluster = await meetStandby(source.http, urls, identity?.clusterId);
+      cluster = await meetStandby(http, urls, identity?.clusterId);
       requireMajority(cluster);
       return describe(cluster);
     });
@@ -51,7 +56,7 @@ export async function* lookAtStandby(
       const { members } = await askSource(config, source);
       const voters = members.filter(({ isLearner }) => !isLearner);
       return [
-        await lookAtReleases(config, source, met, voters),
+        await lookAtReleases(config, source, http, met, voters),
         await lookAtQuota(source, met, voters),
       ];
     });
@@ -78,13 +83,17 @@ function describe(cluster: StandbyCluster): Finding {
 /** Errors: STANDBY_VERSION, STANDBY_MEMBERS. */
 async function lookAtReleases(
   config: Config,
-  { http }: SourceAccess,
+  source: SourceAccess,
+  http: PeerHttp,
   cluster: StandbyCluster,
   members: readonly Member[],
 ): Promise<Finding> {
   const check = 'standby releases';
   if (config.forwardWrites) refuseEqualIds(cluster, members);
-  const [theirs, ours] = [await versionsOf(http, members), await versionsOf(http, cluster.real)];
+  const [theirs, ours] = [
+    await versionsOf(source.http, members),
+    await versionsOf(http, cluster.real),
+  ];
   if (theirs.length === 0 || ours.length === 0) return unknown(check, 'not all members tell them');
   refuseVersions(theirs, ours);
   const text = `the source runs ${theirs.join(', ')}, the standby ${ours.join(', ')}`;

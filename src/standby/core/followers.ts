@@ -77,9 +77,9 @@ export class Followers {
     this.#heartbeat(member);
   }
 
-  tick(nowMs: number): void {
+  tick(nowMs: number, isCutOff: boolean): void {
     for (const member of this.there) {
-      this.#heartbeat(member);
+      if (!isCutOff || member.state !== 'following') this.#heartbeat(member);
       if (member.state !== 'probing' || nowMs - member.probedMs < PROBE_MS) continue;
       member.probedMs = nowMs;
       this.#probe(member);

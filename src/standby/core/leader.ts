@@ -6,12 +6,14 @@ import { Election } from './election.ts';
 import { Followers } from './followers.ts';
 import { Places, type PlacesRecord, type Run } from './places.ts';
 import type { Progress } from './progress.ts';
-import { leadershipOf } from './terms.ts';
+import { lastTermOf, leadershipOf } from './terms.ts';
 
 /** Heartbeat interval, etcd's default: a member that hears nothing for ten times as long looks for another leader. */
 const BEAT_MS = 100;
 /** Most spans that are kept for members that are away. */
 const MAX_SPANS = 1_000;
+/** The same while a connected member may be waiting for a snapshot: it needs every span after that snapshot. */
+const MAX_SPANS_WHILE_SEEDING = 20_000;
 
 /** The leader's state that has to be on disk before it takes effect. */
 export interface LeaderRecord {
@@ -52,7 +54,7 @@ export interface Batch {
   readonly run: Run;
 }
 
-export type MemberView = Readonly<Pick<Progress, 'id' | 'state' | 'match' | 'next'>>;
+export type MemberView = Readonly<Pick<Progress, 'id' | 'state' | 'match' | 'next' | 'committed'>>;
 
 export interface LeaderOptions {
   /** Our member of the standby that speaks. */
@@ -96,6 +98,7 @@ export class Leader {
   readonly #followers: Followers;
   readonly #election: Election;
   #isLeading = false;
+  /** The term of our campaign, and then of our newest entry. */
   #term: number;
   #places: Places | undefined;
   /** True when we have no log, or one that members did not vote for: we campaign to replace theirs. */
@@ -141,7 +144,7 @@ export class Leader {
       log: () => ({
         places: this.#places,
         end: this.end,
-        term: this.#term,
+        term: this.term,
         since: this.#since,
       }),
       send: message => void this.#messages.push(message),
@@ -158,8 +161,9 @@ export class Leader {
     return this.#isLeading && this.#places !== undefined;
   }
 
+  /** The term of our messages. */
   get term(): number {
-    return this.#term;
+    return this.#isLeading ? lastTermOf(this.#term) : this.#term;
   }
 
   /** The standby's last place. */
@@ -245,6 +249,12 @@ export class Leader {
     return (this.#places?.sourceAt(this.#least) ?? this.#assigned) + 1;
   }
 
+  /** The last entry of the source that every connected member has; 0 while one of them does not follow. */
+  get confirmedByAll(): number {
+    const doAllFollow = this.#followers.there.every(({ state }) => state === 'following');
+    return doAllFollow ? this.neededFrom - 1 : 0;
+  }
+
   /** The last place that all following members have. */
   get #least(): number {
     const following = this.#followers.all.filter(({ state }) => state === 'following');
@@ -316,7 +326,8 @@ export class Leader {
   begin(source: number): LeaderReady {
     if (this.needsBase) {
       const ends = this.#followers.all.map(({ end = 0, committed }) => Math.max(end, committed));
-      const base = { index: Math.max(this.#reached, ...ends) + 1, term: this.#term + 1 };
+      // A simple token ends in a raft index of the source, and a member waits for that index before it answers.
+      const base = { index: Math.max(source, this.#reached, ...ends) + 1, term: this.#term + 1 };
       this.#replaceLog(Places.behind(base, source), base.index, source);
     }
     return this.#ready();
@@ -385,11 +396,12 @@ export class Leader {
     return this.#ready();
   }
 
-  tick(nowMs: number): LeaderReady {
+  /** @param isCutOff true = the source is lost: members get no heartbeats, so they lose their leader as its followers do */
+  tick(nowMs: number, isCutOff = false): LeaderReady {
     if (!this.#isLeading) this.#campaign(nowMs);
     else if (nowMs - this.#beatMs >= BEAT_MS) {
       this.#beatMs = nowMs;
-      this.#followers.tick(nowMs);
+      this.#followers.tick(nowMs, isCutOff);
     }
     return this.#ready();
   }
@@ -410,17 +422,10 @@ export class Leader {
     if (type === MessageType.PreVote) return false;
     if (!this.#isLeading) this.#election.heard(from, term);
     if (type === MessageType.PreVoteResp) return false;
-    if (this.#isLeading && term > this.#term) {
-      if (this.#isLeaving) {
-        this.#giveAway();
-        return false;
-      }
-      if (leadershipOf(term) > leadershipOf(this.#term)) {
-        this.#stepDown(term);
-        return false;
-      }
-      // A member of 3.4 that heard nothing for a while has stood for election, in vain, in terms that are ours.
-      this.#term = term;
+    if (this.#isLeading && term > this.term) {
+      if (this.#isLeaving) this.#giveAway();
+      else this.#stepDown(term);
+      return false;
     }
     // Proposals and ReadIndex requests have no term.
     return term === 0 || leadershipOf(term) === leadershipOf(this.#term);
@@ -558,7 +563,9 @@ export class Leader {
     const data = own.map(each => each.data);
     const span = places.next(term, data, this.#assigned, next.type);
     const longer = places.with(span);
-    const kept = longer.size > MAX_SPANS ? longer.trimmed(this.#least) : longer;
+    const isSeeding = this.#followers.there.some(({ state }) => state !== 'following');
+    const most = isSeeding ? MAX_SPANS_WHILE_SEEDING : MAX_SPANS;
+    const kept = longer.size > most ? longer.trimmed(this.#least) : longer;
     this.#replaceLog(kept, Math.min(this.#since, span.first), this.#assigned);
   }
 
@@ -599,7 +606,7 @@ export class Leader {
     for (const { member, context, source } of known) {
       const { index } = places.positionOf(source) ?? places.base;
       const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: context }];
-      const to = { from: this.#options.id, to: member, term: this.#term };
+      const to = { from: this.#options.id, to: member, term: this.term };
       this.#messages.push(raftMessage({ type: MessageType.ReadIndexResp, ...to, index, entries }));
     }
   }

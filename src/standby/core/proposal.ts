@@ -17,6 +17,7 @@ const QUESTIONS: ReadonlySet<string> = new Set([
 /** AlarmRequest.AlarmAction and AlarmType. */
 const GET_ALARMS = 0;
 const ACTIVATE = 1;
+const DEACTIVATE = 2;
 const NO_SPACE = 1;
 /** The v2 path under which members up to 3.5 publish their names. */
 const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
@@ -69,6 +70,7 @@ function judgeRequest(request: Request, from: bigint): ProposalKind {
       return request.memberId === from ? 'own' : 'refused';
     case 'alarm':
       if (request.action === GET_ALARMS) return 'own';
+      if (request.action === DEACTIVATE) return 'write';
       return request.action === ACTIVATE && request.alarm === NO_SPACE ? 'alarm' : 'refused';
     case 'cluster-version-set':
     case 'downgrade-info-set':

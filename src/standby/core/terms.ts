@@ -4,6 +4,9 @@
  *
  *   term = leadership * 2^16 + number
  *
+ * Messages carry the last term of the range from the election on, so the members' term never changes under one leader. A
+ * member would discard a snapshot whose term was overtaken during the transfer.
+ *
  * Two processes never add anything in one term, for no two are voted for in one. So a term and an index name one entry, and
  * all before it, whoever has sent it: raft's own check, at each append, is then a check of the whole history.
  */
@@ -21,6 +24,11 @@ const END = 2 ** 48;
 
 export function leadershipOf(term: number): number {
   return Math.floor(term / TERMS);
+}
+
+/** The last term of the leadership that `term` belongs to. */
+export function lastTermOf(term: number): number {
+  return (leadershipOf(term) + 1) * TERMS - 1;
 }
 
 /**

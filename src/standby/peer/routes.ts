@@ -11,6 +11,9 @@ const ID = /^[0-9a-f]{1,16}$/;
 /** Longer than any message that a member posts while it has no stream. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
 
+/** The source leader's response about a lease. `not found` = the lease has ended; undefined = nothing is known. */
+export type LeaseResponse = Uint8Array | 'not found' | undefined;
+
 export interface OwnRoutesOptions {
   readonly clusterId: bigint;
   /** Our members of the standby. */
@@ -19,7 +22,7 @@ export interface OwnRoutesOptions {
   /** The release of the real members, as they say it at /version; undefined = none has said it yet. */
   readonly version: () => { readonly server: string; readonly body: string } | undefined;
   /** Passes a question about a lease on to the source's leader; undefined = there is none now, or it may not be asked. */
-  readonly askLeases: (path: string, question: Uint8Array) => Promise<Uint8Array | undefined>;
+  readonly askLeases: (path: string, question: Uint8Array) => Promise<LeaseResponse>;
   readonly logger: Logger;
   /** Called when a member's request begins; the returned function is called when it is over. */
   readonly serveMember: (socket: Socket) => () => void;
@@ -93,8 +96,9 @@ export class OwnRoutes {
   async #leases(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
       const answer = await this.#options.askLeases(path, await readBody(request));
-      // A 404 would tell the client that its lease is gone.
-      if (answer === undefined) refuse(response, 503, 'nobody tells now');
+      // A 404 tells the client that its lease is gone, so only the source may cause one.
+      if (answer === undefined) refuse(response, 503, 'the leader of the source cannot be asked');
+      else if (answer === 'not found') refuse(response, 404, 'lease not found');
       else response.writeHead(200, { 'Content-Type': 'application/protobuf' }).end(answer);
     } catch (error) {
       refuse(response, 503, errorText(error));

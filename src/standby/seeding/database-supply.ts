@@ -11,6 +11,8 @@ export const READ_MS = 5_000;
 /** The pause between two attempts, at first and at most: a snapshot costs the source more than it costs us. */
 const AGAIN_MS = 1_000;
 const MAX_AGAIN_MS = 60_000;
+/** The revision of an etcd that nothing was written to. */
+const EMPTY_REVISION = 1;
 
 export interface DatabaseSupplyOptions {
   /** The real members. */
@@ -44,6 +46,10 @@ export class DatabaseSupply {
   readonly #leader: Leader;
   readonly #host: Host;
   #isBusy = false;
+  /** The index of the snapshot that each member was sent, until the member follows. */
+  readonly #sent = new Map<bigint, number>();
+  /** Snapshots in a row that a member did not install. */
+  #rejections = 0;
 
   constructor(options: DatabaseSupplyOptions, leader: Leader, host: Host) {
     this.#options = options;
@@ -57,6 +63,11 @@ export class DatabaseSupply {
 
   /** Begins to supply whoever needs a database, and goes on until nobody does. */
   look(): void {
+    for (const id of this.#sent.keys()) {
+      if (!this.#leader.isFollowing(id)) continue;
+      this.#sent.delete(id);
+      this.#rejections = 0;
+    }
     if (!this.#isBusy && this.#needsDatabase) void this.#seed();
   }
 
@@ -69,7 +80,7 @@ export class DatabaseSupply {
   async #seed(): Promise<void> {
     this.#isBusy = true;
     const { signal, logger, note } = this.#options;
-    let delayMs = AGAIN_MS;
+    let delayMs = Math.min(AGAIN_MS * 2 ** this.#rejections, MAX_AGAIN_MS);
     while (this.#needsDatabase && this.#leader.isLeading && !signal.aborted) {
       try {
         await this.#seedOnce();
@@ -97,7 +108,7 @@ export class DatabaseSupply {
     const floor = await source.readIndex(READ_MS, signal);
     if (floor === undefined) return;
     if (this.#leader.needsBase) {
-      await this.#save(floor);
+      if (!(await this.#isHeldSnapshotEnough())) await this.#save(floor);
       await this.#refuseNewer();
       this.#host.take(this.#leader.begin(seeder.newest ?? 0));
       logger.info(
@@ -106,10 +117,33 @@ export class DatabaseSupply {
       );
       return;
     }
-    for (const { id, state } of this.#leader.members) {
+    for (const { id, state, committed } of this.#leader.members) {
       const member = members.find(each => each.id === id);
-      if (state === 'behind' && member !== undefined) await this.#install(member, floor);
+      if (state !== 'behind' || member === undefined) continue;
+      this.#checkInstalled(id, committed);
+      await this.#install(member, floor);
     }
+  }
+
+  /**
+   * True when the snapshot that the source's leader has sent to our learner can seed the standby. It is older than what the
+   * source has committed by now, which is safe only for members that have never shown a client anything.
+   */
+  async #isHeldSnapshotEnough(): Promise<boolean> {
+    const { seeder, log, highestRevision } = this.#options;
+    if (seeder.newest === undefined || seeder.newest < log.base.index) return false;
+    const areAllKnown = this.#leader.members.every(({ state }) => state !== 'away');
+    return areAllKnown && (await highestRevision()) <= EMPTY_REVISION;
+  }
+
+  /** A member accepts the transfer before its raft sees the snapshot. A rejection shows only in that it is still behind. */
+  #checkInstalled(id: bigint, committed: number): void {
+    const index = this.#sent.get(id);
+    this.#sent.delete(id);
+    if (index === undefined || committed >= index) return;
+    this.#rejections += 1;
+    const text = `member ${id.toString(16)} received the snapshot at index ${index}, but is still at index ${committed}`;
+    throw new SyncerError('STANDBY_SNAPSHOT_REJECTED', text);
   }
 
   /**
@@ -157,6 +191,7 @@ export class DatabaseSupply {
     );
     try {
       await seeder.send(member, position, this.#leader.term);
+      this.#sent.set(id, position.index);
     } finally {
       this.#host.take(this.#leader.installed(id));
     }

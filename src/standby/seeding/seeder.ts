@@ -35,6 +35,15 @@ export interface SeederOptions {
   readonly signal: AbortSignal;
 }
 
+/** A snapshot that is being sent to a member. */
+export interface Transfer {
+  readonly member: bigint;
+  readonly sentBytes: number;
+  readonly totalBytes: number;
+  /** At the average rate so far. */
+  readonly secondsLeft: number;
+}
+
 interface Written {
   readonly source: number;
   readonly position: Position;
@@ -47,9 +56,15 @@ export class Seeder {
   readonly #options: SeederOptions;
   /** The last database that was written: all members get the same one. */
   #written: Written | undefined;
+  #transfer: Transfer | undefined;
 
   constructor(options: SeederOptions) {
     this.#options = options;
+  }
+
+  /** undefined = no snapshot is being sent. */
+  get transfer(): Transfer | undefined {
+    return this.#transfer;
   }
 
   /** The source's index of the newest snapshot that we hold. */
@@ -86,8 +101,18 @@ export class Seeder {
     const { file, bytes } = await this.#databaseFor(pending, position);
     const voters = members.map(({ id }) => id);
     const store = encodeV2Store(members, clusterVersion());
-    const snapshot = { to, from, term, position, voters, store, file, bytes };
-    await sendSnapshot(http, headers(), snapshot, signal);
+    const startedMs = performance.now();
+    const onProgress = (sentBytes: number): void => {
+      const seconds = (performance.now() - startedMs) / 1_000;
+      const secondsLeft = Math.ceil((seconds * (bytes - sentBytes)) / sentBytes);
+      this.#transfer = { member: to.id, sentBytes, totalBytes: bytes, secondsLeft };
+    };
+    const snapshot = { to, from, term, position, voters, store, file, bytes, onProgress };
+    try {
+      await sendSnapshot(http, headers(), snapshot, signal);
+    } finally {
+      this.#transfer = undefined;
+    }
   }
 
   /** Removes all snapshots and the written database, when no member needs them. */

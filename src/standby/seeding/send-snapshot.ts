@@ -18,6 +18,8 @@ export interface SnapshotToSend {
   /** The database, without a hash behind it. */
   readonly file: string;
   readonly bytes: number;
+  /** Called with the bytes of the database that have been sent. */
+  readonly onProgress: (bytes: number) => void;
 }
 
 /**
@@ -31,7 +33,7 @@ export async function sendSnapshot(
   snapshot: SnapshotToSend,
   signal: AbortSignal,
 ): Promise<void> {
-  const { to, file, bytes } = snapshot;
+  const { to, file, bytes, onProgress } = snapshot;
   const message = encodeSnapshotMessage(snapshot);
   const front = Buffer.alloc(8);
   front.writeUInt32BE(message.length, 4);
@@ -39,7 +41,13 @@ export async function sendSnapshot(
   const body = async function* (): AsyncGenerator<Uint8Array> {
     yield front;
     yield message;
-    if (bytes > 0) yield* createReadStream(file, { end: bytes - 1 });
+    if (bytes === 0) return;
+    let sent = 0;
+    for await (const chunk of createReadStream(file, { end: bytes - 1 })) {
+      yield chunk as Buffer;
+      sent += (chunk as Buffer).length;
+      onProgress(sent);
+    }
   };
   const length = front.length + message.length + bytes;
   const { status, body: said } = await http.upload(url, headers, body(), length, signal);
