@@ -1,5 +1,6 @@
 // A standby with the revisions of its source: everybody is killed in turn, clients move first, and the standby is handed over to them.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { LOOK_BACK_MS } from '../src/standby/cut-over.ts';
 import { binariesFor } from '../test/kit/binaries.ts';
 import { Load } from '../test/kit/load.ts';
 import { Program } from '../test/kit/program.ts';
@@ -55,10 +56,13 @@ export async function demoReplica(say: Say): Promise<number> {
   }
   await pair.syncer.until(({ phase }) => phase === 'replicating');
   await load.stop();
+  const sourceIsQuiet = sleep(LOOK_BACK_MS + 2_000);
   say(`load ended: ${load.done} requests`);
   await sayHashes(pair, say);
 
   const url = pair.members[0]?.clientUrl ?? '';
+  say(`a promotion needs ${LOOK_BACK_MS / 1_000} s without a direct write at the source: waiting`);
+  await sourceIsQuiet;
   say('clients move first: they write to the source, through the standby');
   await using writers = new Writers(url, 4);
   await until(() => writers.acknowledged.length > 200, 'some writes');

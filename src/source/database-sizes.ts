@@ -28,6 +28,8 @@ export interface DatabaseSize {
 export interface ClientStreams {
   readonly keepalives: number;
   readonly watches: number;
+  /** True when a voting member did not answer, so that there may be more. */
+  readonly isPartial: boolean;
 }
 
 type SizedMember = Pick<Member, 'id' | 'clientUrls'>;
@@ -89,17 +91,17 @@ export class DatabaseSizes {
     return revision && index ? { revision, index } : undefined;
   }
 
-  /** The streams that clients have open at these members, from /metrics; undefined = a voting member does not tell. */
-  async clientStreams(members: readonly Member[]): Promise<ClientStreams | undefined> {
+  /** The streams that clients have open at these members, from /metrics. */
+  async clientStreams(members: readonly Member[]): Promise<ClientStreams> {
     const named = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
     const urls = [...new Set([...this.#endpoints, ...named])];
     const texts = await Promise.all(urls.map(url => this.#metricsText(url).catch(() => '')));
-    const streams = { keepalives: 0, watches: 0 };
+    const streams = { keepalives: 0, watches: 0, isPartial: false };
     for (const { id } of members.filter(({ isLearner }) => !isLearner)) {
       const text = texts.find(each => parseMetrics(each)?.memberId === id);
-      if (text === undefined) return undefined;
-      streams.keepalives += openStreams(text, 'LeaseKeepAlive');
-      streams.watches += openStreams(text, 'Watch');
+      streams.isPartial ||= text === undefined;
+      streams.keepalives += openStreams(text ?? '', 'LeaseKeepAlive');
+      streams.watches += openStreams(text ?? '', 'Watch');
     }
     return streams;
   }

@@ -1,5 +1,6 @@
 import { errorText, SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
+import { orAborted } from '../ops/or-aborted.ts';
 import { pause } from '../ops/pause.ts';
 import { formatCount } from '../ops/units.ts';
 import type { Phase } from '../pipeline/phase.ts';
@@ -14,7 +15,7 @@ const LOOK_MS = 5;
 /** The source has to be without writes of its own clients for this long. */
 const QUIET_MS = 1_000;
 /** A direct write this recent counts as a client that still uses the source. An idle kube-apiserver writes every 10 s. */
-const LOOK_BACK_MS = 30_000;
+export const LOOK_BACK_MS = 30_000;
 const KEY_CHARACTERS = 80;
 /** How long members may need to come level before clients are kept waiting. */
 const LEVEL_MS = 30_000;
@@ -59,8 +60,7 @@ export interface LedStandby {
   /** Counts clients' writes to the source after `index`, except those through the standby; undefined = not known. */
   writesAfter(index: number): Promise<number | undefined>;
   lastDirectWrite(): Promise<DirectWrite | undefined>;
-  /** undefined = the source does not tell. */
-  clientStreams(): Promise<ClientStreams | undefined>;
+  clientStreams(): Promise<ClientStreams>;
   sourceRevision(): Promise<number>;
   /** Members may read all their keys to answer this. */
   standbyRevision(): Promise<number>;
@@ -189,7 +189,9 @@ export class StandbyCutOver {
         await this.#level(signal);
         if (!this.#isSourceAnswering) leaveMs = SILENT_LEAVE_MS;
         if (this.request.dryRun) {
-          if (!this.#isSourceAnswering) await this.#readRevision(() => standby.standbyRevision());
+          // A real promotion calls this one off, and must not wait for the members to read all their keys.
+          const read = (): Promise<number> => orAborted(standby.standbyRevision(), signal);
+          if (!this.#isSourceAnswering) await this.#readRevision(read);
           this.#step = 'done';
           return;
         }
@@ -291,9 +293,9 @@ export class StandbyCutOver {
     // Writes through the standby go on, so its members may never be level with the newest entry.
     const isEnough = (isLate: boolean): boolean => isLate || standby.confirmedByAll >= first;
     await this.#reach(first, STRAGGLER_MS, signal, isEnough);
+    const quietUpTo = standby.committed;
     await this.#refuseWritten(first);
     await this.#refuseSourceInUse();
-    const quietUpTo = standby.committed;
     // From here on clients of the standby wait.
     if (!dryRun) standby.holdWrites();
     const second = await standby.readIndex(ASK_MS, signal);
@@ -347,11 +349,12 @@ export class StandbyCutOver {
           `${text}: move it to the standby, and try again ${LOOK_BACK_MS / 1_000} s after its last write`,
         );
     }
-    if (streams === undefined) {
+    if (streams.isPartial) {
       this.#notes.push(
         'a member of the source does not serve /metrics here, so its open client streams are unknown: stop the source after the promotion',
       );
-    } else if (streams.keepalives > 0) {
+    }
+    if (streams.keepalives > 0) {
       reasons.push(
         `clients still renew leases at the source (open keepalive streams: ${streams.keepalives}), so a lock could get a second holder: close their connections`,
       );
@@ -360,17 +363,21 @@ export class StandbyCutOver {
         `clients still watch the source (open streams: ${streams.watches}), and will miss all later changes: close their connections, or stop the source`,
       );
     }
-    if (this.request.acceptLoss) this.#notes.push(...reasons);
-    else if (reasons.length > 0) {
+    if (reasons.length === 0) return;
+    if (!this.request.acceptLoss) {
       throw this.#refused(new SyncerError('PROMOTE_SOURCE_WRITTEN', reasons.join('; ')));
     }
+    this.#notes.push(...reasons);
+    // These clients will go on creating revisions at the source, which the standby has to skip.
+    this.#isSourceWritten = true;
   }
 
   /** Brings members level with our log while the source is silent. If we do not lead, that is done after `end`. */
   async #levelAlone(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
-    if (standby.isLeading) await this.#reach(standby.committed, STRAGGLER_MS, signal);
-    else if (!standby.isWhole) {
+    const isEnough = (isLate: boolean): boolean => !standby.isLeading || this.#isLevel(isLate);
+    if (standby.isLeading) await this.#reach(standby.committed, STRAGGLER_MS, signal, isEnough);
+    if (!(standby.isLeading || standby.isWhole)) {
       const text =
         'the data directory does not know all that the standby has: make one of its members a cluster of its own, with `etcd --force-new-cluster`';
       throw this.#refused(new SyncerError('PROMOTE_INCONSISTENT', text));

@@ -345,7 +345,7 @@ export class FedStandby implements LedStandby {
     return this.directWrites.last;
   }
 
-  async clientStreams(): Promise<ClientStreams | undefined> {
+  async clientStreams(): Promise<ClientStreams> {
     return await this.#options.source.sizes.clientStreams(this.link.members);
   }
 

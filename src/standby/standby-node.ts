@@ -132,8 +132,10 @@ export class StandbyNode {
 
   /** True while members are left without a leader, as the source's followers are. A promotion ends it with its first entries. */
   get isCutOff(): boolean {
-    const isPromoted = this.leader.hasEnded && this.leader.owed === 0;
-    return !isPromoted && this.#options.isSourceLost();
+    const { hasEnded, owed, isEven } = this.leader;
+    // While a promotion waits for a member that is behind, the others must not campaign: without pre-vote that deposes us.
+    const needsLeader = hasEnded && (owed === 0 || !isEven);
+    return !needsLeader && this.#options.isSourceLost();
   }
 
   /** Adds an entry of our own to the standby's log, when we lead. */

@@ -8,6 +8,8 @@ import { type LedStandby, StandbyCutOver } from '../../src/standby/cut-over.ts';
 import { StandbyCutOverQueue } from '../../src/standby/cut-over-queue.ts';
 import type { DirectWrite } from '../../src/standby/direct-writes.ts';
 
+const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, ...open });
+
 /** A standby that is level with a source, which answers as often as it is told to. */
 class LevelStandby implements LedStandby {
   readonly clusterId = 1n;
@@ -22,7 +24,7 @@ class LevelStandby implements LedStandby {
   revision = 20;
   isCorrupt = false;
   directWrite: DirectWrite | undefined;
-  streams: ClientStreams | undefined = { keepalives: 0, watches: 0 };
+  streams: ClientStreams = streams();
   readonly isWhole: boolean = true;
   readonly isSafe = true;
   readonly isLevel = true;
@@ -158,13 +160,26 @@ test.concurrent.each<[string, Partial<LevelStandby>, string, string | undefined]
     'done',
     'masterleases/a',
   ],
-  ['a keepalive stream', { streams: { keepalives: 1, watches: 0 } }, 'refused', 'renew leases'],
-  ['a watch', { streams: { keepalives: 0, watches: 2 } }, 'done', 'still watch'],
-  ['unknown streams', { streams: undefined }, 'done', '/metrics'],
+  ['a keepalive stream', { streams: streams({ keepalives: 1 }) }, 'refused', 'renew leases'],
+  ['a watch', { streams: streams({ watches: 2 }) }, 'done', 'still watch'],
+  ['unknown streams', { streams: streams({ isPartial: true }) }, 'done', '/metrics'],
 ])('a source with %s', async (_, use, step, text) => {
   const status = await promote(Object.assign(new LevelStandby(3), use));
   const remarks = [...status.hindrances, ...status.warnings].map(remark => remark.text);
   expect([status.step, remarks]).toEqual([step, text ? [expect.stringContaining(text)] : []]);
+});
+
+test('a member that does not answer hides no keepalive streams of the others', async () => {
+  const standby = new LevelStandby(3);
+  standby.streams = streams({ keepalives: 1, isPartial: true });
+  expect((await promote(standby)).step).toBe('refused');
+});
+
+test('--accept-loss skips revisions for a slow writer at the source', async () => {
+  const standby = new LevelStandby(3);
+  standby.directWrite = writtenAgo(10);
+  expect(await promote(standby, true)).toMatchObject({ step: 'done', complete: false });
+  expect(standby.revision).toBe(1_020);
 });
 
 test('members that are never level under steady writes do not block a promotion', async () => {
