@@ -28,14 +28,16 @@ export interface OrPromoteOptions {
 export async function replicateOrPromote(options: OrPromoteOptions): Promise<void> {
   const { promotions, signal, replicate } = options;
   for (;;) {
-    const clusterId = await options.clusterId();
-    if (clusterId === undefined) promotions.refuseEmptyDataDir();
+    const known = await options.clusterId();
+    if (known === undefined) promotions.refuseEmptyDataDir();
     try {
-      await replicate(clusterId);
+      await replicate(known);
       return;
     } catch (error) {
       if (signal.aborted) throw error;
       if (promotions.shouldSeekSeatAgain(error)) continue;
+      // A first run has learned the cluster ID since it started.
+      const clusterId = known ?? (await options.clusterId());
       if (clusterId === undefined) throw promotions.explainEmptyDataDir(error);
       const promotion = promotions.beginWithoutSeat(error, clusterId);
       if (promotion === undefined) throw error;
