@@ -337,7 +337,7 @@ export class CutOverQueue {
       if (promotion.isOpen) pipeline.stop();
     } catch (thrown) {
       if (isInterruptedBySource(promotion, pipeline)) {
-        // The error that ends the replication makes it due again, without the source: see `beginWithoutSeat`.
+        // Queued again: once replication has ended with that error, the promotion restarts without the source.
         this.#stage = {
           kind: 'waiting',
           request: promotion.request,

@@ -290,7 +290,7 @@ export class StandbyCutOver {
       return;
     }
     await pause(QUIET_MS, signal);
-    // Writes through the standby go on, so its members may never be level with the newest entry.
+    // Writes through the standby continue, so its members may never be level with the newest entry.
     const isEnough = (isLate: boolean): boolean => isLate || standby.confirmedByAll >= first;
     await this.#reach(first, STRAGGLER_MS, signal, isEnough);
     const quietUpTo = standby.committed;
@@ -368,7 +368,7 @@ export class StandbyCutOver {
       throw this.#refused(new SyncerError('PROMOTE_SOURCE_WRITTEN', reasons.join('; ')));
     }
     this.#notes.push(...reasons);
-    // These clients will go on creating revisions at the source, which the standby has to skip.
+    // These clients will keep creating revisions at the source, which the standby has to skip.
     this.#isSourceWritten = true;
   }
 

@@ -333,7 +333,7 @@ export class FedStandby implements LedStandby {
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
-    // Before the end a revoke may be an expiry. After it, the standby lacks the revoke whoever caused it.
+    // Before the end a revoke may be an expiry. After it, the standby lacks the revoke, whatever its cause.
     const kinds = this.hasEnded
       ? new Set([...CLIENT_WRITES, 'lease-revoke' as const])
       : CLIENT_WRITES;

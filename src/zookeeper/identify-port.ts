@@ -83,7 +83,7 @@ const askSrvr: Probe = async connection => {
   return SRVR_ANSWER.test(start) ? 'client' : undefined;
 };
 
-/** After a failed login, a leader closes the connection if SASL is required, and goes on if it is optional. */
+/** After a failed login, a leader closes the connection if SASL is required, and continues if it is optional. */
 const askQuorumSasl: Probe = async connection => {
   connection.send(SASL_REQUEST);
   // DIGEST-MD5 ignores the first token and sends a challenge; it rejects the second.

@@ -63,7 +63,7 @@ test('a lease that an earlier, higher floor has raised ends at its time; one wit
   expect(counts).toMatchObject({ watched: 1, revoked: 1 });
 });
 
-test('a lease that nobody has refreshed is not revoked when it carries a foreign key, or its keys cannot be listed', async () => {
+test('a lease that no client has refreshed is not revoked when it carries a foreign key, or its keys cannot be listed', async () => {
   const keys = new Map([
     [1n, ['a/k']],
     [2n, ['a/k', 'b/k']],

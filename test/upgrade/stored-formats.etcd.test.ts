@@ -180,7 +180,7 @@ describe.concurrent('an upgrade keeps what a command has begun or done', () => {
     await using sample = await Sample.restore('370c6cc/promoting');
     const { destination } = sample;
     expect((await destination.get(LEASED))?.lease).toBe('0');
-    // Without a running process the command would go on to wait for the lease's clients.
+    // Without a running process the command would then wait for the lease's clients.
     const interrupt = new AbortController();
     const promotion = sample.command(['promote', ...sample.runFlags()], interrupt.signal);
     await until(async () => {

@@ -38,14 +38,14 @@ export const SOURCE_ERRORS = {
     what: 'The source is another cluster than the one the data directory belongs to.',
     why: 'The cluster ID differs: the URLs point elsewhere, or the cluster was created anew.',
     action:
-      'Correct the URLs. If the source was created anew, or restored with another token, run `etcd-syncer resync` with the options of `run`: the service goes on by itself with the source as it is now. Leased keys at the standby expire --lease-ttl-floor (10 minutes by default) after etcd-syncer last ran. Every start renews them, so leave the service to its supervisor until you have decided.',
+      'Correct the URLs. If the source was recreated, or restored with another token, run `etcd-syncer resync` with the options of `run`: the service continues by itself with the source as it is now. Leased keys at the standby expire --lease-ttl-floor (10 minutes by default) after etcd-syncer last ran. Every start renews them, so leave the service to its supervisor until you have decided.',
     effect: 'stops',
   },
   SOURCE_HISTORY_DIVERGED: {
     what: 'The source contradicts entries that it had already committed, lacks them, or never had our former seat.',
     why: 'The source was restored from a backup, was set up anew with the same URLs and token, was started with --force-new-cluster, or lost acknowledged data. Two histories must never be merged.',
     action:
-      'The standby stays as it was, and no etcd-syncer writes to it until you decide. To follow the source as it is now, run `etcd-syncer resync` with the options of `run`: the service goes on by itself, compares both sides and changes what differs. To use the standby in place of the source, run `etcd-syncer promote --accept-loss`. Leased keys at the standby expire --lease-ttl-floor (10 minutes by default) after etcd-syncer last ran. Every start renews them, so leave the service to its supervisor until you have decided. With --source=zookeeper the process stays up to renew them.',
+      'The standby stays as it was, and no etcd-syncer writes to it until you decide. To follow the source as it is now, run `etcd-syncer resync` with the options of `run`: the service continues by itself, compares both sides and changes what differs. To use the standby in place of the source, run `etcd-syncer promote --accept-loss`. Leased keys at the standby expire --lease-ttl-floor (10 minutes by default) after etcd-syncer last ran. Every start renews them, so leave the service to its supervisor until you have decided. With --source=zookeeper the process stays up to renew them.',
     effect: 'stops',
   },
   SOURCE_EVENTS_LOST: {
