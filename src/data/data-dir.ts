@@ -35,6 +35,7 @@ const NAMES = {
   replicaId: 'replica-id',
   sourceDiverged: 'source-diverged',
   standby: 'standby.json',
+  standbySnapshot: 'standby-snapshot.db',
   standbyDiverged: 'standby-diverged',
   standbyPromoted: 'standby-promoted',
   ensembleScope: 'ensemble-scope.json',
@@ -168,6 +169,11 @@ export class DataDir {
   /** With --mode=replica: which entry stands where in the standby's log. */
   get standby(): string {
     return this.#at('standby');
+  }
+
+  /** With --mode=replica: the standby's own snapshot, while a failover cancels its watches. */
+  get standbySnapshot(): string {
+    return this.#at('standbySnapshot');
   }
 
   /** With --mode=replica: the difference that was found between source and standby. */

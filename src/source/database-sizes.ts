@@ -4,13 +4,11 @@ import { urlOf } from '../etcd/endpoints.ts';
 import { EtcdClient } from '../etcd/etcd-client.ts';
 import { toId } from '../etcd/int64.ts';
 import type { Member } from '../model/changes.ts';
-import { openStream } from '../ops/http/client.ts';
 import type { Logger } from '../ops/logger.ts';
 import { TlsSource } from '../ops/tls.ts';
+import { MemberMetrics } from './member-metrics.ts';
 
 const DEADLINE_MS = 2_000;
-/** Largest answer of /metrics, which takes some 160 KB. */
-const MAX_METRICS_BYTES = 4 * 1024 * 1024;
 
 /** The size of a member's database, and its quota. */
 export interface DatabaseSize {
@@ -85,9 +83,9 @@ export class DatabaseSizes {
   async raftPosition(
     endpoint: string,
   ): Promise<{ readonly revision: number; readonly index: number } | undefined> {
-    const text = await this.#metricsText(urlOf(endpoint)).catch(() => '');
-    const revision = metric(text, 'etcd_debugging_mvcc_current_revision');
-    const index = metric(text, 'etcd_server_proposals_committed_total');
+    const metrics = await this.#metrics(urlOf(endpoint));
+    const revision = metrics?.value('etcd_debugging_mvcc_current_revision');
+    const index = metrics?.value('etcd_server_proposals_committed_total');
     return revision && index ? { revision, index } : undefined;
   }
 
@@ -95,13 +93,13 @@ export class DatabaseSizes {
   async clientStreams(members: readonly Member[]): Promise<ClientStreams> {
     const named = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
     const urls = [...new Set([...this.#endpoints, ...named])];
-    const texts = await Promise.all(urls.map(url => this.#metricsText(url).catch(() => '')));
+    const pages = await Promise.all(urls.map(url => this.#metrics(url)));
     const streams = { keepalives: 0, watches: 0, isPartial: false };
     for (const { id } of members.filter(({ isLearner }) => !isLearner)) {
-      const text = texts.find(each => parseMetrics(each)?.memberId === id);
-      streams.isPartial ||= text === undefined;
-      streams.keepalives += openStreams(text ?? '', 'LeaseKeepAlive');
-      streams.watches += openStreams(text ?? '', 'Watch');
+      const page = pages.find(each => each?.memberId === id);
+      streams.isPartial ||= page === undefined;
+      streams.keepalives += page?.openStreams('LeaseKeepAlive') ?? 0;
+      streams.watches += page?.openStreams('Watch') ?? 0;
     }
     return streams;
   }
@@ -116,7 +114,8 @@ export class DatabaseSizes {
     if (told?.quotaBytes !== undefined) return told;
     const known = this.#quotas.get(url);
     if (told !== undefined && known !== undefined) return { ...told, quotaBytes: known };
-    const measured = parseMetrics(await this.#metricsText(url).catch(() => ''));
+    const metrics = await this.#metrics(url);
+    const measured = metrics && sizeIn(metrics);
     if (measured?.quotaBytes !== undefined) this.#quotas.set(url, measured.quotaBytes);
     return told === undefined ? measured : { ...told, quotaBytes: measured?.quotaBytes };
   }
@@ -134,15 +133,8 @@ export class DatabaseSizes {
     };
   }
 
-  async #metricsText(url: string): Promise<string> {
-    const options = { path: '/metrics', tls: this.#tls, timeoutMs: DEADLINE_MS };
-    const response = await openStream(url, options);
-    let text = '';
-    for await (const chunk of response) {
-      text += String(chunk);
-      if (text.length > MAX_METRICS_BYTES) throw new Error(`${url}/metrics does not end`);
-    }
-    return text;
+  async #metrics(url: string): Promise<MemberMetrics | undefined> {
+    return await MemberMetrics.fetch(url, this.#tls).catch(() => undefined);
   }
 
   #client(url: string): EtcdClient {
@@ -163,32 +155,18 @@ export class DatabaseSizes {
   }
 }
 
-/** The figures in the text of a member's /metrics; undefined when it is none of etcd. */
-export function parseMetrics(text: string): DatabaseSize | undefined {
-  const id = /^etcd_server_id\{server_id="([0-9a-f]{1,16})"\} 1$/m.exec(text)?.[1];
-  const bytes = metric(text, 'etcd_mvcc_db_total_size_in_bytes');
-  if (id === undefined || bytes === undefined) return undefined;
+/** undefined = the page is not etcd's. */
+export function sizeIn(metrics: MemberMetrics): DatabaseSize | undefined {
+  const { memberId } = metrics;
+  const bytes = metrics.value('etcd_mvcc_db_total_size_in_bytes');
+  if (memberId === undefined || bytes === undefined) return undefined;
   return {
-    memberId: BigInt(`0x${id}`),
+    memberId,
     bytes,
-    usedBytes: metric(text, 'etcd_mvcc_db_total_size_in_use_in_bytes') ?? bytes,
-    quotaBytes: quotaOf(metric(text, 'etcd_server_quota_backend_bytes') ?? 0),
-    entries: metric(text, 'etcd_server_proposals_committed_total') ?? 0,
+    usedBytes: metrics.value('etcd_mvcc_db_total_size_in_use_in_bytes') ?? bytes,
+    quotaBytes: quotaOf(metrics.value('etcd_server_quota_backend_bytes') ?? 0),
+    entries: metrics.value('etcd_server_proposals_committed_total') ?? 0,
   };
-}
-
-/** The calls of a gRPC method that have started and not ended. */
-function openStreams(text: string, method: string): number {
-  const total = (name: string): number =>
-    [
-      ...text.matchAll(new RegExp(`^${name}\\{.*grpc_method="${method}".*\\} (\\S+)$`, 'gm')),
-    ].reduce((sum, [, value]) => sum + Number(value), 0);
-  return Math.max(0, total('grpc_server_started_total') - total('grpc_server_handled_total'));
-}
-
-function metric(text: string, name: string): number | undefined {
-  const value = Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1]);
-  return Number.isFinite(value) ? value : undefined;
 }
 
 /** @param told the quota as reported: 0 = the member does not say, negative = there is no quota */

@@ -11,6 +11,7 @@ import type { DirectWrite } from './direct-writes.ts';
 import type { LostRevisions } from './raise-revision.ts';
 
 const ASK_MS = 5_000;
+const ALARM_MS = 2_000;
 const LOOK_MS = 5;
 /** The source has to be without writes of its own clients for this long. */
 const QUIET_MS = 1_000;
@@ -56,6 +57,8 @@ export interface LedStandby {
   readonly hasEnded: boolean;
   /** The last entry of the source that the standby gets; undefined = the standby still follows. */
   readonly endedAt: number | undefined;
+  /** Why the watches that were open at the standby could not be cancelled after a loss. */
+  readonly watchResetFailure: string | undefined;
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
   /** Counts clients' writes to the source after `index`, except those through the standby; undefined = not known. */
   writesAfter(index: number): Promise<number | undefined>;
@@ -64,6 +67,8 @@ export interface LedStandby {
   sourceRevision(): Promise<number>;
   /** Members may read all their keys to answer this. */
   standbyRevision(): Promise<number>;
+  /** Rejects when the standby's client ports are unreachable. */
+  hasCorruptAlarm(): Promise<boolean>;
   holdWrites(): void;
   releaseWrites(): void;
   /** @param isSourceLost true = the source may have given out revisions that never came: they are skipped, and returned */
@@ -160,12 +165,15 @@ export class StandbyCutOver {
 
   get #warnings(): readonly Remark[] {
     const { skipped = 0, beyond = 0 } = this.#lost ?? {};
+    const { watchResetFailure } = this.#options.standby;
     const texts = [
       this.#isSourceWritten && 'the source is still written to: what comes from now on is lost',
       (this.#missed ?? 0) > 0 &&
         `the source took ${this.#missed} more writes before the seat was given up: they are not here`,
       beyond > 0 &&
         `only ${formatCount(skipped)} revisions were left out, and a source that went on serving may have given out ${formatCount(skipped + beyond)}: restart clients that kept revisions of it`,
+      watchResetFailure !== undefined &&
+        `watches that were open at the standby could not be cancelled (${watchResetFailure}), and may have seen lost writes: restart its clients, API servers first`,
       ...this.#notes,
     ];
     return texts.filter(text => text !== false).map(text => ({ text }));
@@ -192,6 +200,7 @@ export class StandbyCutOver {
           // A real promotion calls this one off, and must not wait for the members to read all their keys.
           const read = (): Promise<number> => orAborted(standby.standbyRevision(), signal);
           if (!this.#isSourceAnswering) await this.#readRevision(read);
+          await this.#checkAlarm(signal);
           this.#step = 'done';
           return;
         }
@@ -208,9 +217,11 @@ export class StandbyCutOver {
       this.#promotedAt = new Date();
       this.#seconds = (performance.now() - this.#startedMs) / 1_000;
       logger.info({ seconds: this.#seconds }, 'the standby leads itself: clients may come');
+      const checking = this.#checkAlarm(until);
       await this.#verifySkip();
       this.#seat = await this.#leave(leaveMs, until);
       await this.#countMissed();
+      await checking;
       this.#step = 'done';
     } catch (error) {
       standby.releaseWrites();
@@ -246,6 +257,22 @@ export class StandbyCutOver {
       problem = `the skipped revisions could not be verified (${errorText(error)})`;
     }
     const text = `${problem}: revisions of the source may be given out again, so restart all clients that keep revisions`;
+    logger.warn(text);
+    this.#notes.push(text);
+  }
+
+  /** A CORRUPT alarm is not cleared: the standby may have been seeded from the corrupt member. */
+  async #checkAlarm(signal: AbortSignal): Promise<void> {
+    const { standby, logger } = this.#options;
+    try {
+      const deadline = AbortSignal.any([signal, AbortSignal.timeout(ALARM_MS)]);
+      if (!(await orAborted(standby.hasCorruptAlarm(), deadline))) return;
+    } catch (error) {
+      logger.warn({ reason: errorText(error) }, 'could not read the alarms of the standby');
+      return;
+    }
+    const text =
+      'the standby has inherited a CORRUPT alarm, and refuses reads and writes: check its data, then run `etcdctl alarm disarm` there';
     logger.warn(text);
     this.#notes.push(text);
   }

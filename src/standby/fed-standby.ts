@@ -15,12 +15,13 @@ import { CatchUp } from '../pipeline/catch-up.ts';
 import { LagClock } from '../pipeline/lag.ts';
 import { countWrites } from '../seat/late-writes.ts';
 import { removeSeat } from '../seat/leave-seat.ts';
-import { requestId } from '../seat/request-id.ts';
+import { isRequestOf, requestId } from '../seat/request-id.ts';
 import type { Seat } from '../seat/seat.ts';
 import type { SourceAccess } from '../seat/source-access.ts';
 import { SourceLink } from '../seat/source-link.ts';
 import type { ClientStreams } from '../source/database-sizes.ts';
 import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
+import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from './client-ports.ts';
 import { listOf, refuseEqualIds, requireMajority, type StandbyCluster } from './cluster.ts';
 import type { LeaderRecord } from './core/leader.ts';
 import { withReadsGuarded } from './core/rewrite.ts';
@@ -41,8 +42,10 @@ import {
 import { readRecord, writeRecord } from './record-file.ts';
 import { ReleaseWatch } from './release-watch.ts';
 import { Seeder } from './seeding/seeder.ts';
+import { SnapshotSender } from './seeding/snapshot-sender.ts';
 import { StandbyNode } from './standby-node.ts';
-import { clusterVersionRequest } from './versions.ts';
+import { allCheckNested, clusterVersionRequest } from './versions.ts';
+import { WatchReset } from './watch-reset.ts';
 
 /** Interval of comparing the releases of both sides: members may be replaced by others of another minor release. */
 const VERSIONS_MS = 5_000;
@@ -80,7 +83,7 @@ export class FedStandby implements LedStandby {
   readonly standby: StandbyLink;
   readonly node: StandbyNode;
   readonly hashes: HashWatch;
-  readonly seeder: Seeder;
+  readonly sender: SnapshotSender;
   readonly directWrites: DirectWrites;
   readonly #options: FedStandbyOptions;
   readonly #lag = new LagClock();
@@ -91,6 +94,7 @@ export class FedStandby implements LedStandby {
   /** HTTP client for the peer ports of the standby. */
   readonly #http: PeerHttp;
   readonly #members: MembersWatch;
+  readonly #watchReset: WatchReset;
   readonly #releases: ReleaseWatch;
   #lookedMs = performance.now();
   #isLooking = false;
@@ -189,18 +193,23 @@ export class FedStandby implements LedStandby {
     });
     const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
     const of = { source: seat.clusterId, standby: cluster.clusterId, seat: seat.memberId };
-    this.seeder = new Seeder({
+    const { dir } = storage.snapshots;
+    const headers = (): Record<string, string> => peerHeaders(identity, this.#version);
+    const sender = new SnapshotSender({ dir, http, from: id, headers, signal: until });
+    const clusterVersion = (): string => this.#releases.clusterVersion;
+    this.sender = sender;
+    const seeder = new Seeder({
       client,
       sizes: source.sizes,
       snapshots: storage.snapshots,
-      http,
+      sender,
       members: listOf(cluster, seat.clusterId),
-      from: id,
-      headers: () => peerHeaders(identity, this.#version),
-      clusterVersion: () => this.#releases.clusterVersion,
+      clusterVersion,
       logger,
       signal: until,
     });
+    const file = config.dataDir.standbySnapshot;
+    this.#watchReset = new WatchReset({ ...this.#portOptions, file, dir, sender, clusterVersion });
     this.node = new StandbyNode({
       id,
       others: others.map(other => other.id),
@@ -217,7 +226,12 @@ export class FedStandby implements LedStandby {
       maxLogBytes: config.logMaxSize,
       source: this.link,
       paths: this.standby.links,
-      seeder: this.seeder,
+      seeder,
+      watchReset: this.#watchReset,
+      guardsOf: () => ({
+        checksNested: this.#releases.standbyChecksNested,
+        isAwaited: request => this.#forwarders.some(member => isRequestOf(request, member)),
+      }),
       isSourceLost: () => this.isSourceLost,
       highestRevision: () => this.hashes.highestRevision(),
       logger,
@@ -360,6 +374,20 @@ export class FedStandby implements LedStandby {
     return await this.hashes.highestRevision();
   }
 
+  get watchResetFailure(): string | undefined {
+    return this.#watchReset.failure;
+  }
+
+  async hasCorruptAlarm(): Promise<boolean> {
+    using ports = new ClientPorts(this.#portOptions);
+    return await hasCorruptAlarm((await ports.find()).flat());
+  }
+
+  get #portOptions(): ClientPortsOptions {
+    const { config, environment, cluster, standbyTls: peerTls, logger } = this.#options;
+    return { config, environment, members: cluster.real, http: this.#http, peerTls, logger };
+  }
+
   holdWrites(): void {
     this.node.holdWrites();
   }
@@ -434,6 +462,7 @@ export class FedStandby implements LedStandby {
       const skip = (count: number): Promise<readonly Uint8Array[]> =>
         retry(() => this.#skipRevisions(count), { logger, signal: until, what });
       await this.node.leaveOut(skip, until);
+      await this.node.resetWatches(until);
       await this.node.giveAway(() => clearNoSpace(this.#alarms), until);
       while (!removed.aborted) await pause(LOOK_MS, running);
     } catch (error) {
@@ -450,6 +479,7 @@ export class FedStandby implements LedStandby {
           () => false,
         )
       : await this.link.leave(timeoutMs, signal);
+    await this.#watchReset.clear();
     // This comes last: a restart before it repeats every step that is not done.
     await notePromoted(config.dataDir);
     return isGone;
@@ -544,7 +574,12 @@ export class FedStandby implements LedStandby {
     const { node, learner, isLeaderHeard } = this.link;
     if (!isLeaderHeard || learner.leader === 0n) return false;
     // Nobody waits for it at the source, whose members would drop its reads.
-    node.propose(learner.proposals.propose(withReadsGuarded(data)));
+    const voters = this.link.members.filter(({ isLearner }) => !isLearner).length;
+    const target = {
+      checksNested: allCheckNested(this.link.versions, voters),
+      isAwaited: () => true,
+    };
+    node.propose(learner.proposals.propose(withReadsGuarded(data, target)));
     return true;
   }
 

@@ -3,7 +3,7 @@ import { Writer } from '../wire/cursor.ts';
 /** Fewest revisions to skip: a source that died silently may have given out this many that never came here. */
 const LEAST = 1_000;
 /** Most revisions to skip: members apply this many in some seconds. */
-const MOST = 100_000;
+export const MOST_SKIPPED = 100_000;
 /** The user of these requests, in case auth is on. The highest auth revision is never refused as too old. */
 const ROOT = { name: 'root', authRevision: Number.MAX_SAFE_INTEGER };
 
@@ -23,7 +23,10 @@ export interface LostRevisions {
  */
 export function lostRevisions(rate = 0, silentSeconds = 0): LostRevisions {
   const estimate = Math.max(LEAST, Math.ceil(2 * rate * (silentSeconds + 1)));
-  return { skipped: Math.min(MOST, estimate), beyond: Math.max(0, estimate - MOST) };
+  return {
+    skipped: Math.min(MOST_SKIPPED, estimate),
+    beyond: Math.max(0, estimate - MOST_SKIPPED),
+  };
 }
 
 export interface SourceAlarms {

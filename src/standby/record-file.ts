@@ -112,8 +112,14 @@ function keptOf(data: Uint8Array): Buffer {
 
 /** Checks the numbers of a record: an invalid one would be used as a place in the log. */
 function isRecord(value: unknown): value is LeaderRecord {
-  const { term, places, ended = 0, owed = 0 } = (value ?? {}) as Partial<LeaderRecord>;
-  if (!isPlace(term) || !isPlace(ended) || !isPlace(owed)) return false;
+  const {
+    term,
+    places,
+    ended = 0,
+    owed = 0,
+    resetIndex = 0,
+  } = (value ?? {}) as Partial<LeaderRecord>;
+  if (![term, ended, owed, resetIndex].every(isPlace)) return false;
   if (places === undefined) return true;
   const { base, spans } = places;
   const areSpans =

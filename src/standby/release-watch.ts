@@ -2,7 +2,13 @@ import type { Member } from '../model/changes.ts';
 import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import { versionsOf } from '../seat/member-answers.ts';
 import type { StandbyLink } from './peer/standby-link.ts';
-import { mayDiffer, newClusterVersion, oldestLine, refuseVersions } from './versions.ts';
+import {
+  allCheckNested,
+  mayDiffer,
+  newClusterVersion,
+  oldestLine,
+  refuseVersions,
+} from './versions.ts';
 
 interface ReleaseWatchOptions {
   /** Returns the releases of the source's members; none while they are not known. */
@@ -30,6 +36,11 @@ export class ReleaseWatch {
   /** The highest cluster version that all members of the standby know, as N.N.0. */
   get clusterVersion(): string {
     return `${oldestLine(this.#running)}.0`;
+  }
+
+  /** True when all members of the standby check permissions in nested transactions. */
+  get standbyChecksNested(): boolean {
+    return allCheckNested(this.#running, this.#options.members.length);
   }
 
   /** Judges what both sides have told last; to be called every few seconds. */

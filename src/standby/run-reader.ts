@@ -6,7 +6,7 @@ import { decodeCompaction } from '../wire/requests/kv.ts';
 import { type Entry, EntryType } from '../wire/types.ts';
 import type { Run } from './core/places.ts';
 import { publishedBy } from './core/proposal.ts';
-import { rewritten } from './core/rewrite.ts';
+import { type GuardTarget, rewritten } from './core/rewrite.ts';
 
 /** Bytes read for one append: as many as etcd's own leaders send at once. */
 const BATCH_BYTES = 1024 * 1024;
@@ -17,6 +17,8 @@ export interface RunReaderOptions {
   readonly log: SegmentedLog;
   /** All members of the standby, real ones and ours. */
   readonly memberIds: readonly bigint[];
+  /** Returns what the guards of an entry have to allow for. */
+  readonly guardsOf: () => GuardTarget;
   /** Called when a compaction of the source is read for a member. */
   readonly onCompaction: (index: number, revision: number) => void;
 }
@@ -47,10 +49,11 @@ export class RunReader {
       if (run.from <= log.base.index) return undefined;
       throw error;
     }
+    const target = this.#options.guardsOf();
     return entries.map(entry => {
       try {
         this.#lookForCompaction(entry);
-        return rewritten(entry);
+        return rewritten(entry, target);
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
         const text = `entry ${entry.index} of the source: ${error.message}`;

@@ -34,7 +34,7 @@ export interface MemberPath {
 
 export interface StandbyNodeOptions
   extends DatabaseSupplyOptions,
-    Pick<RunReaderOptions, 'onCompaction'> {
+    Pick<RunReaderOptions, 'onCompaction' | 'guardsOf'> {
   /** Our member that speaks. */
   readonly id: bigint;
   /** Our other members. */
@@ -181,6 +181,17 @@ export class StandbyNode {
     this.#options.logger.warn(text);
   }
 
+  /** After `leaveOut`, cancels the watches that are open at the members. Clients' writes wait for it. */
+  async resetWatches(signal: AbortSignal): Promise<void> {
+    if (!this.leader.isResetDue) return;
+    this.holdWrites();
+    await this.#untilLevel(signal);
+    if (this.#handOver !== undefined) return;
+    const hasSnapshot = await this.#options.watchReset.prepare(this.leader.end, signal);
+    this.#take(this.leader.settleReset(hasSnapshot));
+    while (this.leader.isResetDue && this.#handOver === undefined) await pause(LOOK_MS, signal);
+  }
+
   /**
    * Removes all our members of the standby but the one that speaks, and has a real member lead. The hand-over is
    * complete when our last member was removed, too.
@@ -224,6 +235,7 @@ export class StandbyNode {
   /** Errors: PROMOTE_INCONSISTENT when half of the members or more need a database, which none is given after the end. */
   #refuseBehind(): void {
     const { members } = this.leader;
+    if (this.#databases.suppliesReset) return;
     if (members.filter(({ state }) => state === 'behind').length < members.length / 2) return;
     const text =
       'no majority of the standby can be given what it lacks: make the member with the highest revision (`etcdctl endpoint status`) a cluster of its own, with `etcd --force-new-cluster`';
@@ -375,7 +387,8 @@ export class StandbyNode {
   /** Takes a write of a client of the standby. Its member answers it when the entry comes back with the log. */
   #write(entry: Entry, sinceMs = performance.now()): void {
     // No write may get a revision that the source has given out.
-    if (this.leader.owed > 0 && this.#handOver === undefined) this.holdWrites();
+    const { owed, isResetDue } = this.leader;
+    if ((owed > 0 || isResetDue) && this.#handOver === undefined) this.holdWrites();
     if (this.#held !== undefined) this.#held.push(entry);
     else if (this.#handOver !== undefined) this.#handOver.hold([entry]);
     else if (this.leader.hasEnded) this.#take(this.leader.add([entry.data]));

@@ -5,6 +5,7 @@ import type { Status } from '../status/status.ts';
 import { statusOf } from '../status/status-of.ts';
 import type { StandbyCutOver } from './cut-over.ts';
 import type { FedStandby } from './fed-standby.ts';
+import type { Transfer } from './seeding/snapshot-sender.ts';
 
 export interface ReplicaStatusOptions {
   readonly phase: Phase;
@@ -27,7 +28,6 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
   const { commit: committed, received } = link.node;
   const { confirmed } = leader;
   const { count, at } = fed.hashes.done;
-  const { transfer } = fed.seeder;
   const directWrite = fed.directWrites.last;
   const isFed = leader.isLeading && confirmed > 0;
   const there = leader.members.filter(({ state }) => state !== 'away');
@@ -77,16 +77,16 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
         id: id.toString(16),
         state,
         index: match,
-        ...(transfer?.member === id
-          ? {
-              snapshot: {
-                sent_bytes: transfer.sentBytes,
-                total_bytes: transfer.totalBytes,
-                seconds_left: transfer.secondsLeft,
-              },
-            }
-          : {}),
+        ...progressOf(fed.sender.transferTo(id)),
       })),
     },
+  };
+}
+
+function progressOf(transfer: Transfer | undefined): object {
+  if (transfer === undefined) return {};
+  const { sentBytes, totalBytes, secondsLeft } = transfer;
+  return {
+    snapshot: { sent_bytes: sentBytes, total_bytes: totalBytes, seconds_left: secondsLeft },
   };
 }

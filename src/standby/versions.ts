@@ -52,6 +52,11 @@ export function mayDiffer(source: readonly string[], standby: readonly string[])
   return new Set(ways).size > 1;
 }
 
+/** True when the releases of all `count` members are known, and check permissions in nested transactions. */
+export function allCheckNested(versions: readonly string[], count: number): boolean {
+  return versions.length >= count && versions.every(each => semanticsOf(each).nestedTxnAuth);
+}
+
 /**
  * Returns the cluster version that the members of a standby can have, when it is above their current one: their leader
  * has to raise it. undefined = nothing is to be done.

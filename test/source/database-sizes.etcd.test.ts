@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { loadConfig } from '../../src/config/load.ts';
 import { createLogger } from '../../src/ops/logger.ts';
-import { DatabaseSizes, parseMetrics } from '../../src/source/database-sizes.ts';
+import { DatabaseSizes, sizeIn } from '../../src/source/database-sizes.ts';
+import { MemberMetrics } from '../../src/source/member-metrics.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 
@@ -46,8 +47,8 @@ test.each(releases)(
 );
 
 test('what is no etcd tells no size', () => {
-  expect(parseMetrics('<html>')).toBeUndefined();
-  expect(parseMetrics('etcd_server_id{server_id="a"} 1\n')).toBeUndefined();
+  expect(sizeIn(new MemberMetrics('<html>'))).toBeUndefined();
+  expect(sizeIn(new MemberMetrics('etcd_server_id{server_id="a"} 1\n'))).toBeUndefined();
 });
 
 test('who does not answer is missing, and what is no URL of HTTP is not asked', async () => {

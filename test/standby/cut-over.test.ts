@@ -23,6 +23,7 @@ class LevelStandby implements LedStandby {
   revisionAtEnd: number | undefined;
   revision = 20;
   isCorrupt = false;
+  watchResetFailure: string | undefined;
   directWrite: DirectWrite | undefined;
   streams: ClientStreams = streams();
   readonly isWhole: boolean = true;
@@ -51,6 +52,7 @@ class LevelStandby implements LedStandby {
 
   lastDirectWrite = async () => this.directWrite;
   clientStreams = async () => this.streams;
+  hasCorruptAlarm = async () => this.isCorrupt;
   sourceRevision = async () => 20;
   standbyRevision = async () => this.revision;
 
@@ -143,7 +145,18 @@ test('the report has the revisions of both sides', async () => {
 test('revisions that were not skipped after all are warned of', async () => {
   const standby = Object.assign(new LevelStandby(0), { isCorrupt: true });
   const { warnings } = await promote(standby, true);
-  expect(warnings).toEqual([{ text: expect.stringContaining('at revision 20 instead of 1020') }]);
+  expect(warnings).toContainEqual({ text: expect.stringContaining('20 instead of 1020') });
+});
+
+test('a planned promotion names an inherited CORRUPT alarm', async () => {
+  const { warnings } = await promote(Object.assign(new LevelStandby(3), { isCorrupt: true }));
+  expect(warnings).toEqual([{ text: expect.stringContaining('CORRUPT') }]);
+});
+
+test('watches that could not be cancelled are warned of', async () => {
+  const standby = Object.assign(new LevelStandby(0), { watchResetFailure: 'permission denied' });
+  const { warnings } = await promote(standby, true);
+  expect(warnings).toEqual([{ text: expect.stringMatching(/permission denied.*restart/) }]);
 });
 
 const writtenAgo = (seconds: number): DirectWrite => {

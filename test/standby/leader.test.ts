@@ -272,6 +272,45 @@ test('revisions that are owed when it is closed are left out, whenever we are ki
   expect(directory.record?.owed).toBeUndefined();
 });
 
+describe('after a loss, the log restarts with a snapshot of the standby', () => {
+  function closed() {
+    const { standby, life, directory } = settled();
+    life.take(life.leader.close(1_000));
+    life.write();
+    life.take(life.leader.pay([Uint8Array.of(OWN_MARK)]));
+    standby.goOn(life, 5);
+    return { standby, life, directory };
+  }
+
+  test('which every member needs, also after a restart', () => {
+    const { standby, life, directory } = closed();
+    const { end } = life.leader;
+    life.take(life.leader.settleReset(true));
+    life.write(false);
+    standby.lives = [];
+    const next = standby.start(directory);
+    const { leader } = next;
+    standby.goOn(next, 60, { losesDatabases: true });
+    expect([leader.isResetDue, leader.beginsWithReset, leader.isSafe]).toEqual([
+      false,
+      true,
+      false,
+    ]);
+    expect(standby.members.map(({ last }) => last)).toEqual([end, end, end]);
+    standby.goOn(next, 60);
+    expect(leader.isEven).toBe(true);
+    expect(next.events).toEqual(['leading']);
+  });
+
+  test('and that is still due if the process dies before it is recorded', () => {
+    const { standby, life, directory } = closed();
+    life.take(life.leader.settleReset(true));
+    standby.lives = [];
+    const { leader } = standby.start(directory);
+    expect([leader.owed, leader.isResetDue, leader.beginsWithReset]).toEqual([0, true, false]);
+  });
+});
+
 test('without a word of the source, a standby is closed with all that our log holds, and then led', () => {
   const { standby, life, directory } = settled();
   standby.kill(life);

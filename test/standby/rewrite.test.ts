@@ -1,14 +1,17 @@
 import { describe, expect, test } from 'vitest';
 import { utf8ToByteString } from '../../src/model/bytes.ts';
 import { judgeProposal } from '../../src/standby/core/proposal.ts';
-import { rewritten } from '../../src/standby/core/rewrite.ts';
+import { rewritten as rewrittenFor } from '../../src/standby/core/rewrite.ts';
 import { Writer } from '../../src/wire/cursor.ts';
 import { decodePayload } from '../../src/wire/internal-raft-request.ts';
 import { encodeMemberAttrSet, encodeV2Attributes } from '../../src/wire/member-attributes.ts';
-import { EntryType, type TxnRequest } from '../../src/wire/types.ts';
+import { type Entry, EntryType, type TxnRequest } from '../../src/wire/types.ts';
 
 const MEMBER = 0xabcn;
 const key = Buffer.from('k');
+
+const OLD_RELEASE = { checksNested: false, isAwaited: () => false };
+const rewritten = (source: Entry, target = OLD_RELEASE) => rewrittenFor(source, target);
 
 function header(user = ''): Uint8Array {
   const writer = new Writer().int64Field(1, 7n);
@@ -96,6 +99,35 @@ describe('what of the source goes into the log of the standby', () => {
     // Field 64, range_end: members take an empty one for all keys.
     expect(Buffer.from(once).includes(Buffer.of(0x82, 0x04))).toBe(false);
     expect(rewritten(entry(once))).toBe(once);
+  });
+});
+
+describe('the guard for the read of a range', () => {
+  const range = new Writer().bytesField(1, key).bytesField(2, Buffer.from('l')).finish();
+  const rangeOp = new Writer().bytesField(1, range).finish();
+  const compare = new Writer().bytesField(3, key).finish();
+  const NESTED = [{ kind: 'txn', compare: [], success: [], failure: [{ kind: 'range' }] }];
+
+  test.each([
+    ['is not evaluated', true, false, true, true],
+    ['is not evaluated when the failure branch cannot be taken', true, true, false, true],
+    ['adds no response that a client would see', true, true, true, false],
+    ['is a compare for releases that do not check nested reads', false, false, true, false],
+  ])('%s', (_, checksNested, isAwaited, hasCompare, isNested) => {
+    const target = { checksNested, isAwaited: () => isAwaited };
+    const txn = new Writer().bytesField(2, putOp).bytesField(2, rangeOp).bytesField(2, readOp());
+    if (hasCompare) txn.bytesField(1, compare);
+    const once = rewritten(entry(request(6, txn.finish(), 'jane')), target);
+    const { compare: compares, failure } = txnOf(once);
+    expect(failure).toMatchObject(isNested ? NESTED : []);
+    expect(compares).toHaveLength(Number(hasCompare) + (isNested ? 1 : 2));
+    expect(rewritten(entry(once), target)).toBe(once);
+  });
+
+  test('that the source got nested is added as a compare for an older standby', () => {
+    const data = request(6, new Writer().bytesField(2, rangeOp).finish(), 'jane');
+    const forwarded = rewritten(entry(data), { checksNested: true, isAwaited: () => true });
+    expect(txnOf(rewritten(entry(forwarded))).compare).toHaveLength(1);
   });
 });
 

@@ -67,6 +67,8 @@ function newStandby({ next, logEnd, committed, held, standbyRevision = 50 }: Sna
       send: async (_, { index }) => void sent.push(index),
       clear: async () => undefined,
     },
+    watchReset: { prepare: async () => false, send: async () => undefined },
+    guardsOf: () => ({ checksNested: false, isAwaited: () => false }),
     highestRevision: async () => standbyRevision,
     logger: pino({ enabled: false }),
     forward: undefined,

@@ -25,6 +25,10 @@ export interface LeaderRecord {
   readonly ended?: number;
   /** Revisions to leave out after that entry: the source may have given them out before it was lost. */
   readonly owed?: number;
+  /** True from the loss of the source until open watches were dealt with: see `settleReset`. */
+  readonly isResetDue?: boolean;
+  /** The index at which the log restarted with the standby's own snapshot. */
+  readonly resetIndex?: number;
 }
 
 export type LeaderEvent =
@@ -115,6 +119,9 @@ export class Leader {
   #own: Own[] = [];
   #ended: number | undefined;
   #owed: number;
+  #isResetDue: boolean;
+  #wantsReset = false;
+  #resetIndex: number | undefined;
   #isEnding = false;
   /** True once our other members are being removed: real ones may be elected from then on. */
   #isLeaving = false;
@@ -136,6 +143,8 @@ export class Leader {
     this.#claims = this.#places === undefined;
     this.#ended = record?.ended;
     this.#owed = record?.owed ?? 0;
+    this.#isResetDue = record?.isResetDue ?? this.#owed > 0;
+    this.#resetIndex = record?.resetIndex;
     this.#assigned = record?.ended ?? 0;
     this.#election = new Election(members.length);
     this.#followers = new Followers({
@@ -212,6 +221,16 @@ export class Leader {
   /** Revisions that are to be left out before the standby is given away. */
   get owed(): number {
     return this.#owed;
+  }
+
+  /** True when writes of the source may be lost, and `settleReset` has not taken effect yet. */
+  get isResetDue(): boolean {
+    return this.#isResetDue;
+  }
+
+  /** True when the log begins with the standby's own snapshot, which members that are behind need. */
+  get beginsWithReset(): boolean {
+    return this.#resetIndex !== undefined && this.#resetIndex === this.#places?.base.index;
   }
 
   /** True when a majority of the members has our whole log. */
@@ -302,6 +321,7 @@ export class Leader {
   close(owed = 0): LeaderReady {
     this.#isEnding = true;
     this.#owed = owed;
+    this.#isResetDue = owed > 0;
     this.#writeNext();
     return this.#ready();
   }
@@ -312,6 +332,17 @@ export class Leader {
     if (this.#isLeading && this.#owed > 0) {
       this.#own.push(...data.map(each => ({ type, data: each, isPayment: true })));
     }
+    this.#writeNext();
+    return this.#ready();
+  }
+
+  /**
+   * Decides whether the log restarts with a snapshot of the standby itself, which cancels the members' watches. The caller
+   * guarantees that the snapshot is on disk, and that no entry after it changes data.
+   */
+  settleReset(hasSnapshot: boolean): LeaderReady {
+    if (hasSnapshot) this.#wantsReset = this.#isResetDue;
+    else this.#isResetDue = false;
     this.#writeNext();
     return this.#ready();
   }
@@ -516,9 +547,13 @@ export class Leader {
   // --- the log
 
   #write(term: number, places: Places | undefined, apply: () => void, ended = this.#ended): void {
-    const end = ended === undefined ? {} : { ended };
-    const owed = ended === undefined || this.#owed === 0 ? {} : { owed: this.#owed };
-    this.#record = { term, places: places?.record, ...end, ...owed };
+    const promotion = ended !== undefined && {
+      ended,
+      ...(this.#owed > 0 && { owed: this.#owed }),
+      ...(this.#isResetDue && { isResetDue: true }),
+      ...(this.#resetIndex !== undefined && { resetIndex: this.#resetIndex }),
+    };
+    this.#record = { term, places: places?.record, ...promotion };
     this.#pending = apply;
   }
 
@@ -527,7 +562,9 @@ export class Leader {
     const places = this.#places;
     if (places === undefined || this.#pending !== undefined) return;
     if (!this.#isEnding || this.#ended !== undefined) {
-      if (this.#isLeading) this.#addOwn(places);
+      if (!this.#isLeading) return;
+      if (this.#wantsReset) this.#reset();
+      else this.#addOwn(places);
       return;
     }
     const ended = this.#assigned;
@@ -547,16 +584,33 @@ export class Leader {
     this.#reached = Math.max(this.#reached, this.end);
   }
 
+  /** Returns the term of the next span. Steps down instead when this leadership has used up its terms. */
+  #nextTerm(): number | undefined {
+    const isFirst = leadershipOf(this.#places?.lastTerm ?? 0) !== leadershipOf(this.#term);
+    const term = isFirst ? this.#term : this.#term + 1;
+    if (leadershipOf(term) === leadershipOf(this.#term)) return term;
+    this.#stepDown(term);
+    return undefined;
+  }
+
+  /** Restarts the log after its end. No member can reach the new base by entries, so each installs the snapshot. */
+  #reset(): void {
+    const term = this.#nextTerm();
+    if (term === undefined) return;
+    const base = { index: this.end + 1, term };
+    this.#wantsReset = false;
+    this.#isResetDue = false;
+    this.#resetIndex = base.index;
+    this.#replaceLog(Places.behind(base, this.#assigned), base.index, this.#assigned, () =>
+      this.#followers.greetAll(),
+    );
+  }
+
   #addOwn(places: Places): void {
     const [next] = this.#own;
     if (next === undefined) return;
-    const isFirst = leadershipOf(places.lastTerm) !== leadershipOf(this.#term);
-    const term = isFirst ? this.#term : this.#term + 1;
-    if (leadershipOf(term) !== leadershipOf(this.#term)) {
-      // This leadership has used up its terms.
-      this.#stepDown(term);
-      return;
-    }
+    const term = this.#nextTerm();
+    if (term === undefined) return;
     const other = this.#own.findIndex(({ type }) => type !== next.type);
     const own = this.#own.splice(0, other < 0 ? this.#own.length : other);
     if (own.some(({ isPayment }) => isPayment)) this.#owed = 0;
@@ -569,7 +623,7 @@ export class Leader {
     this.#replaceLog(kept, Math.min(this.#since, span.first), this.#assigned);
   }
 
-  #replaceLog(places: Places, since: number, source: number): void {
+  #replaceLog(places: Places, since: number, source: number, onLeading?: () => void): void {
     const { lastTerm: term } = places;
     this.#write(term, places, () => {
       // Somebody else may lead by now. The record stays right: nobody was sent any of it.
@@ -581,6 +635,7 @@ export class Leader {
       this.#assigned = Math.max(this.#assigned, source);
       this.#assign();
       this.#followers.begun();
+      onLeading?.();
       this.#writeNext();
     });
   }

@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SegmentedLog } from '../../log/segmented-log.ts';
 import type { Member } from '../../model/changes.ts';
+import type { Position } from '../../model/position.ts';
 import { SyncerError, toSyncerError } from '../../ops/errors.ts';
 import type { Logger } from '../../ops/logger.ts';
 import type { Leader, LeaderReady } from '../core/leader.ts';
+import type { WatchReset } from '../watch-reset.ts';
 import type { Seeder } from './seeder.ts';
 
 /** Time that the source is given to tell its commit index. */
@@ -24,6 +26,7 @@ export interface DatabaseSupplyOptions {
     readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
   };
   readonly seeder: Pick<Seeder, 'newest' | 'newestRevision' | 'save' | 'send' | 'clear'>;
+  readonly watchReset: Pick<WatchReset, 'prepare' | 'send'>;
   /** The newest revision that a member of the standby has. */
   readonly highestRevision: () => Promise<number>;
   readonly logger: Logger;
@@ -50,6 +53,7 @@ export class DatabaseSupply {
   readonly #sent = new Map<bigint, number>();
   /** Snapshots in a row that a member did not install. */
   #rejections = 0;
+  #isResetLost = false;
 
   constructor(options: DatabaseSupplyOptions, leader: Leader, host: Host) {
     this.#options = options;
@@ -61,7 +65,12 @@ export class DatabaseSupply {
     return this.#isBusy;
   }
 
-  /** Begins to supply whoever needs a database, and goes on until nobody does. */
+  /** True when members that are behind can still get a snapshot after the end of replication. */
+  get suppliesReset(): boolean {
+    return this.#leader.beginsWithReset && !this.#isResetLost;
+  }
+
+  /** Starts sending snapshots to the members that need one. */
   look(): void {
     for (const id of this.#sent.keys()) {
       if (!this.#leader.isFollowing(id)) continue;
@@ -69,6 +78,29 @@ export class DatabaseSupply {
       this.#rejections = 0;
     }
     if (!this.#isBusy && this.#needsDatabase) void this.#seed();
+    if (!this.suppliesReset) return;
+    // Clients are waiting, so all members get this one at the same time.
+    for (const member of this.#options.members) {
+      const position = this.#leader.install(member.id, this.#leader.endedAt ?? 0);
+      if (position !== undefined) void this.#sendReset(member, position);
+    }
+  }
+
+  async #sendReset(member: Member, position: Position): Promise<void> {
+    const { watchReset, logger, note, signal } = this.#options;
+    const facts = { member: member.id.toString(16), ...position };
+    logger.info(facts, 'sending a standby member the snapshot that cancels its watches');
+    try {
+      await watchReset.send(member, position, this.#leader.term);
+    } catch (error) {
+      if (signal.aborted) return;
+      const failure = toSyncerError(error);
+      this.#isResetLost = failure.code === 'PROMOTE_INCONSISTENT';
+      note(failure);
+      logger.warn({ ...facts, reason: failure.message }, 'could not send the snapshot');
+      await sleep(AGAIN_MS);
+    }
+    this.#host.take(this.#leader.installed(member.id));
   }
 
   get #needsDatabase(): boolean {

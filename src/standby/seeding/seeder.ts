@@ -1,21 +1,14 @@
-import { open, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
 import { checkSnapshot, leaveForRun } from '../../bootstrap/given-snapshot.ts';
 import type { EtcdClient } from '../../etcd/etcd-client.ts';
 import type { Member } from '../../model/changes.ts';
 import type { Position } from '../../model/position.ts';
-import { errorText, SyncerError } from '../../ops/errors.ts';
-import { lackOfRoom } from '../../ops/files.ts';
+import { SyncerError } from '../../ops/errors.ts';
 import type { Logger } from '../../ops/logger.ts';
-import type { PendingSnapshot, PendingSnapshots } from '../../snapshot/pending-snapshots.ts';
-import { RECEIVING } from '../../snapshot/pending-snapshots.ts';
+import type { PendingSnapshots } from '../../snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../snapshot/snapshot-file.ts';
 import type { DatabaseSizes } from '../../source/database-sizes.ts';
 import { saveSnapshot } from '../../source/save-snapshot.ts';
-import type { PeerHttp } from '../../transport/peer-http.ts';
-import { sendSnapshot } from './send-snapshot.ts';
-import { writeStandbyDatabase } from './standby-database.ts';
-import { encodeV2Store } from './v2-store.ts';
+import { requireRoom, type SnapshotSender } from './snapshot-sender.ts';
 
 export interface SeederOptions {
   /** Client of the source. */
@@ -23,48 +16,21 @@ export interface SeederOptions {
   readonly sizes: DatabaseSizes;
   /** The snapshots that the leader of the source has sent, and those that we have asked for. */
   readonly snapshots: PendingSnapshots;
-  readonly http: PeerHttp;
+  readonly sender: SnapshotSender;
   /** All members of the standby, as they are to know each other. */
   readonly members: readonly Member[];
-  /** Our member that speaks. */
-  readonly from: bigint;
-  readonly headers: () => Record<string, string>;
   /** N.N.0 */
   readonly clusterVersion: () => string;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
-/** A snapshot that is being sent to a member. */
-export interface Transfer {
-  readonly member: bigint;
-  readonly sentBytes: number;
-  readonly totalBytes: number;
-  /** At the average rate so far. */
-  readonly secondsLeft: number;
-}
-
-interface Written {
-  readonly source: number;
-  readonly position: Position;
-  readonly file: string;
-  readonly bytes: number;
-}
-
 /** Databases for members of the standby: what the source holds, as a member of the standby would have it. */
 export class Seeder {
   readonly #options: SeederOptions;
-  /** The last database that was written: all members get the same one. */
-  #written: Written | undefined;
-  #transfer: Transfer | undefined;
 
   constructor(options: SeederOptions) {
     this.#options = options;
-  }
-
-  /** undefined = no snapshot is being sent. */
-  get transfer(): Transfer | undefined {
-    return this.#transfer;
   }
 
   /** The source's index of the newest snapshot that we hold. */
@@ -95,70 +61,16 @@ export class Seeder {
    * the signal's reason.
    */
   async send(to: Member, position: Position, term: number): Promise<void> {
-    const { snapshots, http, members, from, headers, clusterVersion, signal } = this.#options;
+    const { snapshots, sender, members, clusterVersion } = this.#options;
     const pending = snapshots.find();
     if (pending === undefined) throw new SyncerError('INTERNAL', 'no snapshot to send');
-    const { file, bytes } = await this.#databaseFor(pending, position);
-    const voters = members.map(({ id }) => id);
-    const store = encodeV2Store(members, clusterVersion());
-    const startedMs = performance.now();
-    const onProgress = (sentBytes: number): void => {
-      const seconds = (performance.now() - startedMs) / 1_000;
-      const secondsLeft = Math.ceil((seconds * (bytes - sentBytes)) / sentBytes);
-      this.#transfer = { member: to.id, sentBytes, totalBytes: bytes, secondsLeft };
-    };
-    const snapshot = { to, from, term, position, voters, store, file, bytes, onProgress };
-    try {
-      await sendSnapshot(http, headers(), snapshot, signal);
-    } finally {
-      this.#transfer = undefined;
-    }
+    const identity = { members, position, clusterVersion: clusterVersion() };
+    await sender.send(pending.file, identity, to, term);
   }
 
   /** Removes all snapshots and the written database, when no member needs them. */
   async clear(): Promise<void> {
-    const { snapshots } = this.#options;
-    if (this.#written !== undefined) await rm(this.#written.file, { force: true });
-    this.#written = undefined;
-    await snapshots.removeUpTo(Number.POSITIVE_INFINITY);
+    await this.#options.sender.clear();
+    await this.#options.snapshots.removeUpTo(Number.POSITIVE_INFINITY);
   }
-
-  async #databaseFor(pending: PendingSnapshot, position: Position): Promise<Written> {
-    const source = pending.position.index;
-    const last = this.#written;
-    const isSame = last?.position.index === position.index && last.position.term === position.term;
-    if (last !== undefined && isSame && last.source === source) return last;
-    const { snapshots, members, clusterVersion, signal } = this.#options;
-    // A file with this prefix that is left over is removed at the next start.
-    const file = join(snapshots.dir, `${RECEIVING}for-standby.db`);
-    this.#written = undefined;
-    try {
-      await rm(file, { force: true });
-      await requireRoom(snapshots.dir, (await stat(pending.file)).size);
-      await using snapshot = await SnapshotFile.open(pending.file, 'known');
-      const handle = await open(file, 'w+', 0o600);
-      try {
-        const identity = { members, position, clusterVersion: clusterVersion() };
-        const bytes = await writeStandbyDatabase(handle, snapshot, identity, signal);
-        this.#written = { source, position, file, bytes };
-        return this.#written;
-      } finally {
-        await handle.close();
-      }
-    } catch (error) {
-      signal.throwIfAborted();
-      await rm(file, { force: true });
-      if (error instanceof SyncerError) throw error;
-      throw new SyncerError('SNAPSHOT_WRITE', `${file}: ${errorText(error)}`, {}, { cause: error });
-    }
-  }
-}
-
-/**
- * Requires free room. The log is on the same disk: when that is full, nothing is received any more. Errors:
- * SNAPSHOT_WRITE.
- */
-async function requireRoom(dir: string, bytes: number): Promise<void> {
-  const lack = await lackOfRoom(dir, bytes);
-  if (lack !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${lack}`);
 }

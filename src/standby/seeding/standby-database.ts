@@ -4,7 +4,7 @@ import type { Member } from '../../model/changes.ts';
 import type { Position } from '../../model/position.ts';
 import { DatabaseWriter, type Element, elementOf } from '../../snapshot/bbolt/database-writer.ts';
 import type { Page } from '../../snapshot/bbolt/page.ts';
-import { BucketName } from '../../snapshot/schema.ts';
+import { BucketName, encodeRevision } from '../../snapshot/schema.ts';
 import type { SnapshotFile } from '../../snapshot/snapshot-file.ts';
 
 /** The facts about the standby that replace those of the source in a database. */
@@ -14,10 +14,9 @@ export interface StandbyIdentity {
   readonly clusterVersion: string;
   /** The position of the database in the standby's log. */
   readonly position: Position;
+  /** Raises the revision to this one, and marks all earlier ones as compacted. The next compaction removes their rows. */
+  readonly compactedAt?: number;
 }
-
-/** The keys of the bucket `meta` that are replaced; those that compactions and the storage have written stay. */
-const OF_THE_LOG: ReadonlySet<string> = new Set(['confState', 'consistent_index', 'term']);
 
 /**
  * Writes a database with all that a snapshot of the source holds, row by row as it is, for members of the standby: with their list of
@@ -68,17 +67,22 @@ function elementAt(leaf: Page, index: number): Element {
 
 async function metaElements(
   snapshot: SnapshotFile,
-  { members, position }: StandbyIdentity,
+  { members, position, compactedAt }: StandbyIdentity,
 ): Promise<readonly Element[]> {
   const voters = members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
-  const elements = [
-    textElement('confState', `{"voters":[${voters.join(',')}],"auto_leave":false}`),
-    elementOf(Buffer.from('consistent_index'), uint64(position.index)),
-    elementOf(Buffer.from('term'), uint64(position.term)),
-  ];
+  const replaced = new Map<string, Uint8Array>([
+    ['confState', Buffer.from(`{"voters":[${voters.join(',')}],"auto_leave":false}`)],
+    ['consistent_index', uint64(position.index)],
+    ['term', uint64(position.term)],
+  ]);
+  if (compactedAt !== undefined) {
+    replaced.set('scheduledCompactRev', encodeRevision(compactedAt));
+    replaced.set('finishedCompactRev', encodeRevision(compactedAt));
+  }
+  const elements = [...replaced].map(([key, value]) => elementOf(Buffer.from(key), value));
   for await (const leaf of snapshot.leaves(BucketName.Meta)) {
     for (let i = 0; i < leaf.count; i += 1) {
-      if (!OF_THE_LOG.has(leaf.key(i).toString())) elements.push(elementAt(leaf, i));
+      if (!replaced.has(leaf.key(i).toString())) elements.push(elementAt(leaf, i));
     }
   }
   return sorted(elements);
