@@ -14,6 +14,7 @@ import { outage } from './outage.ts';
 import { passwords } from './passwords.ts';
 import { patroni } from './patroni.ts';
 import { promote } from './promote.ts';
+import { robustness } from './robustness/robustness.ts';
 import { seat } from './seat.ts';
 import { snapshotDamage } from './snapshot-damage.ts';
 import { snapshotFile } from './snapshot-file.ts';
@@ -39,6 +40,7 @@ const DRILLS: readonly Drill[] = [
   passwords,
   patroni,
   kubernetes,
+  robustness,
 ];
 
 const OPTIONS = {
