@@ -2,8 +2,8 @@ import { parseId } from '../etcd/int64.ts';
 import { errorText, SyncerError } from '../ops/errors.ts';
 import { readIfThere, replaceFile } from '../ops/files.ts';
 import { decodePayload } from '../wire/internal-raft-request.ts';
-import type { LeaderRecord } from './core/leader.ts';
 import { RULES } from './core/rewrite.ts';
+import type { LeaderRecord } from './core/types.ts';
 
 const FORMAT = 1;
 /** InternalRaftRequest: 1012 authenticate. */

@@ -2,11 +2,12 @@ import { SyncerError, toSyncerError } from '../ops/errors.ts';
 import { pause } from '../ops/pause.ts';
 import { type Entry, EntryType, type Message } from '../wire/types.ts';
 import { HandOver, removalOf } from './core/hand-over.ts';
-import { Leader, type LeaderEvent, type LeaderReady, type LeaderRecord } from './core/leader.ts';
+import { Leader } from './core/leader.ts';
 import { flawOfChange } from './core/member-change.ts';
 import { judgeProposal, publishedBy } from './core/proposal.ts';
 import { Refusals } from './core/refusals.ts';
 import { leadershipOf } from './core/terms.ts';
+import type { LeaderEvent, LeaderReady, LeaderRecord } from './core/types.ts';
 import { RunReader, type RunReaderOptions } from './run-reader.ts';
 import { DatabaseSupply, type DatabaseSupplyOptions, READ_MS } from './seeding/database-supply.ts';
 

@@ -1,4 +1,5 @@
-import { Leader, type LeaderReady, type LeaderRecord } from '../../src/standby/core/leader.ts';
+import { Leader } from '../../src/standby/core/leader.ts';
+import type { LeaderReady, LeaderRecord } from '../../src/standby/core/types.ts';
 import { message } from '../../src/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../src/wire/types.ts';
 import type { Dice } from '../oracle/dice.ts';

@@ -1,12 +1,14 @@
 import { EMPTY_BYTES } from '../../model/bytes.ts';
 import type { Position } from '../../model/position.ts';
 import { message as raftMessage } from '../../wire/raft-message.ts';
-import { type Entry, EntryType, type Message, MessageType } from '../../wire/types.ts';
+import { EntryType, type Message, MessageType } from '../../wire/types.ts';
 import { Election } from './election.ts';
 import { Followers } from './followers.ts';
-import { Places, type PlacesRecord, type Run } from './places.ts';
+import { Places } from './places.ts';
 import type { Progress } from './progress.ts';
+import { PromotionState } from './promotion-state.ts';
 import { lastTermOf, leadershipOf } from './terms.ts';
+import type { Batch, LeaderEvent, LeaderReady, LeaderRecord, MemberView } from './types.ts';
 
 /** Heartbeat interval, etcd's default: a member that hears nothing for ten times as long looks for another leader. */
 const BEAT_MS = 100;
@@ -14,51 +16,6 @@ const BEAT_MS = 100;
 const MAX_SPANS = 1_000;
 /** The same while a connected member may be waiting for a snapshot: it needs every span after that snapshot. */
 const MAX_SPANS_WHILE_SEEDING = 20_000;
-
-/** The leader's state that has to be on disk before it takes effect. */
-export interface LeaderRecord {
-  /** The highest term that we have campaigned in, or led. */
-  readonly term: number;
-  /** undefined = not known: the members need a database. */
-  readonly places: PlacesRecord | undefined;
-  /** The last entry of the source that the standby gets: it has a history of its own from then on. */
-  readonly ended?: number;
-  /** Revisions to leave out after that entry: the source may have given them out before it was lost. */
-  readonly owed?: number;
-  /** True from the loss of the source until open watches were dealt with: see `settleReset`. */
-  readonly isResetDue?: boolean;
-  /** The index at which the log restarted with the standby's own snapshot. */
-  readonly resetIndex?: number;
-}
-
-export type LeaderEvent =
-  | { readonly kind: 'leading'; readonly term: number }
-  /** Another process leads, or a member was on its own for a day. */
-  | { readonly kind: 'stepped-down'; readonly term: number }
-  /** A majority of the members is connected, and follows somebody else. */
-  | { readonly kind: 'led-elsewhere' }
-  /** The standby was given away, and real members lead it: our members only vote. */
-  | { readonly kind: 'given-away' }
-  /** Members have committed entries that are not in our log: all begin anew with a database. */
-  | { readonly kind: 'unknown-history'; readonly member: bigint | undefined }
-  | { readonly kind: 'read-index'; readonly member: bigint; readonly context: Uint8Array }
-  | { readonly kind: 'proposal'; readonly member: bigint; readonly entries: readonly Entry[] };
-
-/** The shell's work after a step: write `record` and call `recorded`, send `messages`, then call `next`. */
-export interface LeaderReady {
-  readonly record: LeaderRecord | undefined;
-  readonly messages: readonly Message[];
-  readonly events: readonly LeaderEvent[];
-}
-
-/** Entries to read and send. */
-export interface Batch {
-  readonly session: number;
-  readonly first: number;
-  readonly run: Run;
-}
-
-export type MemberView = Readonly<Pick<Progress, 'id' | 'state' | 'match' | 'next' | 'committed'>>;
 
 export interface LeaderOptions {
   /** Our member of the standby that speaks. */
@@ -117,12 +74,7 @@ export class Leader {
   #reached = 0;
   #since = Number.POSITIVE_INFINITY;
   #own: Own[] = [];
-  #ended: number | undefined;
-  #owed: number;
-  #isResetDue: boolean;
-  #wantsReset = false;
-  #resetIndex: number | undefined;
-  #isEnding = false;
+  readonly #promotion: PromotionState;
   /** True once our other members are being removed: real ones may be elected from then on. */
   #isLeaving = false;
   #reads: Read[] = [];
@@ -141,10 +93,7 @@ export class Leader {
     this.#term = record?.term ?? 0;
     this.#places = record?.places && new Places(record.places);
     this.#claims = this.#places === undefined;
-    this.#ended = record?.ended;
-    this.#owed = record?.owed ?? 0;
-    this.#isResetDue = record?.isResetDue ?? this.#owed > 0;
-    this.#resetIndex = record?.resetIndex;
+    this.#promotion = new PromotionState(record);
     this.#assigned = record?.ended ?? 0;
     this.#election = new Election(members.length);
     this.#followers = new Followers({
@@ -210,27 +159,28 @@ export class Leader {
 
   /** True when nothing more of the source goes into the standby's log. */
   get hasEnded(): boolean {
-    return this.#ended !== undefined;
+    return this.#promotion.ended !== undefined;
   }
 
   /** The last entry of the source that the standby gets; undefined = the standby still follows. */
   get endedAt(): number | undefined {
-    return this.#ended;
+    return this.#promotion.ended;
   }
 
   /** Revisions that are to be left out before the standby is given away. */
   get owed(): number {
-    return this.#owed;
+    return this.#promotion.owed;
   }
 
   /** True when writes of the source may be lost, and `settleReset` has not taken effect yet. */
   get isResetDue(): boolean {
-    return this.#isResetDue;
+    return this.#promotion.isResetDue;
   }
 
   /** True when the log begins with the standby's own snapshot, which members that are behind need. */
   get beginsWithReset(): boolean {
-    return this.#resetIndex !== undefined && this.#resetIndex === this.#places?.base.index;
+    const { resetIndex } = this.#promotion;
+    return resetIndex !== undefined && resetIndex === this.#places?.base.index;
   }
 
   /** True when a majority of the members has our whole log. */
@@ -319,9 +269,7 @@ export class Leader {
    * @param owed revisions to leave out after the end, with `pay`
    */
   close(owed = 0): LeaderReady {
-    this.#isEnding = true;
-    this.#owed = owed;
-    this.#isResetDue = owed > 0;
+    this.#promotion.requestEnd(owed);
     this.#writeNext();
     return this.#ready();
   }
@@ -329,7 +277,7 @@ export class Leader {
   /** Adds entries that leave out the owed revisions. If we die before they are on disk, the next process does it. */
   pay(data: readonly Uint8Array[]): LeaderReady {
     const type = EntryType.Normal;
-    if (this.#isLeading && this.#owed > 0) {
+    if (this.#isLeading && this.#promotion.owed > 0) {
       this.#own.push(...data.map(each => ({ type, data: each, isPayment: true })));
     }
     this.#writeNext();
@@ -341,8 +289,8 @@ export class Leader {
    * guarantees that the snapshot is on disk, and that no entry after it changes data.
    */
   settleReset(hasSnapshot: boolean): LeaderReady {
-    if (hasSnapshot) this.#wantsReset = this.#isResetDue;
-    else this.#isResetDue = false;
+    if (hasSnapshot) this.#promotion.wantsReset = this.#promotion.isResetDue;
+    else this.#promotion.isResetDue = false;
     this.#writeNext();
     return this.#ready();
   }
@@ -502,7 +450,7 @@ export class Leader {
 
   /** True when we hold all that a former leader can have sent, and all source entries that our own log refers to. */
   get #mayCampaign(): boolean {
-    if (this.#ended !== undefined) return this.#election.knowsTerms;
+    if (this.hasEnded) return this.#election.knowsTerms;
     const least = Math.max(
       this.#floor ?? Number.POSITIVE_INFINITY,
       this.#places?.newestSource ?? 0,
@@ -512,7 +460,7 @@ export class Leader {
 
   #voted(vote: Message): void {
     const outcome = this.#election.voted(vote);
-    if (outcome === 'refused' && this.#ended !== undefined) this.#giveAway();
+    if (outcome === 'refused' && this.hasEnded) this.#giveAway();
     else if (outcome === 'refused') {
       if (!this.#claims) this.#events.push({ kind: 'unknown-history', member: undefined });
       this.#claims = true;
@@ -546,14 +494,8 @@ export class Leader {
 
   // --- the log
 
-  #write(term: number, places: Places | undefined, apply: () => void, ended = this.#ended): void {
-    const promotion = ended !== undefined && {
-      ended,
-      ...(this.#owed > 0 && { owed: this.#owed }),
-      ...(this.#isResetDue && { isResetDue: true }),
-      ...(this.#resetIndex !== undefined && { resetIndex: this.#resetIndex }),
-    };
-    this.#record = { term, places: places?.record, ...promotion };
+  #write(term: number, places: Places | undefined, apply: () => void, ended?: number): void {
+    this.#record = { term, places: places?.record, ...this.#promotion.record(ended) };
     this.#pending = apply;
   }
 
@@ -561,15 +503,15 @@ export class Leader {
   #writeNext(): void {
     const places = this.#places;
     if (places === undefined || this.#pending !== undefined) return;
-    if (!this.#isEnding || this.#ended !== undefined) {
+    if (!this.#promotion.wantsEnd || this.hasEnded) {
       if (!this.#isLeading) return;
-      if (this.#wantsReset) this.#reset();
+      if (this.#promotion.wantsReset) this.#reset();
       else this.#addOwn(places);
       return;
     }
     const ended = this.#assigned;
     const apply = (): void => {
-      this.#ended = ended;
+      this.#promotion.ended = ended;
     };
     this.#write(Math.max(this.#term, places.lastTerm), places, apply, ended);
   }
@@ -579,7 +521,7 @@ export class Leader {
    * first.
    */
   #assign(): void {
-    if (this.#pending !== undefined || this.#ended !== undefined) return;
+    if (this.#pending !== undefined || this.hasEnded) return;
     this.#assigned = Math.max(this.#assigned, this.#source);
     this.#reached = Math.max(this.#reached, this.end);
   }
@@ -598,9 +540,7 @@ export class Leader {
     const term = this.#nextTerm();
     if (term === undefined) return;
     const base = { index: this.end + 1, term };
-    this.#wantsReset = false;
-    this.#isResetDue = false;
-    this.#resetIndex = base.index;
+    this.#promotion.markReset(base.index);
     this.#replaceLog(Places.behind(base, this.#assigned), base.index, this.#assigned, () =>
       this.#followers.greetAll(),
     );
@@ -613,7 +553,7 @@ export class Leader {
     if (term === undefined) return;
     const other = this.#own.findIndex(({ type }) => type !== next.type);
     const own = this.#own.splice(0, other < 0 ? this.#own.length : other);
-    if (own.some(({ isPayment }) => isPayment)) this.#owed = 0;
+    if (own.some(({ isPayment }) => isPayment)) this.#promotion.owed = 0;
     const data = own.map(each => each.data);
     const span = places.next(term, data, this.#assigned, next.type);
     const longer = places.with(span);
@@ -642,7 +582,7 @@ export class Leader {
 
   /** Gives up our log: all members begin anew, unless the following has ended. */
   #giveUpLog(member: bigint): void {
-    if (this.#ended !== undefined) {
+    if (this.hasEnded) {
       this.#giveAway();
       return;
     }

@@ -4,7 +4,8 @@ import type { Member } from '../../model/changes.ts';
 import type { Position } from '../../model/position.ts';
 import { SyncerError, toSyncerError } from '../../ops/errors.ts';
 import type { Logger } from '../../ops/logger.ts';
-import type { Leader, LeaderReady } from '../core/leader.ts';
+import type { Leader } from '../core/leader.ts';
+import type { LeaderReady } from '../core/types.ts';
 import type { WatchReset } from '../watch-reset.ts';
 import type { Seeder } from './seeder.ts';
 
