@@ -3,7 +3,7 @@ import { pause } from '../ops/pause.ts';
 import { type Entry, EntryType, type Message } from '../wire/types.ts';
 import { HandOver, removalOf } from './core/hand-over.ts';
 import { Leader } from './core/leader.ts';
-import { flawOfChange } from './core/member-change.ts';
+import { flawOfChange, refusalOfChange } from './core/member-change.ts';
 import { judgeProposal, publishedBy } from './core/proposal.ts';
 import { Refusals } from './core/refusals.ts';
 import { leadershipOf } from './core/terms.ts';
@@ -348,7 +348,8 @@ export class StandbyNode {
       if (isEarly && publishedBy(data) !== undefined) this.#names.set(from, data);
       else if (kind === 'own') own.push(data);
       else if (kind === 'write') this.#write({ ...entry, data });
-      else if (kind === 'alarm') this.#lacksSpace(from);
+      else if (kind === 'no-space') this.#lacksSpace(from);
+      else if (kind === 'alarm') this.#refusals.add(data);
       else this.#options.logger.debug({ member: from.toString(16) }, 'refused a proposal');
     }
     if (own.length > 0) this.#take(this.leader.add(own));
@@ -378,6 +379,8 @@ export class StandbyNode {
     const reason = flaw ?? busy;
     if (reason !== undefined) {
       report(new SyncerError('STANDBY_CHANGE_REFUSED', `not changed: ${reason}`));
+      const refusal = this.leader.hasEnded ? undefined : refusalOfChange(data, id);
+      if (refusal !== undefined) this.#take(this.leader.add([refusal], EntryType.ConfChange));
       return;
     }
     logger.info('a change of the members of the standby was asked for');

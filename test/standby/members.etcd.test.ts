@@ -26,7 +26,7 @@ test('a machine is replaced: its member is removed, and a new one is added', asy
     return last_errors.some(({ code }) => code === 'STANDBY_CHANGE_REFUSED');
   }, 'a refusal of ours');
   const ours = await idOf('etcd-syncer-of-\\w+-0');
-  await expect(pair.ctl(['member', 'remove', ours])).rejects.toThrow();
+  await expect(pair.ctl(['member', 'remove', ours])).rejects.toThrow('can only promote');
 
   await gone?.stop('SIGKILL');
   const id = await idOf('s2');

@@ -2,6 +2,7 @@ import {
   ConfChangeType,
   decodeConfChange,
   decodeConfChangeContext,
+  encodeConfChange,
 } from '../../wire/conf-change.ts';
 import { WireError } from '../../wire/cursor.ts';
 import type { ConfChange } from '../../wire/types.ts';
@@ -27,6 +28,24 @@ export function flawOfChange(data: Uint8Array, members: StandbyMembers): string 
     if (error instanceof WireError) return `it is not understood: ${error.message}`;
     throw error;
   }
+}
+
+/**
+ * Returns a change that answers the client of a refused one at once, as `Refusals` does for writes; undefined = no client can
+ * be waiting. It promotes a voter, which always fails with "can only promote a learner member". Tools would take
+ * "member not found" or "already exists" for success.
+ */
+export function refusalOfChange(data: Uint8Array, voter: bigint): Uint8Array | undefined {
+  let id: bigint;
+  try {
+    ({ id } = decodeConfChange(data));
+  } catch (error) {
+    if (error instanceof WireError) return undefined;
+    throw error;
+  }
+  if (id === 0n) return undefined;
+  const context = new TextEncoder().encode(`{"id":${voter},"isPromote":true}`);
+  return encodeConfChange({ id, type: ConfChangeType.AddNode, nodeId: voter, context });
 }
 
 function flawOf(change: ConfChange, { real, own }: StandbyMembers): string | undefined {

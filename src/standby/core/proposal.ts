@@ -16,7 +16,6 @@ const QUESTIONS: ReadonlySet<string> = new Set([
 ]);
 /** AlarmRequest.AlarmAction and AlarmType. */
 const GET_ALARMS = 0;
-const ACTIVATE = 1;
 const DEACTIVATE = 2;
 const NO_SPACE = 1;
 /** The v2 path under which members up to 3.5 publish their names. */
@@ -25,12 +24,13 @@ const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 /**
  * The verdict on an entry that a real member proposes.
  *
- *   own      it goes into the standby's log, among the source's
- *   write    a client wants to change something: that is up to the source
- *   alarm    the member is out of space, by its own quota
- *   refused  nothing that a member of ours should propose
+ *   own       it goes into the standby's log, among the source's
+ *   write     a client wants to change something: that is up to the source
+ *   no-space  the member is out of space, by its own quota
+ *   alarm     any other new alarm. It would stop the standby or, if forwarded, the source, so it is answered with an error
+ *   refused   no member should propose this
  */
-export type ProposalKind = 'own' | 'write' | 'alarm' | 'refused';
+export type ProposalKind = 'own' | 'write' | 'no-space' | 'alarm' | 'refused';
 
 /** @param from the member that proposes */
 export function judgeProposal({ type, data }: Entry, from: bigint): ProposalKind {
@@ -71,7 +71,7 @@ function judgeRequest(request: Request, from: bigint): ProposalKind {
     case 'alarm':
       if (request.action === GET_ALARMS) return 'own';
       if (request.action === DEACTIVATE) return 'write';
-      return request.action === ACTIVATE && request.alarm === NO_SPACE ? 'alarm' : 'refused';
+      return request.alarm === NO_SPACE && request.memberId === from ? 'no-space' : 'alarm';
     case 'cluster-version-set':
     case 'downgrade-info-set':
     case 'downgrade-version-test':

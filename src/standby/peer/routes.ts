@@ -7,6 +7,9 @@ import { formatId } from '../../transport/peer-http.ts';
 import type { StreamKind } from '../../transport/types.ts';
 
 const STREAM_PATH = /^\/raft\/stream\/(msgapp|message)\/([0-9a-f]{1,16})$/;
+const PROMOTE_PATH = /^\/members\/promote\/(\d{1,20})$/;
+/** Keepalives and TTL queries. These paths are requested at the source, so they must match exactly. */
+const LEASE_PATHS: ReadonlySet<string> = new Set(['/leases', '/leases/internal']);
 const ID = /^[0-9a-f]{1,16}$/;
 /** Longer than any message that a member posts while it has no stream. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
@@ -46,12 +49,21 @@ export class OwnRoutes {
     response.on('error', error => logger.debug({ reason: errorText(error) }, 'answer broken off'));
     const path = (request.url ?? '/').split('?', 1)[0] ?? '/';
     const [, kind, from] = STREAM_PATH.exec(path) ?? [];
+    const [, promoted] = PROMOTE_PATH.exec(path) ?? [];
     if (kind !== undefined && from !== undefined) {
       this.#stream(request, response, kind as StreamKind, BigInt(`0x${from}`));
     } else if (path === '/raft') this.#message(request, response);
-    else if (path.startsWith('/leases')) void this.#leases(path, request, response);
+    else if (LEASE_PATHS.has(path)) void this.#leases(path, request, response);
+    else if (promoted !== undefined) this.#promote(BigInt(promoted), response);
     else if (request.method !== 'GET') refuse(response, 405, 'Method Not Allowed');
     else this.#get(path, response);
+  }
+
+  /** The standby has no learners. A member retries without a pause on any other response (etcd, promoteMemberHTTP). */
+  #promote(id: bigint, response: ServerResponse): void {
+    const { own, isMember } = this.#options;
+    if (!(own.has(id) || isMember(id))) refuse(response, 404, 'membership: ID not found');
+    else refuse(response, 412, 'membership: can only promote a learner member');
   }
 
   #get(path: string, response: ServerResponse): void {
