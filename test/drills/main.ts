@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { binariesFor } from '../kit/binaries.ts';
 import { check } from './check.ts';
+import { controlPlane } from './control-plane/drill.ts';
 import { etcdctl } from './etcdctl.ts';
 import { type Drill, type DrillOptions, Findings } from './findings.ts';
 import { kills } from './kills.ts';
@@ -41,6 +42,7 @@ const DRILLS: readonly Drill[] = [
   patroni,
   kubernetes,
   robustness,
+  controlPlane,
 ];
 
 const OPTIONS = {

@@ -1,0 +1,44 @@
+import type { Findings } from '../findings.ts';
+import { converge, differences, pluck } from './compare.ts';
+import type { ControlPlane } from './control-plane.ts';
+import type { ClientReport } from './informer-client.ts';
+import { listConfigMaps, NAMESPACE, scale, unreconciled } from './workload.ts';
+
+/** Where a scenario records its results. */
+export type Results = Pick<Findings, 'figure' | 'check' | 'none'>;
+
+export function prefixed(results: Results, prefix: string): Results {
+  return {
+    figure: (what, value) => results.figure(`${prefix}: ${what}`, value),
+    check: (what, holds, shown) => results.check(`${prefix}: ${what}`, holds, shown),
+    none: (what, found) => results.none(`${prefix}: ${what}`, found),
+  };
+}
+
+/** Compares the informer, a fresh list at the standby's API server, and the standby's keys. The writer must be paused. */
+export async function checkViewsAgree(plane: ControlPlane, results: Results): Promise<void> {
+  const { client, standbyApi, etcd } = plane;
+  const stale = await converge(async () =>
+    differences((await client.report()).informer.objects, await listConfigMaps(standbyApi)),
+  );
+  results.none('differences of the informer from a fresh list', stale);
+  const listed = pluck(await listConfigMaps(standbyApi), 'resourceVersion');
+  const stored = await etcd.standbyRevisions(`/registry/configmaps/${NAMESPACE}/`);
+  results.none('differences of that list from etcd', differences(listed, stored));
+  results.figure('ConfigMaps compared', Object.keys(stored).length);
+}
+
+export async function checkControllersWork(
+  { standbyApi }: ControlPlane,
+  results: Results,
+  replicas: number,
+): Promise<void> {
+  await scale(standbyApi, replicas);
+  const problems = await converge(() => unreconciled(standbyApi, replicas));
+  results.none(`work left undone after scaling to ${replicas} Pods`, problems);
+}
+
+/** The informer's requests between two reports. */
+export function requestsBetween(before: ClientReport, after: ClientReport): readonly string[] {
+  return after.informer.requests.slice(before.informer.requests.length);
+}

@@ -1,0 +1,155 @@
+import type { PromotionStatus } from '../../../src/promote/types.ts';
+import type { EtcdBinaries } from '../../kit/binaries-types.ts';
+import { cleanEnvironment, EtcdCluster } from '../../kit/cluster.ts';
+import { FaultLink } from '../../kit/fault-link.ts';
+import { Program } from '../../kit/program.ts';
+import { ReplicaPair } from '../../kit/replica-pair.ts';
+import { runCommand } from '../../kit/run-command.ts';
+import { Daemon } from './daemon.ts';
+import { clientFlags, type EtcdPki, tlsFlags } from './pki.ts';
+import type { Resources } from './resources.ts';
+
+const CATCH_UP_MS = 180_000;
+
+export interface Site {
+  readonly programs: EtcdBinaries;
+  readonly pki: EtcdPki;
+}
+
+type Links = readonly [toClientPort: FaultLink, toPeerPort: FaultLink, toSyncer: FaultLink];
+
+export interface Promotion {
+  readonly exitCode: number | null;
+  readonly status: PromotionStatus;
+}
+
+/** One etcd member at each site, and etcd-syncer at the standby's site, in replica mode with --forward-writes. */
+export class EtcdSites {
+  readonly #pair: ReplicaPair;
+  readonly #standby: Site;
+  /** All connections between the source and etcd-syncer, in both directions. */
+  readonly #links: Links;
+
+  private constructor(pair: ReplicaPair, standby: Site, links: Links) {
+    this.#pair = pair;
+    this.#standby = standby;
+    this.#links = links;
+  }
+
+  /** Starts the members. etcd-syncer starts with `replicate`. */
+  static async start(
+    resources: Resources,
+    source: Site,
+    standby: Site,
+    sourceElectionTimeoutMs: number,
+  ): Promise<EtcdSites> {
+    const toClientPort = resources.use(await FaultLink.start());
+    const toPeerPort = resources.use(await FaultLink.start());
+    const toSyncer = resources.use(await FaultLink.start());
+    const cluster = resources.use(
+      await EtcdCluster.start({
+        programs: source.programs,
+        flags: [`--election-timeout=${sourceElectionTimeoutMs}`],
+        tls: memberTls(source.pki),
+        ctlFlags: clientFlags('', source.pki.healthcheckClient),
+        advertisePeer: async url => {
+          toPeerPort.target = url;
+          return httpsUrl(toPeerPort);
+        },
+      }),
+    );
+    const pair = resources.use(
+      await ReplicaPair.start({
+        programs: standby.programs,
+        source: cluster,
+        tls: memberTls(standby.pki),
+        syncerOptions: { scheme: 'https' },
+        syncerArgs: [
+          '--forward-writes',
+          `--source-election-timeout=${sourceElectionTimeoutMs}ms`,
+          `--initial-advertise-peer-urls=${httpsUrl(toSyncer)}`,
+          ...clientFlags('source-', source.pki.syncer),
+          ...tlsFlags('peer-', source.pki.syncer),
+          ...tlsFlags('standby-peer-', standby.pki.syncer),
+        ],
+      }),
+    );
+    toSyncer.target = pair.syncer.peerUrl;
+    toClientPort.target = cluster.endpoints.join();
+    return new EtcdSites(pair, standby, [toClientPort, toPeerPort, toSyncer]);
+  }
+
+  get sourceUrl(): string {
+    return this.#pair.source.endpoints.join();
+  }
+
+  get standbyUrl(): string {
+    return this.#pair.members.map(({ clientUrl }) => clientUrl).join();
+  }
+
+  async replicate(): Promise<void> {
+    const [toClientPort] = this.#links;
+    this.#pair.syncer.start([`--source-endpoints=${httpsUrl(toClientPort)}`]);
+    await this.#pair.syncer.caughtUp(CATCH_UP_MS);
+  }
+
+  /** Nothing passes between the source and etcd-syncer any more, and neither side is notified. */
+  partition(): void {
+    for (const link of this.#links) link.set({ holds: 'both' });
+  }
+
+  async killSource(): Promise<void> {
+    await Promise.all(this.#pair.source.members.map(member => member.stop('SIGKILL')));
+  }
+
+  async promote(args: readonly string[] = []): Promise<Promotion> {
+    const program = new Program(['promote', '--json', ...this.#pair.operatorArgs, ...args]);
+    const exitCode = await program.exited();
+    if (program.stdout === '') throw new Error(`promote printed no report: ${program.stderr}`);
+    return { exitCode, status: JSON.parse(program.stdout) as PromotionStatus };
+  }
+
+  async standbyHasLeader(): Promise<boolean> {
+    const fields = await this.#standbyCtl(['endpoint', 'status', '-w', 'fields']);
+    return /"Leader" : [1-9]/.test(fields);
+  }
+
+  /** The mod revision of each key at the standby, by the rest of the key after `prefix`. */
+  async standbyRevisions(prefix: string): Promise<Record<string, string>> {
+    const json = await this.#standbyCtl(['get', '--prefix', prefix, '-w', 'json']);
+    const { kvs = [] } = JSON.parse(json) as { kvs?: { key: string; mod_revision: number }[] };
+    return Object.fromEntries(
+      kvs.map(({ key, mod_revision }) => [
+        Buffer.from(key, 'base64').toString().slice(prefix.length),
+        String(mod_revision),
+      ]),
+    );
+  }
+
+  /** An `etcdctl watch` of an unused key. Like the watches of an API server, it requires a leader. */
+  watchAtStandby(): Daemon {
+    return new Daemon(this.#standby.programs.etcdctl, [...this.#ctlFlags, 'watch', 'unused']);
+  }
+
+  #standbyCtl(args: readonly string[]): Promise<string> {
+    const { etcdctl } = this.#standby.programs;
+    return runCommand(etcdctl, [...this.#ctlFlags, ...args], { env: cleanEnvironment() });
+  }
+
+  get #ctlFlags(): string[] {
+    const tls = clientFlags('', this.#standby.pki.healthcheckClient);
+    return [`--endpoints=${this.standbyUrl}`, '--command-timeout=30s', ...tls];
+  }
+}
+
+function memberTls({ server, peer }: EtcdPki) {
+  return {
+    client: ['--client-cert-auth', ...tlsFlags('', server)],
+    peer: ['--peer-client-cert-auth', ...tlsFlags('peer-', peer)],
+  };
+}
+
+/** A link passes TCP through, so it serves TLS if its target does. */
+export function httpsUrl(link: FaultLink): string {
+  return link.url.replace('http:', 'https:');
+}
