@@ -14,6 +14,7 @@ import { growth } from './scenarios/growth.ts';
 import { micro } from './scenarios/micro.ts';
 import { mixed } from './scenarios/mixed.ts';
 import { replicaMode } from './scenarios/replica-mode.ts';
+import { replicaSeeding } from './scenarios/replica-seeding.ts';
 import { slowLink } from './scenarios/slow-link.ts';
 import { sourceLoad } from './scenarios/source-load.ts';
 import { steady } from './scenarios/steady.ts';
@@ -29,6 +30,7 @@ const SCENARIOS: readonly Scenario[] = [
   bootstrap,
   steady,
   replicaMode,
+  replicaSeeding,
   endurance,
   sourceLoad,
   wan,

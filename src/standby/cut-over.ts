@@ -1,7 +1,7 @@
 import { errorText, SyncerError, toSyncerError } from '../ops/errors.ts';
 import type { Logger } from '../ops/logger.ts';
 import { orAborted } from '../ops/or-aborted.ts';
-import { pause } from '../ops/pause.ts';
+import { pause, withTimeout } from '../ops/pause.ts';
 import { formatCount } from '../ops/units.ts';
 import type { Phase } from '../pipeline/phase.ts';
 import type { PromotionRequest, PromotionStatus, Remark, Step } from '../promote/types.ts';
@@ -265,7 +265,7 @@ export class StandbyCutOver {
   async #checkAlarm(signal: AbortSignal): Promise<void> {
     const { standby, logger } = this.#options;
     try {
-      const deadline = AbortSignal.any([signal, AbortSignal.timeout(ALARM_MS)]);
+      const deadline = withTimeout(signal, ALARM_MS);
       if (!(await orAborted(standby.hasCorruptAlarm(), deadline))) return;
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'could not read the alarms of the standby');
