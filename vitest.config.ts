@@ -16,14 +16,18 @@ const WITH_SERVERS = ['test/**/*.etcd.test.ts'];
 
 /** The files with servers that `npm test` runs: each part once along its main path, in what two cores do in minutes. */
 const QUICK = [
-  '{deploy,destination,etcd,faults,kit,ops,oracle,pipeline,promote,seat,snapshot,wal}/*',
-  'ha/{leadership,takeover}',
+  '{base,cli,deploy,faults,kit,oracle,server}/*',
+  'etcd/{client,wal}/*',
+  'mirror/{pipeline,promote,writer}/*',
+  'mirror/check/{bindings,promotion-check}',
+  'mirror/ha/{leadership,takeover}',
+  'replica/{follow,tls}',
   'replication/{auth-held,both-ways,grpc-proxy,matrix,place,put-back,snapshot,v2-keys}',
-  'standby/{follow,tls}',
+  'sources/raft/*',
+  'sources/watch/{first-copy,follow}',
+  'sources/zookeeper/follow',
+  'storage/snapshot/*',
   'transport/source-safety-*',
-  'verify/{bindings,promotion-check}',
-  'watch/{first-copy,follow}',
-  'zookeeper/follow',
 ].map(files => `test/${files}.etcd.test.ts`);
 
 /** `quick` for `npm test`, `rest` for `npm run test:rest`; without it both run. */

@@ -1,4 +1,4 @@
-import type { ByteString } from '../src/model/bytes.ts';
+import type { ByteString } from '../src/base/model/bytes.ts';
 import { benchKey, benchValue } from './raw-client.ts';
 
 /** Prime to every number of keys that the bench has, so that its multiples are spread over all of them. */

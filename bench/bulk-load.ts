@@ -1,7 +1,7 @@
-import { txnLimits } from '../src/destination/planner/limits.ts';
-import type { ByteString } from '../src/model/bytes.ts';
-import { Writer } from '../src/wire/cursor.ts';
-import { writeDeleteOp, writeNestedTxnHead, writePutOp } from '../src/wire/txn-encode.ts';
+import type { ByteString } from '../src/base/model/bytes.ts';
+import { txnLimits } from '../src/config/txn-limits.ts';
+import { Writer } from '../src/etcd/wire/cursor.ts';
+import { writeDeleteOp, writeNestedTxnHead, writePutOp } from '../src/etcd/wire/txn-encode.ts';
 import type { EtcdCluster } from '../test/kit/cluster.ts';
 import { type Backlog, putsOnly } from './backlog.ts';
 import { forEachNumber, RawClient } from './raw-client.ts';

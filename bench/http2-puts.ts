@@ -1,5 +1,5 @@
-import type { ByteString } from '../src/model/bytes.ts';
-import { Writer } from '../src/wire/cursor.ts';
+import type { ByteString } from '../src/base/model/bytes.ts';
+import { Writer } from '../src/etcd/wire/cursor.ts';
 import { Http2Calls } from '../test/kit/http2-calls.ts';
 
 /** Puts at high rates. */

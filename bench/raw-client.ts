@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { Client, credentials } from '@grpc/grpc-js';
-import type { ByteString } from '../src/model/bytes.ts';
-import { Writer } from '../src/wire/cursor.ts';
-import { etcdserverpb as pb } from '../src/wire/generated/rpc.js';
+import type { ByteString } from '../src/base/model/bytes.ts';
+import { Writer } from '../src/etcd/wire/cursor.ts';
+import { etcdserverpb as pb } from '../src/etcd/wire/generated/rpc.js';
 
 const VALUE_BYTES = 128;
 const FILLING = 'v'.repeat(256);

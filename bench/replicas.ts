@@ -11,7 +11,7 @@ import type { FaultLink } from '../test/kit/fault-link.ts';
 import { freePort } from '../test/kit/ports.ts';
 import { ReplicaPair } from '../test/kit/replica-pair.ts';
 import { Syncer, type SyncerOptions } from '../test/kit/syncer.ts';
-import type { Ensemble } from '../test/zookeeper/kit/ensemble.ts';
+import type { Ensemble } from '../test/sources/zookeeper/kit/ensemble.ts';
 import { ROOMY } from './clusters.ts';
 import type { Build } from './types.ts';
 

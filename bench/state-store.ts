@@ -1,4 +1,4 @@
-// Compares lmdb with other embedded stores on what the state does (src/state). `npm run bench:state [-- KEYS
+// Compares lmdb with other embedded stores on what the state does (src/storage/state). `npm run bench:state [-- KEYS
 // [MODULES]]`. Candidates that are no dependency are installed into a temporary folder, which is removed at the end,
 // or taken from the folder MODULES where they are installed.
 import { execFileSync } from 'node:child_process';

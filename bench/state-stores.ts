@@ -27,7 +27,7 @@ export async function openStore(name: string, dir: string, modules: string): Pro
   throw new Error(`no store ${name}`);
 }
 
-/** As src/state/store.ts opens it. */
+/** As src/storage/state/store.ts opens it. */
 function openLmdb(dir: string): BenchStore {
   const env = open<Buffer, Buffer>({
     path: dir,

@@ -3,16 +3,16 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
-import { decodePayload } from '../src/wire/internal-raft-request.ts';
-import { EntryType, MessageType } from '../src/wire/types.ts';
+import { decodePayload } from '../src/etcd/wire/internal-raft-request.ts';
+import { EntryType, MessageType } from '../src/etcd/wire/types.ts';
+import { CaptureLoad } from '../test/etcd/wire/capture-load.ts';
+import { CaptureSeat } from '../test/etcd/wire/capture-seat.ts';
+import { type HttpMessage, httpMessages } from '../test/etcd/wire/http-record.ts';
 import { availableReleases } from '../test/kit/binaries.ts';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { EtcdCluster, type EtcdMember } from '../test/kit/cluster.ts';
 import { until } from '../test/kit/until.ts';
 import { addSeat } from '../test/transport/follower.ts';
-import { CaptureLoad } from '../test/wire/capture-load.ts';
-import { CaptureSeat } from '../test/wire/capture-seat.ts';
-import { type HttpMessage, httpMessages } from '../test/wire/http-record.ts';
 
 const folder = join(import.meta.dirname, '..', 'testdata', 'wire');
 /** A lessor writes the remaining time of a lease down every five minutes, which no flag changes. */

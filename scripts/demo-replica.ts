@@ -1,6 +1,6 @@
 // A standby with the revisions of its source: everybody is killed in turn, clients move first, and the standby is handed over to them.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LOOK_BACK_MS } from '../src/standby/cut-over.ts';
+import { LOOK_BACK_MS } from '../src/replica/promote/promotion.ts';
 import { binariesFor } from '../test/kit/binaries.ts';
 import { Load } from '../test/kit/load.ts';
 import { Program } from '../test/kit/program.ts';

@@ -2,11 +2,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { ErrorDescription, ErrorSubject } from '../src/base/errors/codes/description.ts';
+import { ERROR_CODES } from '../src/base/errors/error-codes.ts';
+import { METRICS } from '../src/base/metric-names.ts';
 import type { Option } from '../src/config/option.ts';
 import { environmentName, optionsByHeading } from '../src/config/options.ts';
-import type { ErrorDescription, ErrorSubject } from '../src/ops/error-codes/description.ts';
-import { ERROR_CODES } from '../src/ops/error-codes.ts';
-import { METRICS } from '../src/ops/metric-names.ts';
 
 const docs = join(dirname(dirname(fileURLToPath(import.meta.url))), 'docs');
 
@@ -35,7 +35,7 @@ function errors(): string {
       .map(([code, description]) => errorEntry(code, description));
     return `## ${heading}\n\n${entries.join('\n')}`;
   });
-  return `# Error codes\n\nGenerated from \`src/ops/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same.\n\n${groups.join('\n')}`;
+  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same.\n\n${groups.join('\n')}`;
 }
 
 function errorEntry(
@@ -73,7 +73,7 @@ function metrics(): string {
   const rows = Object.entries(METRICS).map(([name, metric]) => {
     return `| \`${name}\` | ${metric.kind} | ${metric.labels.join(', ')} | ${metric.help} |`;
   });
-  return `# Metrics\n\nGenerated from \`src/ops/metric-names.ts\`. Beside these, the process metrics of prom-client are exported.\n\n| Name | Kind | Labels | Meaning |\n|---|---|---|---|\n${rows.join('\n')}\n`;
+  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. Beside these, the process metrics of prom-client are exported.\n\n| Name | Kind | Labels | Meaning |\n|---|---|---|---|\n${rows.join('\n')}\n`;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -1,4 +1,4 @@
-// Makes the static codecs of proto/*.proto: src/wire/generated/rpc.js and rpc.d.ts. Their result is
+// Makes the static codecs of proto/*.proto: src/etcd/wire/generated/rpc.js and rpc.d.ts. Their result is
 // committed, so that nothing is generated at run time.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -7,8 +7,8 @@ import { fileURLToPath } from 'node:url';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const bin = name => join(root, 'node_modules', '.bin', name);
-const js = join(root, 'src', 'wire', 'generated', 'rpc.js');
-const dts = join(root, 'src', 'wire', 'generated', 'rpc.d.ts');
+const js = join(root, 'src/etcd/wire/generated/rpc.js');
+const dts = join(root, 'src/etcd/wire/generated/rpc.d.ts');
 
 execFileSync(bin('pbjs'), [
   '-t',

@@ -47,9 +47,9 @@ try {
 process.exitCode = unnoticed > 0 ? 1 : 0;
 
 function allTables() {
-  return readdirSync(join(ROOT, 'test'))
-    .map(area => join(ROOT, 'test', area, 'mutations.json'))
-    .filter(path => existsSync(path));
+  return readdirSync(join(ROOT, 'test'), { recursive: true })
+    .filter(name => name.endsWith('mutations.json'))
+    .map(name => join(ROOT, 'test', name));
 }
 
 function runTable(table) {

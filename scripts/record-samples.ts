@@ -9,6 +9,7 @@ import { FaultLink } from '../test/kit/fault-link.ts';
 import { runCommand } from '../test/kit/run-command.ts';
 import type { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
+import { Shell } from '../test/sources/zookeeper/kit/java-client.ts';
 import {
   BULK,
   DATA,
@@ -18,7 +19,6 @@ import {
   SAMPLES,
   Sample,
 } from '../test/upgrade/sample.ts';
-import { Shell } from '../test/zookeeper/kit/java-client.ts';
 import { programOf } from './surface.ts';
 
 interface Recipe extends Partial<Pick<Manifest, 'flags'>>, Pick<Manifest, 'configuration'> {

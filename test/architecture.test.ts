@@ -43,7 +43,7 @@ const ROOMS = [
   'syncer',
   'cli',
 ];
-/** Rooms of one kind of source: all others know the port in src/source. */
+/** Rooms of one kind of source: all others know the port in src/mirror/source. */
 const KINDS = {
   raft: ['raft', 'apply', 'transport', 'wal', 'seat', 'standby'],
   watch: ['watch'],

@@ -3,8 +3,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { generatedPages } from '../scripts/generate-docs.ts';
-import { ERROR_CODES } from '../src/ops/error-codes.ts';
-import { VERSION } from '../src/ops/version.ts';
+import { ERROR_CODES } from '../src/base/errors/error-codes.ts';
+import { VERSION } from '../src/base/version.ts';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const PAGES = [

@@ -8,7 +8,7 @@ import {
   readDeploySurface,
   readDocumentedSurface,
 } from '../scripts/surface.ts';
-import type { Status } from '../src/status/status.ts';
+import type { Status } from '../src/server/status/status.ts';
 // Written by scripts/list-surface.ts.
 import released from '../testdata/surface.json' with { type: 'json' };
 import { MAIN } from './kit/main-file.ts';

@@ -1,10 +1,10 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ServiceError, status } from '@grpc/grpc-js';
-import type { ByteString } from '../../src/model/bytes.ts';
-import { prefixEnd } from '../../src/model/bytes.ts';
-import { Writer } from '../../src/wire/cursor.ts';
-import { writePutOp } from '../../src/wire/txn-encode.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import { prefixEnd } from '../../src/base/model/bytes.ts';
+import { Writer } from '../../src/etcd/wire/cursor.ts';
+import { writePutOp } from '../../src/etcd/wire/txn-encode.ts';
 import { LeaseOwner } from '../../test/drills/lease-owner.ts';
 import { loadInBulk } from '../bulk-load.ts';
 import { pidsOf, startDestination, startSource } from '../clusters.ts';

@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { Writer } from '../../src/wire/cursor.ts';
+import { Writer } from '../../src/etcd/wire/cursor.ts';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { differences, readContents } from '../../test/kit/compare.ts';
 import type { FaultLink } from '../../test/kit/fault-link.ts';

@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import { Writer } from '../../src/wire/cursor.ts';
+import { Writer } from '../../src/etcd/wire/cursor.ts';
 import { MemorySampler } from '../../test/drills/memory.ts';
 import { STRIDE } from '../backlog.ts';
 import { loadInBulk } from '../bulk-load.ts';

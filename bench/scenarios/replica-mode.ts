@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import type { ByteString } from '../../src/model/bytes.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { type Backlog, putsOnly } from '../backlog.ts';
 import { startDestination, startSource } from '../clusters.ts';

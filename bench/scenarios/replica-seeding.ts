@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ByteString } from '../../src/model/bytes.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
 import { EtcdCluster } from '../../test/kit/cluster.ts';
 import { FaultLink } from '../../test/kit/fault-link.ts';
 import { ReplicaPair } from '../../test/kit/replica-pair.ts';

@@ -9,10 +9,10 @@ import {
   fillRegistry,
   nodesOf,
   providersOf,
-} from '../../test/zookeeper/kit/big-registry.ts';
-import { Ensemble } from '../../test/zookeeper/kit/ensemble.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../test/zookeeper/kit/jars.ts';
-import { Shell } from '../../test/zookeeper/kit/java-client.ts';
+} from '../../test/sources/zookeeper/kit/big-registry.ts';
+import { Ensemble } from '../../test/sources/zookeeper/kit/ensemble.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../test/sources/zookeeper/kit/jars.ts';
+import { Shell } from '../../test/sources/zookeeper/kit/java-client.ts';
 import { startDestination } from '../clusters.ts';
 import { Meter } from '../measure.ts';
 import { type Replica, startObserver, startZk2etcd } from '../replicas.ts';

@@ -1,6 +1,6 @@
-import { AlarmType, isRaised } from '../model/alarms.ts';
-import type { Alarm, AlarmState, Change, StateReader } from '../model/changes.ts';
-import type { Request } from '../wire/types.ts';
+import { AlarmType, isRaised } from '../base/model/alarms.ts';
+import type { Alarm, AlarmState, Change, StateReader } from '../base/model/changes.ts';
+import type { Request } from '../etcd/wire/types.ts';
 import type { Semantics } from './types.ts';
 
 const ACTIVATE = 1;

@@ -1,7 +1,7 @@
-import { AlarmType, isRaised } from '../model/alarms.ts';
-import type { Applied, Change, StateReader } from '../model/changes.ts';
-import { requestRange } from '../model/ranges.ts';
-import type { Request } from '../wire/types.ts';
+import { AlarmType, isRaised } from '../base/model/alarms.ts';
+import type { Applied, Change, StateReader } from '../base/model/changes.ts';
+import { requestRange } from '../base/model/ranges.ts';
+import type { Request } from '../etcd/wire/types.ts';
 import { applyAlarm } from './alarm.ts';
 import { type Caller, checkAdmin } from './auth/permissions.ts';
 import { checkRequest, needsAdmin } from './auth/request-checks.ts';

@@ -1,8 +1,8 @@
-import type { Applied, StateReader } from '../model/changes.ts';
-import { SyncerError } from '../ops/errors.ts';
-import { WireError } from '../wire/cursor.ts';
-import { decodePayload } from '../wire/internal-raft-request.ts';
-import { type Entry, EntryType, type Payload } from '../wire/types.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import type { Applied, StateReader } from '../base/model/changes.ts';
+import { WireError } from '../etcd/wire/cursor.ts';
+import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
+import { type Entry, EntryType, type Payload } from '../etcd/wire/types.ts';
 import { applied, applyRequest, attempt, NOTHING } from './applier-stack.ts';
 import { applyConfChange, applyV2, isV2Write } from './membership.ts';
 import { CONF_CHANGE_SWITCHES, evaluateReadings, relevantSwitches } from './readings.ts';

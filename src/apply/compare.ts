@@ -1,7 +1,7 @@
-import { compareBytes } from '../model/bytes.ts';
-import type { KeyRecord, StateReader } from '../model/changes.ts';
-import { isSingleKey, requestRange } from '../model/ranges.ts';
-import type { Compare, TxnRequest } from '../wire/types.ts';
+import { compareBytes } from '../base/model/bytes.ts';
+import type { KeyRecord, StateReader } from '../base/model/changes.ts';
+import { isSingleKey, requestRange } from '../base/model/ranges.ts';
+import type { Compare, TxnRequest } from '../etcd/wire/types.ts';
 
 /** True when a transaction takes its success branch: all its compares hold on the state before it (applyCompares). */
 export function comparesHold(txn: TxnRequest, state: StateReader): boolean {

@@ -1,16 +1,16 @@
-import { EMPTY_BYTES } from '../model/bytes.ts';
-import type { Change, KeyHead, StateReader } from '../model/changes.ts';
-import { attachedLease } from '../model/live-keys.ts';
-import { requestRange } from '../model/ranges.ts';
-import { putRecord, WriteTxn } from '../model/write-txn.ts';
-import { SyncerError } from '../ops/errors.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { EMPTY_BYTES } from '../base/model/bytes.ts';
+import type { Change, KeyHead, StateReader } from '../base/model/changes.ts';
+import { attachedLease } from '../base/model/live-keys.ts';
+import { requestRange } from '../base/model/ranges.ts';
+import { putRecord, WriteTxn } from '../base/model/write-txn.ts';
 import type {
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from '../wire/types.ts';
+} from '../etcd/wire/types.ts';
 import { comparesHold } from './compare.ts';
 import { Refusal } from './refusal.ts';
 

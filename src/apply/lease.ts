@@ -1,6 +1,6 @@
-import type { Change, StateReader } from '../model/changes.ts';
-import { WriteTxn } from '../model/write-txn.ts';
-import type { Request } from '../wire/types.ts';
+import type { Change, StateReader } from '../base/model/changes.ts';
+import { WriteTxn } from '../base/model/write-txn.ts';
+import type { Request } from '../etcd/wire/types.ts';
 import { Refusal } from './refusal.ts';
 
 /** lease.MaxLeaseTTL in seconds. */

@@ -1,11 +1,11 @@
-import type { Change, Member, MembershipState } from '../model/changes.ts';
+import type { Change, Member, MembershipState } from '../base/model/changes.ts';
 import {
   type ConfChangeMember,
   ConfChangeType,
   decodeConfChange,
   decodeConfChangeContext,
-} from '../wire/conf-change.ts';
-import { WireError } from '../wire/cursor.ts';
+} from '../etcd/wire/conf-change.ts';
+import { WireError } from '../etcd/wire/cursor.ts';
 import { Refusal } from './refusal.ts';
 import type { Semantics } from './types.ts';
 

@@ -1,8 +1,8 @@
-import { AlarmType, isRaised } from '../model/alarms.ts';
-import { compareBytes } from '../model/bytes.ts';
-import type { Alternative, Applied, Change, StateReader } from '../model/changes.ts';
-import { SyncerError } from '../ops/errors.ts';
-import type { Request, RequestOp } from '../wire/types.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { AlarmType, isRaised } from '../base/model/alarms.ts';
+import { compareBytes } from '../base/model/bytes.ts';
+import type { Alternative, Applied, Change, StateReader } from '../base/model/changes.ts';
+import type { Request, RequestOp } from '../etcd/wire/types.ts';
 import type { Reading, Semantics } from './types.ts';
 
 type Switch = keyof Semantics;

@@ -1,4 +1,4 @@
-import { compareVersions, numbersOf } from '../model/versions.ts';
+import { compareVersions, numbersOf } from '../base/model/versions.ts';
 import type { Reading, Semantics, SourceProfile } from './types.ts';
 
 const LINES = ['3.4', '3.5', '3.6', '3.7'] as const;

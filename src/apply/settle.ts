@@ -1,5 +1,11 @@
-import type { ByteString } from '../model/bytes.ts';
-import type { Alternative, Applied, Change, KeyRecord, StateReader } from '../model/changes.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type {
+  Alternative,
+  Applied,
+  Change,
+  KeyRecord,
+  StateReader,
+} from '../base/model/changes.ts';
 
 /** The most keys that a member is asked for: more would not tell the readings apart any better. */
 const MAX_KEYS = 16;

@@ -1,8 +1,8 @@
-import { openRunning, type RunningSyncer } from '../access/running-syncer.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { createLogger, type Logger } from '../base/logger.ts';
 import type { HttpConfig } from '../config/options/http.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
-import { SyncerError } from '../ops/errors.ts';
-import { createLogger, type Logger } from '../ops/logger.ts';
+import { openRunning, type RunningSyncer } from '../server/admin-client.ts';
 
 const STOPPING = ['SIGTERM', 'SIGINT'] as const;
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { HeldAuthFiles, type HeldSince } from '../auth/held-auth.ts';
-import { SyncerError } from '../ops/errors.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { HeldAuthFiles, type HeldSince } from '../mirror/writer/auth/held-auth.ts';
 import { addOptions, configOf } from './command-options.ts';
 
 const EXAMPLES = `

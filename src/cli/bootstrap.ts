@@ -1,20 +1,20 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import { Bootstrap, type BootstrapReport } from '../bootstrap/bootstrap.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
 import type { Config } from '../config/options.ts';
 import { requireEndpoints, requireRunnable } from '../config/required.ts';
-import { SyncerError } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
-import { logPreflight } from '../preflight/log-preflight.ts';
-import { refuseExisting } from '../snapshot/new-file.ts';
-import { MirrorMode } from '../syncer/mirror-mode.ts';
-import { kindOf } from '../syncer/source-kinds.ts';
+import { Bootstrap, type BootstrapReport } from '../mirror/bootstrap/bootstrap.ts';
+import { MirrorMode } from '../mirror/mirror-mode.ts';
+import { logPreflight } from '../mirror/preflight/log-preflight.ts';
+import { refuseExisting } from '../storage/snapshot/new-file.ts';
 import { answer, sideLogger, stopOnSignal } from './answering.ts';
 import { addOptions, parseClusterId, parseCount } from './command-options.ts';
 import { loadKeyConfig, requireMirror } from './load-config.ts';
 import { newStandby, type StandbyFlags } from './new-standby.ts';
 import { parseMembers } from './next-commands.ts';
 import { ProgressBar } from './progress-bar.ts';
+import { kindOf } from './sources.ts';
 
 const POLL_MS = 100;
 

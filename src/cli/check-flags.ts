@@ -1,11 +1,11 @@
 import { Option as CommanderOption, InvalidArgumentError } from 'commander';
+import { SyncerError } from '../base/errors/errors.ts';
+import { utf8ToByteString } from '../base/model/bytes.ts';
 import type { FilterConfig } from '../config/key-filter.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import type { Config } from '../config/options.ts';
 import { requireClientPorts, requireEndpoints } from '../config/required.ts';
-import { utf8ToByteString } from '../model/bytes.ts';
-import { SyncerError } from '../ops/errors.ts';
-import { checkOptionsOf } from '../verify/check.ts';
+import { checkOptionsOf } from '../mirror/check/check.ts';
 
 /** The flags of `check`, beside the options of the shared table. */
 export interface CheckFlags {

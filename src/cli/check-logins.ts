@@ -1,8 +1,8 @@
 import { readFile, stat } from 'node:fs/promises';
-import type { EtcdClient } from '../etcd/etcd-client.ts';
-import type { ErrorCode } from '../ops/error-codes.ts';
-import { errorText, SyncerError } from '../ops/errors.ts';
-import type { Authenticate, Login } from '../verify/logins.ts';
+import type { ErrorCode } from '../base/errors/error-codes.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import type { Authenticate, Login } from '../mirror/check/logins.ts';
 
 const MAX_FILE_BYTES = 1024 * 1024;
 const REFUSALS: ReadonlySet<ErrorCode> = new Set(['SOURCE_UNAUTHORISED', 'DEST_UNAUTHORISED']);

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { readIfThere, replaceFile } from '../base/util/files.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import type { ReplicationConfig } from '../config/options/replication.ts';
 import type { SourceConfig } from '../config/options/source.ts';
-import { errorText, SyncerError } from '../ops/errors.ts';
-import { readIfThere, replaceFile } from '../ops/files.ts';
-import type { CheckMark } from '../verify/check.ts';
+import type { CheckMark } from '../mirror/check/check.ts';
 import type { CheckFlags } from './check-flags.ts';
 
 const FORMAT_VERSION = 1;

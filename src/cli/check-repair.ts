@@ -1,14 +1,14 @@
-import type { RunningSyncer } from '../access/running-syncer.ts';
-import type { ByteString } from '../model/bytes.ts';
-import { SyncerError } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import { chunksOf, type RepairStep } from '../mirror/check/repair-plan.ts';
 import {
   MAX_REPAIRS,
   REPAIR_PATH,
   type RepairAnswer,
   type RepairBody,
-} from '../status/repair-route.ts';
-import { chunksOf, type RepairStep } from '../verify/repair-plan.ts';
+} from '../mirror/check/repair-route.ts';
+import type { RunningSyncer } from '../server/admin-client.ts';
 import { fetchStatus } from './status.ts';
 
 /**

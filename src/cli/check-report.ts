@@ -1,8 +1,8 @@
-import type { ByteString } from '../model/bytes.ts';
-import type { RepairAnswer } from '../status/repair-route.ts';
-import { REPAIR_ACTIONS, type RepairStep } from '../verify/repair-plan.ts';
-import { type CheckReport, resultOf, STALE } from '../verify/report.ts';
-import type { Difference } from '../verify/types.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import { REPAIR_ACTIONS, type RepairStep } from '../mirror/check/repair-plan.ts';
+import type { RepairAnswer } from '../mirror/check/repair-route.ts';
+import { type CheckReport, resultOf, STALE } from '../mirror/check/report.ts';
+import type { Difference } from '../mirror/check/types.ts';
 import { escaped } from './snapshot-report.ts';
 
 const EXIT_CODES = { equal: 0, different: 1, unknown: 3 };

@@ -1,18 +1,18 @@
-import type { RunningSyncer } from '../access/running-syncer.ts';
-import { openSourceClient } from '../access/source-client.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
 import type { Config } from '../config/options.ts';
-import { SyncerError } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
-import { hasV2Keys, v2KeysLeftOut } from '../source/v2-keys.ts';
-import { Check, type CheckOptions } from '../verify/check.ts';
-import type { Login } from '../verify/logins.ts';
-import type { CheckReport } from '../verify/report.ts';
+import { openSourceClient } from '../config/source-client.ts';
+import { Check, type CheckOptions } from '../mirror/check/check.ts';
+import type { Login } from '../mirror/check/logins.ts';
+import type { CheckReport } from '../mirror/check/report.ts';
+import { hasV2Keys, v2KeysLeftOut } from '../mirror/source/v2-keys.ts';
+import type { RunningSyncer } from '../server/admin-client.ts';
+import { checkWithEnsemble } from '../sources/zookeeper/check/check-ensemble.ts';
 import type { CheckFlags } from './check-flags.ts';
 import { authenticateAt } from './check-logins.ts';
 import type { MarkFile } from './check-mark.ts';
 import { ProgressBar } from './progress-bar.ts';
 import { fetchStatus } from './status.ts';
-import { checkWithEnsemble } from './zookeeper/check-ensemble.ts';
 
 const LOG_EVERY_MS = 10_000;
 const LAG_MS = 1_000;

@@ -1,12 +1,12 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ByteString } from '../model/bytes.ts';
-import { loadState } from '../snapshot/load-state.ts';
-import { SnapshotFile } from '../snapshot/snapshot-file.ts';
-import { storeReader } from '../state/state-tables.ts';
-import { Store } from '../state/store.ts';
-import type { SnapshotContents } from '../verify/snapshot-check.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type { SnapshotContents } from '../mirror/check/snapshot-check.ts';
+import { loadState } from '../storage/snapshot/load-state.ts';
+import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
+import { storeReader } from '../storage/state/state-tables.ts';
+import { Store } from '../storage/state/store.ts';
 
 /** Deletions of so many revisions before the snapshot's are kept: a pair lies a batch before it, not more. */
 const KEPT_REVISIONS = 100_000;

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import { SyncerError } from '../base/errors/errors.ts';
 import { parseBoolean } from '../config/values.ts';
-import { SyncerError } from '../ops/errors.ts';
 
 const CLUSTERS = 'there are two clusters here';
 /** Flags of etcdctl that users type from habit, each with a hint on what to use here. */

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { ERROR_CODES, isErrorCode } from '../ops/error-codes.ts';
-import { SyncerError } from '../ops/errors.ts';
+import { ERROR_CODES, isErrorCode } from '../base/errors/error-codes.ts';
+import { SyncerError } from '../base/errors/errors.ts';
 
 export function explainCommand(parent: Command): void {
   parent

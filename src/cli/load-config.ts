@@ -1,8 +1,8 @@
+import { SyncerError } from '../base/errors/errors.ts';
 import type { Config } from '../config/options.ts';
-import { SyncerError } from '../ops/errors.ts';
-import { kindOf } from '../syncer/source-kinds.ts';
 import { sideLogger } from './answering.ts';
 import { configOf } from './command-options.ts';
+import { kindOf } from './sources.ts';
 
 /** The configuration of a command that works with keys. Errors: those of loadConfig and KindOfSource.complete. */
 export async function loadKeyConfig(options: Record<string, unknown>): Promise<Config> {

@@ -1,5 +1,5 @@
 import { Argument, type Command } from 'commander';
-import { LOG_LEVELS } from '../ops/http/log-level-routes.ts';
+import { LOG_LEVELS } from '../server/http/log-level-routes.ts';
 import { findRunning } from './answering.ts';
 import { addOptions, configOf } from './command-options.ts';
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 import { Command, CommanderError } from 'commander';
-import { ERROR_CODES } from '../ops/error-codes.ts';
-import { toSyncerError } from '../ops/errors.ts';
-import { VERSION } from '../ops/version.ts';
+import { ERROR_CODES } from '../base/errors/error-codes.ts';
+import { toSyncerError } from '../base/errors/errors.ts';
+import { VERSION } from '../base/version.ts';
 import { takeWords } from './command-words.ts';
 import { COMMANDS } from './commands.ts';
 

@@ -1,10 +1,10 @@
-import { NewStandby, type NewStandbyReport } from '../bootstrap/new-standby.ts';
+import type { Logger } from '../base/logger.ts';
 import type { Config } from '../config/options.ts';
-import type { Logger } from '../ops/logger.ts';
-import { kindOf } from '../syncer/source-kinds.ts';
+import { NewStandby, type NewStandbyReport } from '../mirror/bootstrap/new-standby.ts';
 import { answer, stopOnSignal } from './answering.ts';
 import { restoreCommands, runCommandOf, type StandbyMember } from './next-commands.ts';
 import { ProgressBar } from './progress-bar.ts';
+import { kindOf } from './sources.ts';
 
 export interface StandbyFlags {
   readonly snapshot?: string;

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
+import type { Finding } from '../base/errors/finding.ts';
 import type { Config } from '../config/options.ts';
 import { requireReplica, requireRunnable } from '../config/required.ts';
-import type { Finding } from '../ops/finding.ts';
-import { preflight } from '../preflight/preflight.ts';
-import { kindOf } from '../syncer/source-kinds.ts';
+import { preflight } from '../mirror/preflight/preflight.ts';
 import { sideLogger, untilInterrupted } from './answering.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
+import { kindOf } from './sources.ts';
 
 const EXIT_FAILED = 3;
 const LABEL = {

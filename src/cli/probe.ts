@@ -1,20 +1,20 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { openDestinationClient } from '../access/destination-client.ts';
-import { openSourceClient } from '../access/source-client.ts';
+import type { Logger } from '../base/logger.ts';
+import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import { openDestinationClient } from '../config/destination-client.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
 import { requireClientPorts, requireEndpoints } from '../config/required.ts';
+import { openSourceClient } from '../config/source-client.ts';
 import { parseDuration } from '../config/values.ts';
-import { type ByteString, utf8ToByteString } from '../model/bytes.ts';
-import type { Logger } from '../ops/logger.ts';
-import type { Percentiles } from '../verify/percentiles.ts';
-import { type ProbeReport, runProbe } from '../verify/probe.ts';
-import { ProbedEtcd, type ProbedSource } from '../verify/probed-source.ts';
-import { ProbedEnsemble } from '../verify/zookeeper/probed-ensemble.ts';
+import type { Percentiles } from '../mirror/check/percentiles.ts';
+import { type ProbeReport, runProbe } from '../mirror/check/probe.ts';
+import { ProbedEtcd, type ProbedSource } from '../mirror/check/probed-source.ts';
+import { openEnsembleAccess } from '../sources/zookeeper/check/ensemble-access.ts';
+import { ProbedEnsemble } from '../sources/zookeeper/check/probed-ensemble.ts';
 import { answer, sideLogger } from './answering.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
-import { openEnsembleAccess } from './zookeeper/ensemble-access.ts';
 
 const OWN_PREFIX = '__etcd_syncer_probe__/';
 /** Name of the probe's node in ZooKeeper: it has no slash, since each part of a path is a node there. */

@@ -1,5 +1,5 @@
-import type { Progress } from '../pipeline/phase.ts';
-import { describeProgress } from '../pipeline/phase.ts';
+import type { Progress } from '../server/status/phase.ts';
+import { describeProgress } from '../server/status/phase.ts';
 import { drawLine, type Screen } from './screen.ts';
 
 const DRAW_MS = 200;

@@ -1,5 +1,5 @@
-import { formatEntries } from '../ops/units.ts';
-import type { PromotionStatus, Remark } from '../promote/types.ts';
+import { formatEntries } from '../base/util/units.ts';
+import type { PromotionStatus, Remark } from '../server/promotion/types.ts';
 
 const ENDED =
   'replication into the destination has ended; "The way back" in docs/cut-over.md says how it begins again';

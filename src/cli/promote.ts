@@ -1,17 +1,18 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { openDestinationClient } from '../access/destination-client.ts';
-import { openRunning, type RunningSyncer } from '../access/running-syncer.ts';
+import type { ErrorCode } from '../base/errors/error-codes.ts';
+import { errorText, SyncerError, systemCode, toSyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import { fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import { openDestinationClient } from '../config/destination-client.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import type { Config } from '../config/options.ts';
 import { requireRunnable } from '../config/required.ts';
-import { askEachEndpoint } from '../etcd/each-endpoint.ts';
-import { toId } from '../etcd/int64.ts';
-import { fromByteString, utf8ToByteString } from '../model/bytes.ts';
-import type { ErrorCode } from '../ops/error-codes.ts';
-import { errorText, SyncerError, systemCode, toSyncerError } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
-import { CALL_OFF_PATH, PROMOTE_PATH, promotionBody } from '../promote/promotion-routes.ts';
+import { askEachEndpoint } from '../etcd/client/each-endpoint.ts';
+import { toId } from '../etcd/client/int64.ts';
+import { MirrorMode } from '../mirror/mirror-mode.ts';
+import { openRunning, type RunningSyncer } from '../server/admin-client.ts';
+import { CALL_OFF_PATH, PROMOTE_PATH, promotionBody } from '../server/promotion/routes.ts';
 import {
   ASKED_BUMP_LIMIT_SECONDS,
   BUMP_LIMIT_SECONDS,
@@ -19,9 +20,8 @@ import {
   LEASE_LIMIT_SECONDS,
   type PromotionRequest,
   type PromotionStatus,
-} from '../promote/types.ts';
-import type { Status } from '../status/status.ts';
-import { MirrorMode } from '../syncer/mirror-mode.ts';
+} from '../server/promotion/types.ts';
+import type { Status } from '../server/status/status.ts';
 import { answer, sideLogger, stopOnSignal, untilInterrupted } from './answering.ts';
 import { addOptions, parseCount } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';

@@ -1,7 +1,7 @@
-import type { Logger } from '../ops/logger.ts';
-import { formatSeconds } from '../ops/units.ts';
-import type { LeaseCounts, PromotionStatus } from '../promote/types.ts';
-import { describeStep, type StepProgress } from '../promote/types.ts';
+import type { Logger } from '../base/logger.ts';
+import { formatSeconds } from '../base/util/units.ts';
+import type { LeaseCounts, PromotionStatus } from '../server/promotion/types.ts';
+import { describeStep, type StepProgress } from '../server/promotion/types.ts';
 import { interimText } from './promote-report.ts';
 import { drawLine, type Screen } from './screen.ts';
 

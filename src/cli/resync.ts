@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { requireEndpoints } from '../config/required.ts';
-import { kindOf } from '../syncer/source-kinds.ts';
-import { type ResyncReport, resync } from '../verify/resync.ts';
+import { type ResyncReport, resync } from '../mirror/check/resync.ts';
 import { answer, sideLogger } from './answering.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig, requireMirror } from './load-config.ts';
+import { kindOf } from './sources.ts';
 
 const EXAMPLES = `
 Examples:

@@ -1,14 +1,14 @@
 import { setFlagsFromString } from 'node:v8';
 import type { Command } from 'commander';
+import { logStrayWords } from '../base/console-capture.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { createLogger } from '../base/logger.ts';
 import { requireReplica, requireRunnable } from '../config/required.ts';
-import { SyncerError, toSyncerError } from '../ops/errors.ts';
-import { createLogger } from '../ops/logger.ts';
-import { logStrayWords } from '../ops/stray-words.ts';
-import { logPreflight } from '../preflight/log-preflight.ts';
-import { syncerOf } from '../syncer/modes.ts';
-import { kindOf } from '../syncer/source-kinds.ts';
+import { logPreflight } from '../mirror/preflight/log-preflight.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
+import { syncerOf } from './modes.ts';
+import { kindOf } from './sources.ts';
 
 const EXAMPLES = `
 Examples:

@@ -1,7 +1,7 @@
-import type { ByteString } from '../model/bytes.ts';
-import type { User } from '../model/changes.ts';
-import type { SnapshotCounts, SnapshotMeta } from '../snapshot/snapshot-file.ts';
-import type { Survey } from '../snapshot/survey.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type { User } from '../base/model/changes.ts';
+import type { SnapshotCounts, SnapshotMeta } from '../storage/snapshot/snapshot-file.ts';
+import type { Survey } from '../storage/snapshot/survey.ts';
 
 /** Prefixes that are shown. */
 const TOP_PREFIXES = 20;

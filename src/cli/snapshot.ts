@@ -1,12 +1,12 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
-import { DataDir } from '../data/data-dir.ts';
-import { errorText, SyncerError } from '../ops/errors.ts';
-import { exportSnapshot } from '../snapshot/export.ts';
-import { RECEIVING } from '../snapshot/pending-snapshots.ts';
-import { SnapshotFile } from '../snapshot/snapshot-file.ts';
-import { survey } from '../snapshot/survey.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { DataDir } from '../storage/data-dir/data-dir.ts';
+import { exportSnapshot } from '../storage/snapshot/export.ts';
+import { RECEIVING } from '../storage/snapshot/pending-snapshots.ts';
+import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
+import { survey } from '../storage/snapshot/survey.ts';
 import { answer } from './answering.ts';
 import { formatReport, snapshotReport } from './snapshot-report.ts';
 

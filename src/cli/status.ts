@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError } from 'commander';
-import type { RunningSyncer } from '../access/running-syncer.ts';
-import { SyncerError } from '../ops/errors.ts';
-import type { Status } from '../status/status.ts';
-import { formatStatus, formatStatusLine, type Paper } from '../status/status-text.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import type { RunningSyncer } from '../server/admin-client.ts';
+import type { Status } from '../server/status/status.ts';
+import { formatStatus, formatStatusLine, type Paper } from '../server/status/status-text.ts';
 import { answer, findRunning } from './answering.ts';
 import { addOptions, configOf } from './command-options.ts';
 import { drawPage } from './screen.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { VERSION } from '../ops/version.ts';
+import { VERSION } from '../base/version.ts';
 
 export function versionCommand(parent: Command): void {
   parent

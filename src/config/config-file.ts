@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { type Document, isCollection, isScalar, LineCounter, parseDocument, Scalar } from 'yaml';
-import { errorText, SyncerError } from '../ops/errors.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { OPTIONS } from './options.ts';
 
 /** A value and the place it came from, for errors. */

@@ -1,6 +1,6 @@
-import { KeyFilter } from '../destination/planner/filter.ts';
-import { type ByteString, utf8ToByteString } from '../model/bytes.ts';
-import { SyncerError } from '../ops/errors.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import { KeyFilter } from '../base/model/key-filter.ts';
 import type { DestinationConfig } from './options/destination.ts';
 import type { ReplicationConfig } from './options/replication.ts';
 import type { SourceConfig } from './options/source.ts';

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
-import { errorText, SyncerError } from '../ops/errors.ts';
-import type { TlsFiles } from '../ops/tls-files.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import type { TlsFiles } from '../base/tls/tls-files.ts';
 import { type Given, readConfigFile } from './config-file.ts';
 import type { Option } from './option.ts';
-import type { SeatConfig } from './options/seat.ts';
-import type { StandbyConfig } from './options/standby.ts';
+import type { SeatConfig } from './options/learner.ts';
+import type { StandbyConfig } from './options/replica.ts';
 import { type Config, environmentName, OPTIONS, type OptionName } from './options.ts';
 import { parseBoolean } from './values.ts';
 import { isZooKeeperFlag, normalizeZooKeeperEndpoints } from './zookeeper-endpoints.ts';

@@ -3,11 +3,11 @@ import { CHECKS_OPTIONS } from './options/checks.ts';
 import { DESTINATION_OPTIONS } from './options/destination.ts';
 import { HA_OPTIONS } from './options/ha.ts';
 import { HTTP_OPTIONS } from './options/http.ts';
+import { SEAT_OPTIONS } from './options/learner.ts';
 import { PROGRAM_OPTIONS } from './options/program.ts';
+import { STANDBY_OPTIONS } from './options/replica.ts';
 import { REPLICATION_OPTIONS } from './options/replication.ts';
-import { SEAT_OPTIONS } from './options/seat.ts';
 import { SOURCE_OPTIONS } from './options/source.ts';
-import { STANDBY_OPTIONS } from './options/standby.ts';
 
 /*
  * Room `config`: options from flags, environment and file. Read this file, then load.ts. Nothing here connects to anybody.

@@ -1,7 +1,7 @@
-import { LOOPBACK } from '../ops/loopback.ts';
+import { LOOPBACK } from '../base/util/loopback.ts';
 import type { HaConfig } from './options/ha.ts';
 import type { HttpConfig } from './options/http.ts';
-import type { SeatConfig } from './options/seat.ts';
+import type { SeatConfig } from './options/learner.ts';
 import { isWildcard } from './values.ts';
 
 /** The peer URLs of our seat. */

@@ -1,11 +1,11 @@
-import { txnLimits } from '../destination/planner/limits.ts';
-import { SyncerError } from '../ops/errors.ts';
-import { loadTlsFiles } from '../ops/tls-files.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { loadTlsFiles } from '../base/tls/tls-files.ts';
 import { keyFilterOf } from './key-filter.ts';
 import { loadLogin, type Side, tlsFilesOf } from './load.ts';
-import type { SeatConfig } from './options/seat.ts';
+import type { SeatConfig } from './options/learner.ts';
 import type { Config, OptionName } from './options.ts';
 import { isReplicaReached, replicaUrl } from './own-urls.ts';
+import { txnLimits } from './txn-limits.ts';
 import { isWildcard } from './values.ts';
 
 /** Errors: CONFIG_INVALID when the client URLs of a cluster are missing. */

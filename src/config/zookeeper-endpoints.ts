@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { SyncerError } from '../ops/errors.ts';
+import { SyncerError } from '../base/errors/errors.ts';
 import type { Given } from './config-file.ts';
 import type { ReplicationConfig } from './options/replication.ts';
 

@@ -1,8 +1,8 @@
-import type { LogTerms } from '../log/log-terms.ts';
-import { compareBytes } from '../model/bytes.ts';
-import { message as raftMessage } from '../wire/raft-message.ts';
-import type { Message } from '../wire/types.ts';
-import { MessageType } from '../wire/types.ts';
+import { compareBytes } from '../base/model/bytes.ts';
+import type { LogTerms } from '../base/model/log-terms.ts';
+import { message as raftMessage } from '../etcd/wire/raft-message.ts';
+import type { Message } from '../etcd/wire/types.ts';
+import { MessageType } from '../etcd/wire/types.ts';
 
 const NO_NODE = 0n;
 /** raft's campaignTransfer, the context of a vote request that a leader transfer caused (raft.go). */

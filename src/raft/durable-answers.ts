@@ -1,4 +1,4 @@
-import type { Message } from '../wire/types.ts';
+import type { Message } from '../etcd/wire/types.ts';
 
 interface Acknowledgement {
   readonly epoch: number;

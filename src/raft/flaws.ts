@@ -1,5 +1,5 @@
-import type { ConfState, Message } from '../wire/types.ts';
-import { EntryType } from '../wire/types.ts';
+import type { ConfState, Message } from '../etcd/wire/types.ts';
+import { EntryType } from '../etcd/wire/types.ts';
 
 /** Terms and indexes from here on fit into no record of ours, and no cluster lives so long. */
 const POSITION_END = 2 ** 48;

@@ -1,4 +1,4 @@
-import type { Message } from '../wire/types.ts';
+import type { Message } from '../etcd/wire/types.ts';
 
 /** Appends held at once; the leader's own window is 512 unacknowledged ones. */
 const MAX_HELD = 512;

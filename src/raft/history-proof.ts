@@ -1,5 +1,5 @@
-import { isSameEntry, UNKNOWN_TERM } from '../wire/entry-id.ts';
-import type { Entry, Message } from '../wire/types.ts';
+import { isSameEntry, UNKNOWN_TERM } from '../etcd/wire/entry-id.ts';
+import type { Entry, Message } from '../etcd/wire/types.ts';
 
 type Verdict =
   /** The entries that the append shares with our log are equal. */

@@ -1,8 +1,8 @@
-import type { LogTerms } from '../log/log-terms.ts';
-import type { HardState } from '../log/records.ts';
-import { message as raftMessage } from '../wire/raft-message.ts';
-import type { Entry, Message } from '../wire/types.ts';
-import { MessageType } from '../wire/types.ts';
+import type { LogTerms } from '../base/model/log-terms.ts';
+import { message as raftMessage } from '../etcd/wire/raft-message.ts';
+import type { Entry, Message } from '../etcd/wire/types.ts';
+import { MessageType } from '../etcd/wire/types.ts';
+import type { HardState } from '../storage/log/records.ts';
 import { answerToPreVote, answerToVote, canVote, isTransfer, isUpToDate } from './ballot.ts';
 import { DurableAnswers } from './durable-answers.ts';
 import { appendFlaw, messageFlaw, namesMember } from './flaws.ts';

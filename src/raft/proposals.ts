@@ -1,7 +1,7 @@
-import { ConfChangeType, encodeConfChange } from '../wire/conf-change.ts';
-import { message as raftMessage } from '../wire/raft-message.ts';
-import type { Entry, Message } from '../wire/types.ts';
-import { EntryType, MessageType } from '../wire/types.ts';
+import { ConfChangeType, encodeConfChange } from '../etcd/wire/conf-change.ts';
+import { message as raftMessage } from '../etcd/wire/raft-message.ts';
+import type { Entry, Message } from '../etcd/wire/types.ts';
+import { EntryType, MessageType } from '../etcd/wire/types.ts';
 
 const NO_NODE = 0n;
 

@@ -1,5 +1,5 @@
-import type { HardState } from '../log/records.ts';
-import type { Entry, Message } from '../wire/types.ts';
+import type { Entry, Message } from '../etcd/wire/types.ts';
+import type { HardState } from '../storage/log/records.ts';
 
 /**
  * The work that the shell must do after a step, in this order: append `entries` (the first one's index may be at or below

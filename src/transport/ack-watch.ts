@@ -1,4 +1,4 @@
-import { type Message, MessageType } from '../wire/types.ts';
+import { type Message, MessageType } from '../etcd/wire/types.ts';
 
 /** Time after which an answer counts as lost: longer than any round trip, shorter than what makes an operator look. */
 const LOST_AFTER_MS = 3_000;

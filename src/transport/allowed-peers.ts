@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { isNamedFor } from '../ops/tls-names.ts';
+import { isNamedFor } from '../base/tls/tls-names.ts';
 
 /** Certificate names accepted at the peer port, as by etcd's options of the same names; none = all of the peers' CA. */
 export interface AllowedPeers {

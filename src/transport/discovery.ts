@@ -1,6 +1,6 @@
-import type { Member } from '../model/changes.ts';
-import { ERROR_CODES } from '../ops/error-codes.ts';
-import { SyncerError, toSyncerError } from '../ops/errors.ts';
+import { ERROR_CODES } from '../base/errors/error-codes.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import type { Member } from '../base/model/changes.ts';
 import type { PeerHttp } from './peer-http.ts';
 import { formatId, peerUrl, refusalCode } from './peer-http.ts';
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SyncerError } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
-import { type Message, type MessageHead, MessageType } from '../wire/types.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import { type Message, type MessageHead, MessageType } from '../etcd/wire/types.ts';
 import { formatId } from './peer-http.ts';
 import type { TransportEvents } from './types.ts';
 

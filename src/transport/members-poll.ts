@@ -1,5 +1,5 @@
-import type { Member } from '../model/changes.ts';
-import { repeat } from '../ops/pause.ts';
+import type { Member } from '../base/model/changes.ts';
+import { repeat } from '../base/util/pause.ts';
 import { fetchMembers } from './discovery.ts';
 import type { PeerHttp } from './peer-http.ts';
 import type { PeerMember } from './types.ts';

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
-import { Reader, WireError } from '../wire/cursor.ts';
-import { decodeMessage, decodeMessageHead } from '../wire/raft-message.ts';
-import type { Message, MessageHead } from '../wire/types.ts';
+import { Reader, WireError } from '../etcd/wire/cursor.ts';
+import { decodeMessage, decodeMessageHead } from '../etcd/wire/raft-message.ts';
+import type { Message, MessageHead } from '../etcd/wire/types.ts';
 
 /** A body that stands still for so long is broken off. */
 const IDLE_MS = 5_000;

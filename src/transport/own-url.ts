@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { SyncerError, toSyncerError } from '../ops/errors.ts';
-import { createLogger, type Logger } from '../ops/logger.ts';
-import { pause } from '../ops/pause.ts';
-import type { TlsSource } from '../ops/tls.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { createLogger, type Logger } from '../base/logger.ts';
+import type { TlsSource } from '../base/tls/tls.ts';
+import { pause } from '../base/util/pause.ts';
 import { ALL_PEERS } from './allowed-peers.ts';
 import { Connections } from './connections.ts';
 import { fetchMembers } from './discovery.ts';

@@ -6,9 +6,9 @@ import {
 } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { pipeline } from 'node:stream/promises';
-import type { ErrorCode } from '../ops/error-codes.ts';
-import { errorText, SyncerError, systemCode } from '../ops/errors.ts';
-import type { TlsSource } from '../ops/tls.ts';
+import type { ErrorCode } from '../base/errors/error-codes.ts';
+import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
+import type { TlsSource } from '../base/tls/tls.ts';
 import type { TransportIdentity } from './types.ts';
 
 /** Time for connecting and for the headers of the answer; streams have no end. */

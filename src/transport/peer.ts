@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
-import { errorText } from '../ops/errors.ts';
-import { encodeMessage } from '../wire/raft-message.ts';
-import type { Message } from '../wire/types.ts';
+import { errorText } from '../base/errors/errors.ts';
+import { encodeMessage } from '../etcd/wire/raft-message.ts';
+import type { Message } from '../etcd/wire/types.ts';
 import { AckWatch } from './ack-watch.ts';
 import { formatId, peerHeaders, peerUrl, refusalCode } from './peer-http.ts';
 import { ServedStream } from './served-stream.ts';

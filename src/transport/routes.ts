@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { errorText } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
-import { WireError } from '../wire/cursor.ts';
-import type { Message } from '../wire/types.ts';
+import { errorText } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import { WireError } from '../etcd/wire/cursor.ts';
+import type { Message } from '../etcd/wire/types.ts';
 import { hasPeerCertificate } from './allowed-peers.ts';
 import type { HeardTerms } from './heard-terms.ts';
 import { MessageReceiver } from './message-receiver.ts';

@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
-import { encodeMessageFrame, MESSAGE_LINK_HEARTBEAT } from '../wire/message-stream.ts';
-import { MSGAPP_LINK_HEARTBEAT } from '../wire/msgapp-stream.ts';
-import type { Message } from '../wire/types.ts';
+import { encodeMessageFrame, MESSAGE_LINK_HEARTBEAT } from '../etcd/wire/message-stream.ts';
+import { MSGAPP_LINK_HEARTBEAT } from '../etcd/wire/msgapp-stream.ts';
+import type { Message } from '../etcd/wire/types.ts';
 import type { StreamKind } from './types.ts';
 
 /** rafthttp ConnReadTimeout / 3. */

@@ -1,12 +1,12 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { TLSSocket } from 'node:tls';
-import type { ErrorCode } from '../ops/error-codes.ts';
-import { errorText, SyncerError, systemCode } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
-import { Refusals } from '../ops/refusals.ts';
-import type { TlsSource } from '../ops/tls.ts';
-import { alertOf, isAlert } from '../ops/tls-probe.ts';
+import type { ErrorCode } from '../base/errors/error-codes.ts';
+import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
+import { Refusals } from '../base/errors/refusals.ts';
+import type { Logger } from '../base/logger.ts';
+import type { TlsSource } from '../base/tls/tls.ts';
+import { alertOf, isAlert } from '../base/tls/tls-probe.ts';
 import { type AllowedPeers, commonNameOf, isAllowed } from './allowed-peers.ts';
 import type { Connections } from './connections.ts';
 import type { TransportEvents } from './types.ts';

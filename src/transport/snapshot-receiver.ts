@@ -1,12 +1,12 @@
 import { type FileHandle, mkdir, open, rm } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { errorText } from '../ops/errors.ts';
-import { lackOfRoom } from '../ops/files.ts';
-import { RECEIVING } from '../snapshot/pending-snapshots.ts';
-import { WireError } from '../wire/cursor.ts';
-import { SnapshotFront } from '../wire/snapshot-front.ts';
-import { type Message, MessageType } from '../wire/types.ts';
+import { errorText } from '../base/errors/errors.ts';
+import { lackOfRoom } from '../base/util/files.ts';
+import { WireError } from '../etcd/wire/cursor.ts';
+import { SnapshotFront } from '../etcd/wire/snapshot-front.ts';
+import { type Message, MessageType } from '../etcd/wire/types.ts';
+import { RECEIVING } from '../storage/snapshot/pending-snapshots.ts';
 
 /** A sender that is silent this long is cut off. The time that our own disk takes does not count. */
 const IDLE_MS = 30_000;

@@ -1,12 +1,12 @@
 import type { IncomingMessage } from 'node:http';
 import { finished } from 'node:stream/promises';
-import type { ErrorCode } from '../ops/error-codes.ts';
-import { errorText, toSyncerError } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
-import { repeat } from '../ops/pause.ts';
-import { MessageParser } from '../wire/message-stream.ts';
-import { MsgAppParser, type StreamSink } from '../wire/msgapp-stream.ts';
-import type { Message } from '../wire/types.ts';
+import type { ErrorCode } from '../base/errors/error-codes.ts';
+import { errorText, toSyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import { repeat } from '../base/util/pause.ts';
+import { MessageParser } from '../etcd/wire/message-stream.ts';
+import { MsgAppParser, type StreamSink } from '../etcd/wire/msgapp-stream.ts';
+import type { Message } from '../etcd/wire/types.ts';
 import { formatId, type PeerHttp, peerHeaders, peerUrl, refusalCode } from './peer-http.ts';
 import type { PeerMember, StreamKind, TransportIdentity, TransportStats } from './types.ts';
 

@@ -1,8 +1,8 @@
-import { SyncerError } from '../ops/errors.ts';
-import type { Logger } from '../ops/logger.ts';
-import { retry } from '../ops/retry.ts';
-import type { TlsSource } from '../ops/tls.ts';
-import type { Message } from '../wire/types.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import type { TlsSource } from '../base/tls/tls.ts';
+import { retry } from '../base/util/retry.ts';
+import type { Message } from '../etcd/wire/types.ts';
 import { ALL_PEERS, type AllowedPeers } from './allowed-peers.ts';
 import { Connections } from './connections.ts';
 import { HeardTerms } from './heard-terms.ts';

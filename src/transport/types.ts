@@ -1,6 +1,6 @@
-import type { Member } from '../model/changes.ts';
-import type { SyncerError } from '../ops/errors.ts';
-import type { Message } from '../wire/types.ts';
+import type { SyncerError } from '../base/errors/errors.ts';
+import type { Member } from '../base/model/changes.ts';
+import type { Message } from '../etcd/wire/types.ts';
 
 /** A member of the source as the transport needs it. */
 export interface PeerMember {

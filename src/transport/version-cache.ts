@@ -1,5 +1,5 @@
-import { errorText } from '../ops/errors.ts';
-import { repeat } from '../ops/pause.ts';
+import { errorText } from '../base/errors/errors.ts';
+import { repeat } from '../base/util/pause.ts';
 import { type PeerHttp, peerUrl } from './peer-http.ts';
 import type { PeerMember, TransportEvents } from './types.ts';
 

@@ -1,5 +1,5 @@
-import type { ByteString } from '../../src/model/bytes.ts';
-import type { Change } from '../../src/model/changes.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import type { Change } from '../../src/base/model/changes.ts';
 
 /** A key that is bound to a lease, or no longer bound to it, in the lessor's map. */
 export interface AttachmentChange {

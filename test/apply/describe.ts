@@ -5,8 +5,8 @@ import type {
   Outcome,
   Permission,
   User,
-} from '../../src/model/changes.ts';
-import { describeKeys, quote } from '../../src/wire/describe.ts';
+} from '../../src/base/model/changes.ts';
+import { describeKeys, quote } from '../../src/etcd/wire/describe.ts';
 
 const PERMISSION_NAMES = ['read', 'write', 'readwrite'];
 const ALARM_NAMES = ['none', 'nospace', 'corrupt'];

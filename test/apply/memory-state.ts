@@ -1,5 +1,5 @@
-import { NEW_AUTH_STATE } from '../../src/model/auth.ts';
-import type { ByteString } from '../../src/model/bytes.ts';
+import { NEW_AUTH_STATE } from '../../src/base/model/auth.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
 import type {
   AlarmState,
   AuthState,
@@ -9,9 +9,9 @@ import type {
   LeaseRecord,
   MembershipState,
   StateReader,
-} from '../../src/model/changes.ts';
-import { attachedLease, liveKeysAmong, liveKeysIn } from '../../src/model/live-keys.ts';
-import { NEW_MEMBERSHIP } from '../../src/model/membership.ts';
+} from '../../src/base/model/changes.ts';
+import { attachedLease, liveKeysAmong, liveKeysIn } from '../../src/base/model/live-keys.ts';
+import { NEW_MEMBERSHIP } from '../../src/base/model/membership.ts';
 import { attachmentChanges } from './attachment-changes.ts';
 
 const NO_ALARMS: AlarmState = { alarms: [], runtimeApplier: 'normal' };

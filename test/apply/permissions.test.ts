@@ -5,8 +5,8 @@ import { describe, expect, test } from 'vitest';
 import { type Interval, IntervalTree } from '../../src/apply/auth/interval-tree.ts';
 import { checkAccess } from '../../src/apply/auth/permissions.ts';
 import { Refusal } from '../../src/apply/refusal.ts';
-import type { ByteString } from '../../src/model/bytes.ts';
-import type { AuthState, Permission, Role, User } from '../../src/model/changes.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import type { AuthState, Permission, Role, User } from '../../src/base/model/changes.ts';
 
 interface Recorded {
   readonly intervals: readonly (readonly [begin: string, end: string])[];

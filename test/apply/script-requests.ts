@@ -1,5 +1,5 @@
-import { type ByteString, EMPTY_BYTES, fromByteString } from '../../src/model/bytes.ts';
-import type { Permission } from '../../src/model/changes.ts';
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../src/base/model/bytes.ts';
+import type { Permission } from '../../src/base/model/changes.ts';
 import type {
   Compare,
   CompareResult,
@@ -7,7 +7,7 @@ import type {
   Request,
   RequestOp,
   TxnRequest,
-} from '../../src/wire/types.ts';
+} from '../../src/etcd/wire/types.ts';
 
 const RESULTS: Readonly<Record<string, CompareResult>> = {
   '=': 'equal',

@@ -1,11 +1,11 @@
 import { applyEntry, applyPayload } from '../../src/apply/apply-entry.ts';
 import { sourceProfile } from '../../src/apply/semantics.ts';
 import type { SourceProfile } from '../../src/apply/types.ts';
-import type { ByteString } from '../../src/model/bytes.ts';
-import type { Applied } from '../../src/model/changes.ts';
-import { SyncerError } from '../../src/ops/errors.ts';
-import { ConfChangeType, encodeConfChange } from '../../src/wire/conf-change.ts';
-import { EntryType, type Request, type RequestHeader } from '../../src/wire/types.ts';
+import { SyncerError } from '../../src/base/errors/errors.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import type { Applied } from '../../src/base/model/changes.ts';
+import { ConfChangeType, encodeConfChange } from '../../src/etcd/wire/conf-change.ts';
+import { EntryType, type Request, type RequestHeader } from '../../src/etcd/wire/types.ts';
 import { describeApplied, describePermission } from './describe.ts';
 import { MemoryState } from './memory-state.ts';
 import { requestOf, type Words, wordsOf } from './script-requests.ts';

@@ -3,8 +3,8 @@ import { evaluateReadings } from '../../src/apply/readings.ts';
 import { sourceProfile } from '../../src/apply/semantics.ts';
 import { agreesBefore, keysToAsk, readingOf } from '../../src/apply/settle.ts';
 import type { Semantics } from '../../src/apply/types.ts';
-import { type ByteString, utf8ToByteString } from '../../src/model/bytes.ts';
-import type { Applied, Change, KeyRecord } from '../../src/model/changes.ts';
+import { type ByteString, utf8ToByteString } from '../../src/base/model/bytes.ts';
+import type { Applied, Change, KeyRecord } from '../../src/base/model/changes.ts';
 import { MemoryState } from './memory-state.ts';
 
 const [K, L] = ['k', 'l'].map(utf8ToByteString) as [ByteString, ByteString];

@@ -1,6 +1,6 @@
-import type { ByteString } from '../../src/model/bytes.ts';
-import type { KeyRecord } from '../../src/model/changes.ts';
-import type { Compare, RequestOp, TxnRequest } from '../../src/wire/types.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import type { KeyRecord } from '../../src/base/model/changes.ts';
+import type { Compare, RequestOp, TxnRequest } from '../../src/etcd/wire/types.ts';
 import { MemoryState } from './memory-state.ts';
 
 /** A store as plain as can be: rows, and the lease that each key is bound to. */

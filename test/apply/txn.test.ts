@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { applyPayload } from '../../src/apply/apply-entry.ts';
 import { sourceProfile } from '../../src/apply/semantics.ts';
-import type { ByteString } from '../../src/model/bytes.ts';
-import { SyncerError } from '../../src/ops/errors.ts';
-import type { Compare, RequestOp, TxnRequest } from '../../src/wire/types.ts';
+import { SyncerError } from '../../src/base/errors/errors.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import type { Compare, RequestOp, TxnRequest } from '../../src/etcd/wire/types.ts';
 import type { MemoryState } from './memory-state.ts';
 import { type Model, type ModelResult, runTxn, stateOf } from './txn-model.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import type { Logger } from '../../src/base/logger.ts';
 import { PromotionSteps } from '../../src/cli/promotion-steps.ts';
-import type { Logger } from '../../src/ops/logger.ts';
-import type { PromotionStatus } from '../../src/promote/types.ts';
+import type { PromotionStatus } from '../../src/server/promotion/types.ts';
 
 const STEPS: readonly Partial<PromotionStatus>[] = [
   { step: 'asking the source' },

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
 import { loadConfig, unknownVariables } from '../../src/config/load.ts';
-import { DataDir } from '../../src/data/data-dir.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { findProgram } from '../kit/find-program.ts';
 import { CHART, CLUSTERS, type ClusterKind } from './chart-values.ts';
 import { ROOT, readText, readYaml } from './files.ts';

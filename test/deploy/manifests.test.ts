@@ -5,7 +5,7 @@ import { parse } from 'yaml';
 import { loadConfig } from '../../src/config/load.ts';
 import type { Option } from '../../src/config/option.ts';
 import { environmentName, OPTIONS } from '../../src/config/options.ts';
-import { DataDir } from '../../src/data/data-dir.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { DEPLOY_FILES, ROOT, readText, readYaml } from './files.ts';
 
 const OPTION_LIST: readonly Option[] = Object.values(OPTIONS);
@@ -263,7 +263,7 @@ describe('kubernetes', () => {
   });
 
   test('probes ask for paths that are served', () => {
-    const served = readText('src/ops/http/health-routes.ts');
+    const served = readText('src/server/http/health-routes.ts');
     for (const probe of [container.livenessProbe, container.readinessProbe]) {
       expect(served).toContain(`path: '${probe.httpGet.path}'`);
     }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { ERROR_CODES } from '../../src/ops/error-codes.ts';
-import { METRICS } from '../../src/ops/metric-names.ts';
-import { PHASES } from '../../src/pipeline/phase.ts';
+import { ERROR_CODES } from '../../src/base/errors/error-codes.ts';
+import { METRICS } from '../../src/base/metric-names.ts';
+import { PHASES } from '../../src/server/status/phase.ts';
 import { ALERTS, readDashboard, readText, readYaml } from './files.ts';
 import { parsePromql, type Selector } from './promql.ts';
 
@@ -48,7 +48,7 @@ function describeMetric(name: string): { readonly labels: readonly string[] } | 
 function expectKnown({ metric, matchers }: Selector): void {
   if (FOREIGN.has(metric)) return;
   const described = describeMetric(metric);
-  expect(described, `${metric} is in src/ops/metric-names.ts`).toBeDefined();
+  expect(described, `${metric} is in src/base/metric-names.ts`).toBeDefined();
   for (const { label, op, value } of matchers) {
     expect([...SCRAPED, ...(described?.labels ?? [])], metric).toContain(label);
     const allowed = VALUES[label];

@@ -16,7 +16,7 @@ test('the package holds the program, its page and its codecs', () => {
   const modes = new Map(files.map(({ path, mode }) => [path, mode]));
   expect((modes.get('dist/cli/main.js') ?? 0) & 0o111).toBe(0o111);
   expect([...modes.keys()]).toEqual(
-    expect.arrayContaining(['dist/page/index.html', 'README.md', 'LICENSE', 'package.json']),
+    expect.arrayContaining(['dist/server/page/index.html', 'README.md', 'LICENSE', 'package.json']),
   );
 });
 

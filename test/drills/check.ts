@@ -3,9 +3,9 @@ import { Etcd3 } from 'etcd3';
 import { bulkKey, fill } from '../kit/bulk.ts';
 import { Load } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
-import { OperatorToken } from '../verify/operator-token.ts';
-import { plantDifferences, prepareSource } from '../verify/planted.ts';
-import { checkPair } from '../verify/run-check.ts';
+import { OperatorToken } from '../mirror/check/operator-token.ts';
+import { plantDifferences, prepareSource } from '../mirror/check/planted.ts';
+import { checkPair } from '../mirror/check/run-check.ts';
 import { type Drill, type DrillOptions, type Findings, spread } from './findings.ts';
 import { MemorySampler, mib } from './memory.ts';
 

@@ -1,9 +1,9 @@
-import { checkpointKey } from '../../src/destination/checkpoint.ts';
-import { encodeTxn } from '../../src/destination/planner/encode.ts';
-import type { KeyOp } from '../../src/destination/planner/key-op.ts';
-import { txnLimits } from '../../src/destination/planner/limits.ts';
-import { EtcdClient } from '../../src/etcd/etcd-client.ts';
-import { type ByteString, utf8ToByteString } from '../../src/model/bytes.ts';
+import { type ByteString, utf8ToByteString } from '../../src/base/model/bytes.ts';
+import { txnLimits } from '../../src/config/txn-limits.ts';
+import { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { checkpointKey } from '../../src/mirror/writer/checkpoint.ts';
+import { encodeTxn } from '../../src/mirror/writer/planner/encode.ts';
+import type { KeyOp } from '../../src/mirror/writer/planner/key-op.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import type { DrillOptions } from './findings.ts';
 

@@ -4,10 +4,10 @@ import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { seededRandom } from '../kit/load.ts';
 import { CommandError, runCommand } from '../kit/run-command.ts';
-import { stateOfFile } from '../snapshot/compare.ts';
-import { type Everything, Folder, outcome, withTrailer } from '../snapshot/file.ts';
-import { History, ROOT_PASSWORD } from '../snapshot/history.ts';
-import { snapshotTool, toolEnvironment } from '../snapshot/restored.ts';
+import { stateOfFile } from '../storage/snapshot/compare.ts';
+import { type Everything, Folder, outcome, withTrailer } from '../storage/snapshot/file.ts';
+import { History, ROOT_PASSWORD } from '../storage/snapshot/history.ts';
+import { snapshotTool, toolEnvironment } from '../storage/snapshot/restored.ts';
 import type { Drill, DrillOptions, Findings } from './findings.ts';
 
 const OPERATIONS = 200;

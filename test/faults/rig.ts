@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Status } from '../../src/status/status.ts';
+import type { Status } from '../../src/server/status/status.ts';
 import { CheckpointWatch } from '../drills/checkpoint-watch.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { EtcdCluster, type EtcdMember } from '../kit/cluster.ts';
@@ -12,7 +12,7 @@ import { FaultLink, type LinkUsers } from '../kit/fault-link.ts';
 import { isWarm } from '../kit/replicas.ts';
 import { until } from '../kit/until.ts';
 import { within } from '../kit/within.ts';
-import { runCheck } from '../verify/run-check.ts';
+import { runCheck } from '../mirror/check/run-check.ts';
 import { LinkedReplica } from './linked-replica.ts';
 import type { Login } from './source-history.ts';
 

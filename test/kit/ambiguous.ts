@@ -1,6 +1,6 @@
-import type { ByteString } from '../../src/model/bytes.ts';
-import { Writer } from '../../src/wire/cursor.ts';
-import type { Entry } from '../../src/wire/types.ts';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import { Writer } from '../../src/etcd/wire/cursor.ts';
+import type { Entry } from '../../src/etcd/wire/types.ts';
 
 /** A put beside a range at a revision to come: up to 3.6 the member that proposed it refuses it, the others put. */
 export function ambiguousPut(key: ByteString, index: number): Entry {

@@ -8,9 +8,9 @@ import {
   type ServerResponse,
 } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { encodeMessageFrame } from '../../src/wire/message-stream.ts';
-import { encodeMessage } from '../../src/wire/raft-message.ts';
-import type { Message } from '../../src/wire/types.ts';
+import { encodeMessageFrame } from '../../src/etcd/wire/message-stream.ts';
+import { encodeMessage } from '../../src/etcd/wire/raft-message.ts';
+import type { Message } from '../../src/etcd/wire/types.ts';
 import { readFrames, readMessage, type SeenMessage } from './raftpb.ts';
 
 type StreamKind = 'msgapp' | 'message';

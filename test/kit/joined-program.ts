@@ -11,17 +11,20 @@ const CACHE = join(ROOT, 'node_modules', '.cache');
 /**
  * Joins the compiled program and its packages into a few files for this run. Most of what a start of the program costs is
  * the finding and reading of 700 modules: joined it takes half of the processor time, and tests start it some hundred times.
- * `ha/hand-over.etcd.test.ts` and `deploy/package.test.ts` run the files that users get.
+ * `mirror/ha/graceful-takeover.etcd.test.ts` and `deploy/package.test.ts` run the files that users get.
  */
 export default async function joinProgram(): Promise<() => void> {
   mkdirSync(CACHE, { recursive: true });
   const folder = mkdtempSync(join(CACHE, 'etcd-syncer-'));
   // Some tests start it without privileges.
   chmodSync(folder, 0o755);
-  // As deep below the page's folder as the modules that look for it.
-  const program = join(folder, 'cli', 'joined');
+  // The page is looked up at ../page.
+  const program = join(folder, 'cli');
   await build({
-    entryPoints: [join(DIST, 'cli', 'main.js'), join(DIST, 'seat', 'hash-passwords-process.js')],
+    entryPoints: [
+      join(DIST, 'cli', 'main.js'),
+      join(DIST, 'sources/raft/hash-passwords-process.js'),
+    ],
     outdir: program,
     entryNames: '[name]',
     bundle: true,
@@ -34,7 +37,7 @@ export default async function joinProgram(): Promise<() => void> {
     },
     logLevel: 'warning',
   });
-  cpSync(join(DIST, 'page'), join(folder, 'page'), { recursive: true });
+  cpSync(join(DIST, 'server/page'), join(folder, 'page'), { recursive: true });
   writeFileSync(join(folder, 'package.json'), '{"type":"module"}\n');
   process.env.JOINED_PROGRAM = join(program, 'main.js');
   return () => rmSync(folder, { recursive: true, force: true });

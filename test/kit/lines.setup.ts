@@ -1,4 +1,4 @@
-import { findZooKeeper, NEWEST_ZOOKEEPER } from '../zookeeper/kit/jars.ts';
+import { findZooKeeper, NEWEST_ZOOKEEPER } from '../sources/zookeeper/kit/jars.ts';
 import { ensureAllBinaries } from './binaries.ts';
 import { RUNS_ALL_LINES, releasesForLongSuites } from './releases.ts';
 

@@ -1,7 +1,7 @@
 import protobuf from 'protobufjs';
 
 /*
- * raftpb (raft/raftpb/raft.proto) by reflection: a codec that shares nothing with src/wire, so that
+ * raftpb (raft/raftpb/raft.proto) by reflection: a codec that shares nothing with src/etcd/wire, so that
  * what we send is not judged by the code that wrote it.
  */
 const root = protobuf.parse(`syntax = "proto2"; package raftpb;

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Status } from '../../src/status/status.ts';
+import type { Status } from '../../src/server/status/status.ts';
 import type { EtcdBinaries } from './binaries-types.ts';
 import { EtcdCluster } from './cluster.ts';
 import { settledDifferences } from './compare.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Status } from '../../src/status/status.ts';
+import type { Status } from '../../src/server/status/status.ts';
 import { endWithUs } from './at-end.ts';
 import { mainFile } from './main-file.ts';
 import { freePort } from './ports.ts';

@@ -4,8 +4,8 @@ import {
   stateOfFile,
   stateOfLog,
   withoutClientUrls,
-} from '../snapshot/compare.ts';
-import type { Everything } from '../snapshot/file.ts';
+} from '../storage/snapshot/compare.ts';
+import type { Everything } from '../storage/snapshot/file.ts';
 import { differences } from './differences.ts';
 import type { OracleLoad } from './load.ts';
 import type { MemberModel, Row } from './member-model.ts';

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { Reader, Writer } from '../../src/wire/cursor.ts';
-import { decodeEntry, encodeEntry } from '../../src/wire/entry.ts';
-import type { Entry } from '../../src/wire/types.ts';
+import { Reader, Writer } from '../../src/etcd/wire/cursor.ts';
+import { decodeEntry, encodeEntry } from '../../src/etcd/wire/entry.ts';
+import type { Entry } from '../../src/etcd/wire/types.ts';
 
 /** Stored runs: what a member's log held, and what its database held behind it. */
 export const REGRESSIONS = join(import.meta.dirname, '..', '..', 'testdata', 'oracle');

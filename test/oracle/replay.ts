@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { WalDirectory } from '../../src/wal/wal-directory.ts';
-import { redactEntries } from '../../src/wire/redact-passwords.ts';
-import type { Entry } from '../../src/wire/types.ts';
-import { readAll } from '../snapshot/file.ts';
+import { WalDirectory } from '../../src/etcd/wal/wal-directory.ts';
+import { redactEntries } from '../../src/etcd/wire/redact-passwords.ts';
+import type { Entry } from '../../src/etcd/wire/types.ts';
+import { readAll } from '../storage/snapshot/file.ts';
 import { contentsOfFile, contentsOfModel, judge } from './judge.ts';
 import { MemberModel } from './member-model.ts';
 import { type Expected, plainJson } from './regression.ts';

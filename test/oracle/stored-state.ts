@@ -1,10 +1,10 @@
 import { applyEntry } from '../../src/apply/apply-entry.ts';
 import { sameChanges } from '../../src/apply/readings.ts';
 import type { SourceProfile } from '../../src/apply/types.ts';
-import { applyInTurns } from '../../src/seat/entries/raft-steps.ts';
-import { State } from '../../src/state/state.ts';
-import { describeEntry } from '../../src/wire/describe.ts';
-import type { Entry } from '../../src/wire/types.ts';
+import { describeEntry } from '../../src/etcd/wire/describe.ts';
+import type { Entry } from '../../src/etcd/wire/types.ts';
+import { applyInTurns } from '../../src/sources/raft/entries/raft-entries.ts';
+import { State } from '../../src/storage/state/state.ts';
 import { MemoryState } from '../apply/memory-state.ts';
 import type { Dice } from './dice.ts';
 

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
-import { LogTerms } from '../../src/log/log-terms.ts';
+import { LogTerms } from '../../src/base/model/log-terms.ts';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 import { HeldAppends } from '../../src/raft/held-appends.ts';
 import { Learner } from '../../src/raft/learner.ts';
-import { message } from '../../src/wire/raft-message.ts';
-import { EntryType, type Message, MessageType } from '../../src/wire/types.ts';
 
 // Property tests take seconds on a machine that is busy.
 vi.setConfig({ testTimeout: 60_000 });

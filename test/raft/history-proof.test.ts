@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { LogTerms } from '../../src/log/log-terms.ts';
+import { LogTerms } from '../../src/base/model/log-terms.ts';
+import { encodeConfChange } from '../../src/etcd/wire/conf-change.ts';
+import { Writer } from '../../src/etcd/wire/cursor.ts';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { type Entry, EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 import { Learner } from '../../src/raft/learner.ts';
-import { encodeConfChange } from '../../src/wire/conf-change.ts';
-import { Writer } from '../../src/wire/cursor.ts';
-import { message } from '../../src/wire/raft-message.ts';
-import { type Entry, EntryType, type Message, MessageType } from '../../src/wire/types.ts';
 
 const [SELF, LEADER, OTHER] = [9n, 1n, 2n];
 

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { LogTerms } from '../../src/log/log-terms.ts';
+import { LogTerms } from '../../src/base/model/log-terms.ts';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { type Entry, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 import { Learner } from '../../src/raft/learner.ts';
 import type { Ready } from '../../src/raft/types.ts';
-import { message } from '../../src/wire/raft-message.ts';
-import { type Entry, type Message, MessageType } from '../../src/wire/types.ts';
 
 const SELF = 9n;
 const LEADER = 1n;

@@ -1,9 +1,9 @@
-import { LogTerms } from '../../src/log/log-terms.ts';
+import { LogTerms } from '../../src/base/model/log-terms.ts';
+import { decodeConfChange } from '../../src/etcd/wire/conf-change.ts';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { type Entry, EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 import { Learner } from '../../src/raft/learner.ts';
 import type { RaftEvent, Ready } from '../../src/raft/types.ts';
-import { decodeConfChange } from '../../src/wire/conf-change.ts';
-import { message } from '../../src/wire/raft-message.ts';
-import { type Entry, EntryType, type Message, MessageType } from '../../src/wire/types.ts';
 import { type Directive, directive } from '../kit/datadriven.ts';
 
 const SELF = 9n;

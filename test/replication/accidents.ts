@@ -5,7 +5,7 @@ import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';
 import { runCommand } from '../kit/run-command.ts';
 import type { Syncer } from '../kit/syncer.ts';
-import { snapshotTool, toolEnvironment } from '../snapshot/restored.ts';
+import { snapshotTool, toolEnvironment } from '../storage/snapshot/restored.ts';
 
 /** All members of a source are lost at once, and the first one comes back alone. */
 export type Accident = (source: EtcdCluster, backup: string) => Promise<void>;

@@ -1,7 +1,7 @@
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { semanticsOf } from '../../src/apply/semantics.ts';
-import { WalDirectory } from '../../src/wal/wal-directory.ts';
+import { WalDirectory } from '../../src/etcd/wal/wal-directory.ts';
 import type { EtcdMember } from '../kit/cluster.ts';
 import { differences, readContents } from '../kit/compare.ts';
 import { until } from '../kit/until.ts';

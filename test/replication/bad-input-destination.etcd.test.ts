@@ -11,7 +11,7 @@ import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { checkPair } from '../verify/run-check.ts';
+import { checkPair } from '../mirror/check/run-check.ts';
 import {
   both,
   expectNoSecrets,

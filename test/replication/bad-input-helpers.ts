@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { ERROR_CODES, type ErrorCode } from '../../src/ops/error-codes.ts';
+import { ERROR_CODES, type ErrorCode } from '../../src/base/errors/error-codes.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { message } from '../../src/wire/raft-message.ts';
-import { MessageType } from '../../src/wire/types.ts';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { MessageType } from '../../src/etcd/wire/types.ts';
 import { ensureAllBinaries } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FakePeer } from '../kit/fake-peer.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isSupported } from '../../src/etcd/supported-releases.ts';
+import { isSupported } from '../../src/etcd/client/supported-releases.ts';
 
 test.each(['3.5.0', '3.5.1', '3.5.2', '3.3.27', '3.0.0', '2.3.8'])(
   'a source of %s cannot be followed (SOURCE_UNSUPPORTED_VERSION)',

@@ -11,7 +11,7 @@ import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { RUNS_ALL_LINES, releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';
-import { RestoredMember } from '../snapshot/restored.ts';
+import { RestoredMember } from '../storage/snapshot/restored.ts';
 import { both, release } from './bad-input-helpers.ts';
 import {
   DeleteWatch,

@@ -1,6 +1,6 @@
 import { Etcd3, type IKeyValue } from 'etcd3';
 import { expect, test } from 'vitest';
-import type { PromotionStatus } from '../../src/promote/types.ts';
+import type { PromotionStatus } from '../../src/server/promotion/types.ts';
 import { closeWatch, openWatch } from '../drills/open-watch.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { differences, readContents } from '../kit/compare.ts';
@@ -9,8 +9,8 @@ import { reportOf } from '../kit/promote-pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { OperatorToken } from '../verify/operator-token.ts';
-import { runCheck } from '../verify/run-check.ts';
+import { OperatorToken } from '../mirror/check/operator-token.ts';
+import { runCheck } from '../mirror/check/run-check.ts';
 
 // The newest: a cluster of 3.4 takes no hash of a password that is changed.
 const release = (await releasesForLongSuites(1)).at(-1);

@@ -6,7 +6,7 @@ import { PromotePair } from '../kit/promote-pair.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { isWarm, isWriting, Replicas } from '../kit/replicas.ts';
 import { runCommand } from '../kit/run-command.ts';
-import { checkPair, endpointsOf } from '../verify/run-check.ts';
+import { checkPair, endpointsOf } from '../mirror/check/run-check.ts';
 import { both, untilThere } from './bad-input-helpers.ts';
 
 /** What no source comes to. */

@@ -1,5 +1,5 @@
 import { test } from 'vitest';
-import { DataDir } from '../../src/data/data-dir.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';

@@ -1,6 +1,6 @@
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
-import type { ErrorCode } from '../../src/ops/error-codes.ts';
+import type { ErrorCode } from '../../src/base/errors/error-codes.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';

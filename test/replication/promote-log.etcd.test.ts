@@ -1,8 +1,8 @@
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { SegmentedLog } from '../../src/log/segmented-log.ts';
-import { type Entry, EntryType } from '../../src/wire/types.ts';
+import { type Entry, EntryType } from '../../src/etcd/wire/types.ts';
+import { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 

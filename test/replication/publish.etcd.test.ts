@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test, vi } from 'vitest';
-import { encodeConfChange } from '../../src/wire/conf-change.ts';
-import { encodeMemberAttrSet, encodeV2Attributes } from '../../src/wire/member-attributes.ts';
-import { message } from '../../src/wire/raft-message.ts';
-import { EntryType, MessageType } from '../../src/wire/types.ts';
+import { encodeConfChange } from '../../src/etcd/wire/conf-change.ts';
+import { encodeMemberAttrSet, encodeV2Attributes } from '../../src/etcd/wire/member-attributes.ts';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { EntryType, MessageType } from '../../src/etcd/wire/types.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';

@@ -1,12 +1,12 @@
 import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { ErrorCode } from '../../src/ops/error-codes.ts';
+import type { ErrorCode } from '../../src/base/errors/error-codes.ts';
 import { fill } from '../kit/bulk.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { Pair } from '../kit/pair.ts';
 import { runCommand } from '../kit/run-command.ts';
-import { snapshotTool, toolEnvironment } from '../snapshot/restored.ts';
+import { snapshotTool, toolEnvironment } from '../storage/snapshot/restored.ts';
 import { both, expectStop, release } from './bad-input-helpers.ts';
 
 /** As the manual of etcd has it: its only member begins anew with a backup of now. */

@@ -2,7 +2,7 @@ import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Range } from 'etcd3';
 import { describe, expect, test } from 'vitest';
-import { DataDir } from '../../src/data/data-dir.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { bulkKey, fill, forEachKey } from '../kit/bulk.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
@@ -14,7 +14,7 @@ import { PromotePair } from '../kit/promote-pair.ts';
 import { RUNS_ALL_LINES } from '../kit/releases.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
 import { until } from '../kit/until.ts';
-import { Folder } from '../snapshot/file.ts';
+import { Folder } from '../storage/snapshot/file.ts';
 import { both, expectReported, expectStop, release, seatId } from './bad-input-helpers.ts';
 import {
   DeleteWatch,

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
-import type { Status } from '../../src/status/status.ts';
+import type { Status } from '../../src/server/status/status.ts';
 import { bulkKey, fill } from '../kit/bulk.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { settledDifferences } from '../kit/compare.ts';

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { createLogger } from '../../src/ops/logger.ts';
-import { TlsSource } from '../../src/ops/tls.ts';
+import { createLogger } from '../../src/base/logger.ts';
+import { TlsSource } from '../../src/base/tls/tls.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 
 interface Logged {

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
-import { DataDir } from '../../src/data/data-dir.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';

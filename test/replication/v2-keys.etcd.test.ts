@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
-import { runCheck } from '../verify/run-check.ts';
+import { runCheck } from '../mirror/check/run-check.ts';
 
 const releases = await availableReleases();
 const source = releases.findLast(({ version }) => /^3\.[45]\./.test(version));

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { MessageType } from '../../src/etcd/wire/types.ts';
 import { AckWatch } from '../../src/transport/ack-watch.ts';
-import { message } from '../../src/wire/raft-message.ts';
-import { MessageType } from '../../src/wire/types.ts';
 
 const rejection = (index: number) =>
   message({ type: MessageType.AppResp, term: 1, index, reject: true, rejectHint: 5 });

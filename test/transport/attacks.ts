@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encodeMessage, message } from '../../src/wire/raft-message.ts';
-import type { Entry, Message } from '../../src/wire/types.ts';
-import { MessageType } from '../../src/wire/types.ts';
+import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
+import type { Entry, Message } from '../../src/etcd/wire/types.ts';
+import { MessageType } from '../../src/etcd/wire/types.ts';
 import type { FakePeer } from '../kit/fake-peer.ts';
 import { seededRandom } from '../kit/load.ts';
 import { snapshotMessage } from '../kit/raftpb.ts';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { encodeMessage, message } from '../../src/wire/raft-message.ts';
-import { MessageType } from '../../src/wire/types.ts';
+import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
+import { MessageType } from '../../src/etcd/wire/types.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
 import { seededRandom } from '../kit/load.ts';
 import { freePort } from '../kit/ports.ts';

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { encodeMessage, message } from '../../src/wire/raft-message.ts';
-import type { Entry, Message } from '../../src/wire/types.ts';
-import { MessageType } from '../../src/wire/types.ts';
+import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
+import type { Entry, Message } from '../../src/etcd/wire/types.ts';
+import { MessageType } from '../../src/etcd/wire/types.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
 import { freePort } from '../kit/ports.ts';
 import { snapshotMessage } from '../kit/raftpb.ts';

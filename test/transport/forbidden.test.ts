@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { encodeConfChange } from '../../src/wire/conf-change.ts';
-import { encodeMessage, message } from '../../src/wire/raft-message.ts';
+import { encodeConfChange } from '../../src/etcd/wire/conf-change.ts';
+import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
 import { type Exchange, readExchanges } from '../kit/http-record.ts';
 import { readFrames, readMessage } from '../kit/raftpb.ts';
 import { allForbidden, type Facts, FORBIDDEN } from './forbidden.ts';

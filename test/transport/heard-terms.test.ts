@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createLogger } from '../../src/ops/logger.ts';
+import { createLogger } from '../../src/base/logger.ts';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { MessageType } from '../../src/etcd/wire/types.ts';
 import { HeardTerms } from '../../src/transport/heard-terms.ts';
-import { message } from '../../src/wire/raft-message.ts';
-import { MessageType } from '../../src/wire/types.ts';
 
 const logger = createLogger({ level: 'silent', format: 'json' });
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageReceiver } from '../../src/transport/message-receiver.ts';
-import { encodeMessage, message } from '../../src/wire/raft-message.ts';
 import { requestOf } from './request-of.ts';
 
 const MIB = 1024 * 1024;

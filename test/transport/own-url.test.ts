@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Logger } from '../../src/ops/logger.ts';
-import { TlsSource } from '../../src/ops/tls.ts';
+import type { Logger } from '../../src/base/logger.ts';
+import { TlsSource } from '../../src/base/tls/tls.ts';
 import { proveOwnUrls } from '../../src/transport/own-url.ts';
 import { PeerHttp } from '../../src/transport/peer-http.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';

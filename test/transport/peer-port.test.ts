@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { createLogger } from '../../src/ops/logger.ts';
-import { TlsSource } from '../../src/ops/tls.ts';
+import { createLogger } from '../../src/base/logger.ts';
+import { TlsSource } from '../../src/base/tls/tls.ts';
+import { encodeMessageFrame } from '../../src/etcd/wire/message-stream.ts';
+import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';
+import type { Message } from '../../src/etcd/wire/types.ts';
 import { PeerHttp } from '../../src/transport/peer-http.ts';
 import { Transport } from '../../src/transport/transport.ts';
-import { encodeMessageFrame } from '../../src/wire/message-stream.ts';
-import { encodeMessage, message } from '../../src/wire/raft-message.ts';
-import type { Message } from '../../src/wire/types.ts';
 import { freePort } from '../kit/ports.ts';
 
 vi.setConfig({ testTimeout: 60_000 });

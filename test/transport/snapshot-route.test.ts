@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createLogger } from '../../src/ops/logger.ts';
+import { createLogger } from '../../src/base/logger.ts';
 import { HeardTerms } from '../../src/transport/heard-terms.ts';
 import { SnapshotRoute, type SnapshotRouteOptions } from '../../src/transport/snapshot-route.ts';
 import { requestOf } from './request-of.ts';

@@ -19,7 +19,7 @@ import { MAIN } from '../kit/main-file.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { Ensemble } from '../zookeeper/kit/ensemble.ts';
+import { Ensemble } from '../sources/zookeeper/kit/ensemble.ts';
 import { SampleServer } from './sample-server.ts';
 
 export const SAMPLES = join(import.meta.dirname, '../../testdata/releases');

@@ -3,8 +3,8 @@
 import { describe, expect, test } from 'vitest';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../zookeeper/kit/jars.ts';
-import { readNodes, Shell } from '../zookeeper/kit/java-client.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
+import { readNodes, Shell } from '../sources/zookeeper/kit/java-client.ts';
 import { BULK, DATA, LEASE_TTL, LEASED, Sample } from './sample.ts';
 import type { SampleServer, StoredKey } from './sample-server.ts';
 

@@ -1,4 +1,4 @@
-import type { ByteString } from '../../model/bytes.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
 
 /**
  * Keys from `begin` up to but not including `end`; '' is above every key in both places. Degenerate ones are allowed.

@@ -1,7 +1,7 @@
-import { isAdmin } from '../../model/auth.ts';
-import type { ByteString } from '../../model/bytes.ts';
-import type { AuthState, User } from '../../model/changes.ts';
-import { FROM_KEY, successor } from '../../model/ranges.ts';
+import { isAdmin } from '../../base/model/auth.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { AuthState, User } from '../../base/model/changes.ts';
+import { FROM_KEY, successor } from '../../base/model/ranges.ts';
 import { Refusal } from '../refusal.ts';
 import type { Semantics } from '../types.ts';
 import { type Interval, IntervalTree } from './interval-tree.ts';

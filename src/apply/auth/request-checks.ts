@@ -1,6 +1,6 @@
-import type { ByteString } from '../../model/bytes.ts';
-import type { StateReader } from '../../model/changes.ts';
-import type { PutRequest, Request, RequestOp, TxnRequest } from '../../wire/types.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { StateReader } from '../../base/model/changes.ts';
+import type { PutRequest, Request, RequestOp, TxnRequest } from '../../etcd/wire/types.ts';
 import type { Semantics } from '../types.ts';
 import { type Caller, callerIsAdmin, checkAccess } from './permissions.ts';
 

@@ -1,5 +1,5 @@
-import { isAdmin, ROOT } from '../../model/auth.ts';
-import { type ByteString, EMPTY_BYTES } from '../../model/bytes.ts';
+import { isAdmin, ROOT } from '../../base/model/auth.ts';
+import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type {
   AuthMutation,
   AuthState,
@@ -7,10 +7,10 @@ import type {
   Permission,
   Role,
   User,
-} from '../../model/changes.ts';
-import { FROM_KEY } from '../../model/ranges.ts';
-import { isSealed, MAX_PASSWORD_BYTES } from '../../wire/redact-passwords.ts';
-import type { Request } from '../../wire/types.ts';
+} from '../../base/model/changes.ts';
+import { FROM_KEY } from '../../base/model/ranges.ts';
+import { isSealed, MAX_PASSWORD_BYTES } from '../../etcd/wire/redact-passwords.ts';
+import type { Request } from '../../etcd/wire/types.ts';
 import { Refusal } from '../refusal.ts';
 import type { Semantics } from '../types.ts';
 import { goSearch, goSort } from './go-sort.ts';

@@ -1,4 +1,4 @@
-import { DataDir } from '../../data/data-dir.ts';
+import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { file, NEEDING, type OptionTable, type ValuesOf } from '../option.ts';
 import { flag, logLevel, logSize, path, word } from '../values.ts';
 

@@ -1,0 +1,64 @@
+import { CONNECTION_ERRORS } from './codes/connection.ts';
+import type { ErrorDescription, ErrorSubject, ErrorsOfSubject } from './codes/description.ts';
+import { DESTINATION_ERRORS } from './codes/destination.ts';
+import { SEAT_ERRORS } from './codes/learner.ts';
+import { LOCAL_ERRORS } from './codes/local.ts';
+import { PROMOTION_ERRORS } from './codes/promotion.ts';
+import { STANDBY_ERRORS } from './codes/replica.ts';
+import { REQUEST_ERRORS } from './codes/request.ts';
+import { SOURCE_ERRORS } from './codes/source.ts';
+import { ZOOKEEPER_ERRORS } from './codes/zookeeper.ts';
+
+/**
+ * The catalogue: every error that an operator can meet. `docs/errors.md` and `etcd-syncer explain` are made from it, and
+ * what the code does about an error follows from what is said here, never from how its code is spelled.
+ */
+export const ERROR_CODES = {
+  ...about('request', REQUEST_ERRORS),
+  ...about('source', SOURCE_ERRORS),
+  ...about('source', ZOOKEEPER_ERRORS),
+  ...about('seat', SEAT_ERRORS),
+  ...about('destination', DESTINATION_ERRORS),
+  ...about('destination', STANDBY_ERRORS),
+  ...about('connection', CONNECTION_ERRORS),
+  ...about('local', LOCAL_ERRORS),
+  ...about('promotion', PROMOTION_ERRORS),
+};
+
+export type ErrorCode = keyof typeof ERROR_CODES;
+
+/** True when a text from elsewhere, such as an answer of another release, is an error code of this release. */
+export function isErrorCode(code: unknown): code is ErrorCode {
+  return typeof code === 'string' && Object.hasOwn(ERROR_CODES, code);
+}
+
+/** True when an operation that failed with this code may succeed later by itself. */
+export function isRetried(code: ErrorCode): boolean {
+  return ERROR_CODES[code].effect === 'retried';
+}
+
+/** True when our user at the source lacks a permission, or cannot log in at all. */
+export function isForbiddenAtSource(code: ErrorCode): boolean {
+  return code === 'SOURCE_PERMISSION' || code === 'SOURCE_UNAUTHORISED';
+}
+
+/** True when the error is about the source, or our seat there. */
+export function isOfSource(code: ErrorCode): boolean {
+  return ['source', 'seat'].includes(ERROR_CODES[code].about);
+}
+
+/** True when a request to the source can fail with this code because of the source or the way to it, TLS included. */
+export function isSourceFailure(code: ErrorCode): boolean {
+  return isOfSource(code) || ERROR_CODES[code].about === 'connection';
+}
+
+function about<Codes extends ErrorsOfSubject>(
+  subject: ErrorSubject,
+  codes: Codes,
+): Record<keyof Codes, ErrorDescription> {
+  const described = Object.entries(codes).map(([code, texts]) => [
+    code,
+    { ...texts, about: subject },
+  ]);
+  return Object.fromEntries(described) as Record<keyof Codes, ErrorDescription>;
+}

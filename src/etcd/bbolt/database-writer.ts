@@ -1,0 +1,81 @@
+import type { FileHandle } from 'node:fs/promises';
+import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import { encodeMeta } from './meta.ts';
+import { BUCKET_FLAG, PAGE_HEADER_BYTES, PageFlag } from './page.ts';
+import { PAGE_BYTES, PageFile, writeHeader } from './page-file.ts';
+import { type Element, TreeWriter } from './tree-writer.ts';
+
+/** u64 page of the root, u64 sequence. */
+const BUCKET_HEADER_BYTES = 16;
+
+export type { Element } from './tree-writer.ts';
+
+export function elementOf(key: Uint8Array, value: Uint8Array): Element {
+  const bytes = Buffer.concat([key, value]);
+  return { bytes, start: 0, keySize: key.length, valueSize: value.length };
+}
+
+/**
+ * Makes a new bbolt database, bucket by bucket, from front to back. Memory: what a batch of elements takes, and a page for
+ * each level of the tree, whatever the size of the file. All methods may throw errors of the file system.
+ */
+export class DatabaseWriter {
+  readonly #file: PageFile;
+  readonly #roots = new Map<ByteString, number | undefined>();
+
+  /** @param handle of an empty file */
+  constructor(handle: FileHandle) {
+    this.#file = new PageFile(handle);
+  }
+
+  /** Writes a bucket whose elements come in the order of their keys. */
+  async bucket(
+    name: ByteString,
+    batches: AsyncIterable<readonly Element[]> | Iterable<readonly Element[]>,
+  ): Promise<void> {
+    const tree = new TreeWriter(this.#file);
+    for await (const batch of batches) {
+      for (const element of batch) tree.add(element);
+      await this.#file.flush();
+    }
+    this.#roots.set(name, tree.end());
+  }
+
+  /** Writes the root bucket, the freelist and the meta pages; returns the size of the database in bytes. */
+  async end(): Promise<number> {
+    const all = new TreeWriter(this.#file, BUCKET_FLAG);
+    for (const name of [...this.#roots.keys()].sort()) {
+      all.add(elementOf(fromByteString(name), bucketValue(this.#roots.get(name))));
+    }
+    const root = all.end() ?? this.#file.page(PageFlag.Leaf, 0, PAGE_HEADER_BYTES).id;
+    // An empty freelist spares the first start a scan of all pages for free ones.
+    const freelist = this.#file.page(PageFlag.Freelist, 0, PAGE_HEADER_BYTES).id;
+    const highWater = this.#file.pages;
+    const metas = Buffer.alloc(2 * PAGE_BYTES);
+    for (const id of [0, 1]) {
+      const page = metas.subarray(id * PAGE_BYTES, (id + 1) * PAGE_BYTES);
+      writeHeader(page, id, PageFlag.Meta, 0, 0);
+      encodeMeta(page, {
+        pageSize: PAGE_BYTES,
+        root,
+        freelist,
+        highWater,
+        transaction: BigInt(id),
+      });
+    }
+    await this.#file.end(metas);
+    return highWater * PAGE_BYTES;
+  }
+}
+
+/** An empty bucket has its page in the place of a tree (Bucket.write). */
+function bucketValue(root: number | undefined): Buffer {
+  if (root === undefined) {
+    const value = Buffer.alloc(BUCKET_HEADER_BYTES + PAGE_HEADER_BYTES);
+    writeHeader(value.subarray(BUCKET_HEADER_BYTES), 0, PageFlag.Leaf, 0, 0);
+    return value;
+  }
+  const value = Buffer.alloc(BUCKET_HEADER_BYTES);
+  value.writeBigUInt64LE(BigInt(root), 0);
+  return value;
+}

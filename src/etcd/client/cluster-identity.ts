@@ -1,0 +1,24 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { Reader } from '../wire/cursor.ts';
+
+/** Every response of etcd begins with its header, and every header with the cluster ID: both are field 1. */
+const HEADER_TAG = 0x0a;
+const CLUSTER_ID_TAG = 0x08;
+
+/** The cluster ID in an encoded response; 0 = it has none. */
+export function clusterIdOf(response: Uint8Array): bigint {
+  const reader = new Reader(response);
+  if (reader.done || reader.tag() !== HEADER_TAG) return 0n;
+  const header = reader.nested();
+  return !header.done && header.tag() === CLUSTER_ID_TAG ? header.uint64() : 0n;
+}
+
+export function clusterMismatch(endpoint: string, found: bigint, expected: bigint): SyncerError {
+  const text = `${endpoint} answers as cluster ${found.toString(16)}, but the source is cluster ${expected.toString(16)}`;
+  return new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
+}
+
+export function notEtcd(endpoint: string): SyncerError {
+  const text = `${endpoint} reports no cluster ID, so it is not etcd: kine (the default datastore of k3s) and other emulations of the etcd API cannot be replicated`;
+  return new SyncerError('SOURCE_NOT_ETCD', text);
+}

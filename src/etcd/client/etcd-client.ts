@@ -1,0 +1,278 @@
+import { type ClientDuplexStream, type ClientReadableStream, status } from '@grpc/grpc-js';
+import type Long from 'long';
+import { SyncerError } from '../../base/errors/errors.ts';
+import {
+  type ByteString,
+  EMPTY_BYTES,
+  fromByteString,
+  toByteString,
+} from '../../base/model/bytes.ts';
+import { Reader } from '../wire/cursor.ts';
+import { etcdserverpb as pb } from '../wire/generated/rpc.js';
+import { notEtcd } from './cluster-identity.ts';
+import { type Decoder, EtcdConnection, encode, type StreamListener } from './connection.ts';
+import { MAX_RECEIVE_BYTES } from './endpoints.ts';
+import { isEtcdError } from './grpc-errors.ts';
+import type { GrpcCall } from './http2-connection.ts';
+import { toId, toLong } from './int64.ts';
+import { asBuffer } from './opened-call.ts';
+
+/*
+ * Room `etcd`: the v3 client for both sides. Read this file, then connection.ts for how calls reach a server, and
+ * grpc-errors.ts for how etcd's errors become ours. Retries are left to the callers.
+ */
+
+const AS_BYTES: Decoder<Uint8Array> = { decode: bytes => bytes };
+
+/** A stream with a single watch. */
+export interface WatchStream
+  extends Pick<GrpcCall, 'pause' | 'resume' | 'cancel' | 'receivedBytes'> {
+  requestProgress(): void;
+}
+
+/**
+ * A client for etcd's v3 API.
+ *
+ * Errors of all calls: SyncerError DEST_UNREACHABLE, DEST_UNAUTHORISED, DEST_PERMISSION, DEST_NOSPACE,
+ * DEST_CORRUPT, DEST_LIMITS or DEST_REFUSED with etcd's text in `details.etcd`; SOURCE_UNREACHABLE, SOURCE_UNAUTHORISED,
+ * SOURCE_PERMISSION or SOURCE_REFUSED from a client of the source; TLS_... when TLS is the cause.
+ */
+export class EtcdClient extends EtcdConnection {
+  #many: EtcdClient | undefined;
+
+  /** A client of the same servers for another user, with our certificates: to be closed before this one. */
+  as(user: string, password: string): EtcdClient {
+    return new EtcdClient(this.optionsWith({ user, password }));
+  }
+
+  /**
+   * A client of the same servers that needs less CPU for a call: for requests that come by the ten thousand, some KiB each.
+   * Closed with this one.
+   */
+  get many(): EtcdClient {
+    this.#many ??= new EtcdClient(this.optionsWith({ usesHttp2: true }));
+    return this.#many;
+  }
+
+  override close(): void {
+    this.#many?.close();
+    super.close();
+  }
+
+  put(request: pb.PutRequest.$Properties): Promise<pb.PutResponse> {
+    return this.call('KV/Put', encode(pb.PutRequest, request), pb.PutResponse);
+  }
+
+  /** KV/Txn encoded by the generated codec; for transactions that are not sent often. */
+  txnOf(request: pb.TxnRequest.$Properties): Promise<pb.TxnResponse> {
+    return this.txn(encode(pb.TxnRequest, request));
+  }
+
+  /** A request with a limit asks for a page, which may be large: its timeout is extended while data arrives. */
+  range(request: pb.RangeRequest.$Properties): Promise<pb.RangeResponse> {
+    const maxBytes = request.limit == null ? undefined : MAX_RECEIVE_BYTES;
+    return this.call('KV/Range', encode(pb.RangeRequest, request), pb.RangeResponse, maxBytes);
+  }
+
+  /** A RangeResponse as undecoded bytes, for callers that read all keys. */
+  rangeBytes(request: pb.RangeRequest.$Properties, maxBytes?: number): Promise<Uint8Array> {
+    return this.call('KV/Range', encode(pb.RangeRequest, request), AS_BYTES, maxBytes);
+  }
+
+  deleteRange(request: pb.DeleteRangeRequest.$Properties): Promise<pb.DeleteRangeResponse> {
+    return this.call(
+      'KV/DeleteRange',
+      encode(pb.DeleteRangeRequest, request),
+      pb.DeleteRangeResponse,
+    );
+  }
+
+  compact(revision: Long): Promise<pb.CompactionResponse> {
+    return this.call(
+      'KV/Compact',
+      encode(pb.CompactionRequest, { revision }),
+      pb.CompactionResponse,
+    );
+  }
+
+  leaseGrant(id: Long, ttl: number): Promise<pb.LeaseGrantResponse> {
+    const request = encode(pb.LeaseGrantRequest, { ID: id, TTL: toLong(BigInt(ttl)) });
+    return this.call('Lease/LeaseGrant', request, pb.LeaseGrantResponse);
+  }
+
+  leaseRevoke(id: Long): Promise<pb.LeaseRevokeResponse> {
+    return this.call(
+      'Lease/LeaseRevoke',
+      encode(pb.LeaseRevokeRequest, { ID: id }),
+      pb.LeaseRevokeResponse,
+    );
+  }
+
+  leaseTimeToLive(id: Long, keys: boolean): Promise<pb.LeaseTimeToLiveResponse> {
+    const request = encode(pb.LeaseTimeToLiveRequest, { ID: id, keys });
+    return this.call('Lease/LeaseTimeToLive', request, pb.LeaseTimeToLiveResponse);
+  }
+
+  leases(): Promise<pb.LeaseLeasesResponse> {
+    return this.call('Lease/LeaseLeases', new Uint8Array(0), pb.LeaseLeasesResponse);
+  }
+
+  /**
+   * The keepalive stream. The caller handles its `data`, `error` and `end`, and calls `failOver` when it
+   * breaks: no other call may be under way that would notice.
+   */
+  async keepAlive(): Promise<ClientDuplexStream<Long, pb.LeaseKeepAliveResponse>> {
+    const { client, metadata } = await this.forStream();
+    return client.makeBidiStreamRequest(
+      '/etcdserverpb.Lease/LeaseKeepAlive',
+      (id: Long) => Buffer.from(encode(pb.LeaseKeepAliveRequest, { ID: id })),
+      (bytes: Buffer) => pb.LeaseKeepAliveResponse.decode(bytes),
+      metadata,
+    );
+  }
+
+  /** Watches the keys of a range. The caller handles `data`, `error` and `end`, and cancels the stream. */
+  async watch(
+    range: pb.WatchCreateRequest.$Properties,
+  ): Promise<ClientDuplexStream<pb.WatchRequest.$Properties, pb.WatchResponse>> {
+    const { client, metadata } = await this.forStream();
+    const stream = client.makeBidiStreamRequest(
+      '/etcdserverpb.Watch/Watch',
+      (request: pb.WatchRequest.$Properties) => Buffer.from(encode(pb.WatchRequest, request)),
+      (bytes: Buffer) => pb.WatchResponse.decode(bytes),
+      metadata,
+    );
+    stream.write({ create_request: range });
+    return stream;
+  }
+
+  /** Watches a range, and passes each WatchResponse of up to `maxBytes` on undecoded, for callers that store the events. */
+  async watchBytes(
+    range: pb.WatchCreateRequest.$Properties,
+    maxBytes: number,
+    listener: StreamListener,
+  ): Promise<WatchStream> {
+    const call = await this.openStream('Watch/Watch', maxBytes, listener);
+    call.write(encode(pb.WatchRequest, { create_request: range }));
+    return Object.assign(call, {
+      requestProgress: () => call.write(encode(pb.WatchRequest, { progress_request: {} })),
+    });
+  }
+
+  /** Confirmed by the leader from 3.5 on; a 3.4 member answers with what it knows. */
+  async memberList(): Promise<pb.MemberListResponse> {
+    const request = encode(pb.MemberListRequest, { linearizable: true });
+    const response = await this.call('Cluster/MemberList', request, pb.MemberListResponse);
+    const isKine = response.members?.some(({ ID, name }) => name === 'kine' && toId(ID) === 0n);
+    if (isKine === true && this.side === 'source') throw notEtcd(this.endpoint);
+    return response;
+  }
+
+  memberAddLearner(peerUrls: readonly string[]): Promise<pb.MemberAddResponse> {
+    const request = encode(pb.MemberAddRequest, { peerURLs: [...peerUrls], isLearner: true });
+    return this.call('Cluster/MemberAdd', request, pb.MemberAddResponse);
+  }
+
+  memberRemove(id: Long): Promise<pb.MemberRemoveResponse> {
+    return this.call(
+      'Cluster/MemberRemove',
+      encode(pb.MemberRemoveRequest, { ID: id }),
+      pb.MemberRemoveResponse,
+    );
+  }
+
+  status(): Promise<pb.StatusResponse> {
+    return this.call('Maintenance/Status', new Uint8Array(0), pb.StatusResponse);
+  }
+
+  /** Streams a member's database as SnapshotResponse messages. The caller handles errors, and cancels the stream. */
+  async snapshot(): Promise<ClientReadableStream<Buffer>> {
+    const { client, metadata } = await this.forStream();
+    return client.makeServerStreamRequest(
+      '/etcdserverpb.Maintenance/Snapshot',
+      asBuffer,
+      (bytes: Buffer) => bytes,
+      EMPTY_BYTES,
+      metadata,
+    );
+  }
+
+  /** Names of the roles that a user has; undefined = there is no such user. */
+  userRoles(user: ByteString): Promise<readonly ByteString[] | undefined> {
+    const request = encode(pb.AuthUserGetRequest, { name: fromByteString(user) });
+    return unless('user name not found', this.#names('Auth/UserGet', request));
+  }
+
+  /** Returns whether auth is on, and the auth revision; undefined = a 3.4 server, which does not say. */
+  async authStatus(): Promise<
+    { readonly enabled: boolean; readonly revision: number } | undefined
+  > {
+    let bytes: Uint8Array;
+    try {
+      bytes = await this.call('Auth/AuthStatus', EMPTY_BYTES, AS_BYTES);
+    } catch (error) {
+      if (error instanceof SyncerError && error.details.status === status.UNIMPLEMENTED) return;
+      throw error;
+    }
+    // AuthStatusResponse: 2 enabled, 3 authRevision.
+    const reader = new Reader(bytes);
+    let [enabled, revision] = [false, 0];
+    while (!reader.done) {
+      const tag = reader.tag();
+      if (tag === 0x10) enabled = reader.bool();
+      else if (tag === 0x18) revision = reader.uint();
+      else reader.skip(tag);
+    }
+    return { enabled, revision };
+  }
+
+  userNames(): Promise<readonly ByteString[]> {
+    return this.#names('Auth/UserList', EMPTY_BYTES);
+  }
+
+  roleNames(): Promise<readonly ByteString[]> {
+    return this.#names('Auth/RoleList', EMPTY_BYTES);
+  }
+
+  async #names(method: string, request: Uint8Array): Promise<readonly ByteString[]> {
+    return ((await this.call(method, request, pb.AuthNamesResponse)).names ?? []).map(toByteString);
+  }
+
+  /** undefined = there is no such role. */
+  async rolePermissions(
+    name: ByteString,
+  ): Promise<readonly pb.Permission.$Properties[] | undefined> {
+    const request = encode(pb.AuthRoleGetRequest, { role: fromByteString(name) });
+    const answer = this.call('Auth/RoleGet', request, pb.AuthRoleGetResponse);
+    const role = await unless('role name not found', answer);
+    return role && (role.perm ?? []);
+  }
+
+  /**
+   * Makes the password that we log in with the one of our user. For a server whose auth is still off:
+   * there is no other way to know that we can log in once it is on.
+   */
+  async setOwnPassword(): Promise<void> {
+    const { user, password } = this;
+    const request = encode(pb.AuthUserChangePasswordRequest, {
+      name: user ?? '',
+      password: password ?? '',
+    });
+    await this.auth('UserChangePassword', request);
+  }
+
+  /** Any call of the Auth service whose answer has no field of interest. */
+  auth(method: string, request: Uint8Array): Promise<pb.AuthChangeResponse> {
+    return this.call(`Auth/${method}`, request, pb.AuthChangeResponse);
+  }
+}
+
+/** undefined when the call was refused with this text of etcd's. */
+async function unless<T>(refusal: string, call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call;
+  } catch (error) {
+    if (isEtcdError(error, refusal)) return undefined;
+    throw error;
+  }
+}

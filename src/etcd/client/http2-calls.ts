@@ -1,0 +1,124 @@
+import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import { isConnectionTrouble } from './grpc-errors.ts';
+import {
+  type GrpcCall,
+  type GrpcListener,
+  type GrpcRequest,
+  Http2Connection,
+} from './http2-connection.ts';
+import type { Answered } from './opened-call.ts';
+
+/** Servers and proxies limit the streams of a connection (nginx to 128), and unary calls need their share. */
+const STREAMS_PER_CONNECTION = 32;
+/** How often a read's timeout is extended while only other calls receive data: its response may be queued behind theirs. */
+const MAX_EXTENSIONS = 12;
+
+interface UnaryRequest extends GrpcRequest {
+  readonly message: Uint8Array;
+  readonly timeoutMs: number;
+  /** True = the timeout is extended while data keeps arriving. Only for reads: a write must not outlive its deadline. */
+  readonly isRead: boolean;
+}
+
+interface Pooled {
+  readonly connection: Http2Connection;
+  readonly streams: Set<GrpcCall>;
+}
+
+/**
+ * gRPC calls on Node's own HTTP/2 client. They take a fifth of the CPU of grpc-js, and show the progress of a partly
+ * received message, so a slow link can be told from a silent one. Unary calls and the first streams share one connection,
+ * and therefore one member, even behind a TCP load balancer.
+ */
+export class Http2Calls {
+  readonly #tls: TlsSource | undefined;
+  #endpoint = '';
+  #pool: Pooled[] = [];
+
+  constructor(tls: TlsSource | undefined) {
+    this.#tls = tls;
+  }
+
+  /** Makes a unary call. */
+  send(endpoint: string, request: UnaryRequest, answered: Answered<Buffer>): void {
+    const { connection } = this.#poolFor(endpoint)[0] ?? this.#connect();
+    const { timeoutMs, isRead } = request;
+    let response: Buffer | undefined;
+    const call = connection.call(request, {
+      onMessage: message => {
+        response = message;
+      },
+      onEnd: error => {
+        clearTimeout(timer);
+        this.#reconnectAfter(error, connection);
+        answered(error, response);
+      },
+    });
+    let [ownBytes, chunks, extensions] = [0, connection.receivedChunks, 0];
+    const timer = setTimeout(() => {
+      const isArriving = call.receivedBytes > ownBytes;
+      const isQueued = connection.receivedChunks > chunks && extensions < MAX_EXTENSIONS;
+      [ownBytes, chunks] = [call.receivedBytes, connection.receivedChunks];
+      if (isRead && (isArriving || isQueued)) {
+        if (!isArriving) extensions += 1;
+        timer.refresh();
+        return;
+      }
+      call.cancel(grpcStatus.DEADLINE_EXCEEDED, `no response for ${timeoutMs} ms`);
+      connection.destroy();
+    }, timeoutMs);
+    call.send(request.message);
+  }
+
+  /** Opens a bidirectional stream. It has no timeout: the caller knows when a message is due. */
+  open(endpoint: string, request: GrpcRequest, listener: GrpcListener): GrpcCall {
+    const { connection, streams } =
+      this.#poolFor(endpoint).find(({ streams }) => streams.size < STREAMS_PER_CONNECTION) ??
+      this.#connect();
+    const call = connection.call(request, {
+      onMessage: listener.onMessage,
+      onEnd: error => {
+        streams.delete(call);
+        this.#reconnectAfter(error, connection);
+        listener.onEnd(error);
+      },
+    });
+    streams.add(call);
+    return call;
+  }
+
+  close(): void {
+    for (const { connection } of this.#pool.splice(0)) connection.destroy();
+  }
+
+  /** Several members may be behind one address, so a new connection may reach a healthy one. */
+  #reconnectAfter(error: ServiceError | null, used: Http2Connection): void {
+    if (error === null || !isConnectionTrouble(error)) return;
+    if (this.#pool.some(({ connection }) => connection === used)) this.#reconnect();
+  }
+
+  /** Ends the streams, and lets the unary calls in flight finish. */
+  #reconnect(): void {
+    for (const { connection, streams } of this.#pool.splice(0)) {
+      for (const call of streams) call.cancel(grpcStatus.CANCELLED, 'the connection was replaced');
+      connection.retire();
+    }
+  }
+
+  #poolFor(endpoint: string): readonly Pooled[] {
+    if (endpoint !== this.#endpoint) this.#reconnect();
+    this.#endpoint = endpoint;
+    if (this.#pool.some(({ connection }) => !connection.isUsable)) {
+      this.#pool = this.#pool.filter(({ connection }) => connection.isUsable);
+    }
+    return this.#pool;
+  }
+
+  #connect(): Pooled {
+    const connection = new Http2Connection(this.#endpoint, this.#tls);
+    const pooled = { connection, streams: new Set<GrpcCall>() };
+    this.#pool.push(pooled);
+    return pooled;
+  }
+}

@@ -1,0 +1,196 @@
+import { lookup } from 'node:dns';
+import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
+import type { LookupFunction } from 'node:net';
+import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
+import { errorText } from '../../base/errors/errors.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import { checkServerIdentity } from '../../base/tls/tls-names.ts';
+import { urlOf, WINDOW_BYTES } from './endpoints.ts';
+import { FrameReader, frame, MessageTooLarge } from './grpc-frames.ts';
+
+/** Node.js closes streams when a session uses more memory, and many calls may wait for their responses. */
+const SESSION_MB = 256;
+
+export interface GrpcRequest {
+  /** The method's path, such as `/etcdserverpb.KV/Txn`. */
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  /** The largest response message that is accepted. */
+  readonly maxBytes: number;
+}
+
+export interface GrpcListener {
+  readonly onMessage: (message: Buffer) => void;
+  /** Called once. The error has the form that grpc-js uses; null = the server ended the call with OK. */
+  readonly onEnd: (error: ServiceError | null) => void;
+}
+
+/** One HTTP/2 connection to a gRPC server. */
+export class Http2Connection {
+  readonly #session: ClientHttp2Session;
+  /** Counts the chunks that all calls have received, to tell a slow link from a dead one. */
+  receivedChunks = 0;
+
+  constructor(endpoint: string, tls: TlsSource | undefined) {
+    const session = connect(urlOf(endpoint), {
+      checkServerIdentity,
+      ...tls?.material,
+      lookup: lookUpShuffled,
+      maxSessionMemory: SESSION_MB,
+      settings: { initialWindowSize: WINDOW_BYTES },
+    });
+    // The setting applies to each stream; the connection has its own window.
+    session.once('connect', () => {
+      if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
+    });
+    // A session's error also reaches each of its calls, which reports it.
+    session.on('error', () => undefined);
+    this.#session = session;
+  }
+
+  get isUsable(): boolean {
+    return !this.#session.closed && !this.#session.destroyed;
+  }
+
+  call(request: GrpcRequest, listener: GrpcListener): GrpcCall {
+    const stream = this.#session.request({
+      ':method': 'POST',
+      ':path': request.path,
+      'content-type': 'application/grpc',
+      te: 'trailers',
+      ...request.headers,
+    });
+    stream.on('data', () => {
+      this.receivedChunks += 1;
+    });
+    return new GrpcCall(stream, request.maxBytes, listener);
+  }
+
+  /** Closes the connection once the calls in flight have ended. */
+  retire(): void {
+    this.#session.close();
+    // A connection to a dead host may take minutes to close, and must not keep the process alive.
+    this.#session.unref();
+  }
+
+  /** Closes the connection now, which fails the calls in flight. */
+  destroy(): void {
+    this.#session.destroy();
+  }
+}
+
+/** One gRPC call, unary or streaming, on an HTTP/2 stream. */
+export class GrpcCall {
+  readonly #stream: ClientHttp2Stream;
+  readonly #listener: GrpcListener;
+  readonly #frames: FrameReader;
+  #httpStatus: unknown;
+  #status: number | undefined;
+  #message: string | undefined;
+  #hasEnded = false;
+  /** Response bytes so far, including those of an incomplete message. */
+  receivedBytes = 0;
+
+  constructor(stream: ClientHttp2Stream, maxBytes: number, listener: GrpcListener) {
+    this.#stream = stream;
+    this.#listener = listener;
+    this.#frames = new FrameReader(maxBytes);
+    stream.on('response', headers => {
+      this.#httpStatus = headers[':status'];
+      this.#readStatus(headers);
+    });
+    stream.on('trailers', trailers => this.#readStatus(trailers));
+    stream.on('data', (chunk: Buffer) => this.#read(chunk));
+    stream.on('error', error => {
+      this.#message ??= error.message;
+    });
+    // A streaming call ends with the server's half of the stream, although ours is still open.
+    stream.once('end', () => {
+      if (!stream.writableEnded) stream.close();
+    });
+    stream.once('close', () => this.#closed());
+  }
+
+  /** Sends the only request message of a unary call. */
+  send(message: Uint8Array): void {
+    this.#stream.end(frame(message));
+  }
+
+  write(message: Uint8Array): void {
+    if (this.#stream.writable) this.#stream.write(frame(message));
+  }
+
+  pause(): void {
+    this.#stream.pause();
+  }
+
+  resume(): void {
+    this.#stream.resume();
+  }
+
+  /** Ends the call with this status, without waiting for the server. */
+  cancel(code: number, reason: string): void {
+    this.#stream.close(constants.NGHTTP2_CANCEL);
+    // A paused stream would keep its unread data, and never close.
+    this.#stream.resume();
+    this.#end(serviceError(code, reason));
+  }
+
+  #readStatus(fields: Readonly<Record<string, unknown>>): void {
+    const { 'grpc-status': status, 'grpc-message': message } = fields;
+    if (status !== undefined) this.#status = Number(status);
+    if (message !== undefined) this.#message = percentDecoded(String(message));
+  }
+
+  #read(chunk: Buffer): void {
+    // The body of a load balancer's error page is not gRPC.
+    if (this.#hasEnded || this.#httpStatus !== 200) return;
+    this.receivedBytes += chunk.length;
+    try {
+      this.#frames.push(chunk, this.#listener.onMessage);
+    } catch (error) {
+      const isTooLarge = error instanceof MessageTooLarge;
+      const code = isTooLarge ? grpcStatus.RESOURCE_EXHAUSTED : grpcStatus.INTERNAL;
+      this.cancel(code, errorText(error));
+    }
+  }
+
+  #closed(): void {
+    if (this.#status !== grpcStatus.OK) {
+      const isHttpError = this.#httpStatus !== undefined && this.#httpStatus !== 200;
+      const reason = isHttpError
+        ? `Received HTTP status code ${this.#httpStatus}`
+        : 'the connection was closed';
+      this.#end(serviceError(this.#status ?? grpcStatus.UNAVAILABLE, this.#message ?? reason));
+    } else if (this.#frames.isPartial) {
+      this.#end(serviceError(grpcStatus.INTERNAL, 'the response ended inside a message'));
+    } else this.#end(null);
+  }
+
+  #end(error: ServiceError | null): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.#listener.onEnd(error);
+  }
+}
+
+/** A DNS name may list all members in a fixed order, so that every reconnect would reach the same failed member. */
+const lookUpShuffled: LookupFunction = (hostname, options, callback) => {
+  lookup(hostname, options, (error, found, family) => {
+    if (error !== null || !Array.isArray(found)) return callback(error, found, family);
+    const first = Math.floor(Math.random() * found.length);
+    callback(null, [...found.slice(first), ...found.slice(0, first)]);
+  });
+};
+
+function serviceError(code: number, details: string): ServiceError {
+  return Object.assign(new Error(details), { code, details }) as unknown as ServiceError;
+}
+
+function percentDecoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}

@@ -1,0 +1,150 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { WireError } from '../wire/cursor.ts';
+import {
+  decodeRecord,
+  FRAME_HEADER_BYTES,
+  type Frame,
+  innerLength,
+  type RawRecord,
+  RecordType,
+  readFrame,
+  readRecord,
+  type WalRecord,
+} from './records.ts';
+
+/** Disks write whole sectors: a torn write leaves zeros in one of them (decoder.go minSectorSize). */
+const SECTOR_BYTES = 512;
+
+interface WalFileOptions {
+  readonly path: string;
+  readonly bytes: Buffer;
+  /** A torn end is no damage in the last file: the member was still writing. */
+  readonly isLast: boolean;
+  /** The checksum to continue from: the one at the end of the previous file, 0 for the first. */
+  readonly crc: number;
+}
+
+/** A record with the offset of its frame, and the checksum behind it. */
+interface Located {
+  readonly at: number;
+  readonly record: WalRecord;
+  readonly crc: number;
+}
+
+/**
+ * Reads the records of one file in order. The rules are those of ReadAll and decoder.decodeRecord
+ * (server/storage/wal).
+ *
+ * Errors: WAL_DAMAGED with file and offset.
+ */
+export function* readWalFile(options: WalFileOptions): Generator<Located> {
+  const { path, bytes, isLast } = options;
+  let { crc } = options;
+  let at = 0;
+  while (at + FRAME_HEADER_BYTES <= bytes.length) {
+    const frame = readFrame(bytes, at);
+    if (frame === undefined) {
+      const endsSector = (at + FRAME_HEADER_BYTES) % SECTOR_BYTES === 0;
+      if (!endsSector && isWhole(bytes, at, 0, crc)) throw damaged(path, at, 'a length is gone');
+      break;
+    }
+    const end = at + FRAME_HEADER_BYTES + frame.recordBytes + frame.paddingBytes;
+    if (end > bytes.length) {
+      if (isLast && !isWhole(bytes, at, frame.recordBytes, crc)) break;
+      throw damaged(path, at, 'a record goes past the end of the file');
+    }
+    const taken = recordAt(bytes, at, frame, crc);
+    if (typeof taken === 'string') {
+      if (isLast && isTorn(bytes, at, end) && !isWhole(bytes, at, frame.recordBytes, crc)) break;
+      throw damaged(path, at, taken);
+    }
+    crc = taken.crc;
+    yield { at, record: taken.record, crc };
+    at = end;
+  }
+}
+
+/** Reads a record again that was read before, without checking its checksum. Errors: WAL_DAMAGED. */
+export function reread(path: string, bytes: Buffer, at: number): WalRecord {
+  const frame = at + FRAME_HEADER_BYTES <= bytes.length ? readFrame(bytes, at) : undefined;
+  const end = at + FRAME_HEADER_BYTES + (frame?.recordBytes ?? 0);
+  if (frame === undefined || end > bytes.length) throw damaged(path, at, 'a record is gone');
+  try {
+    return decodeRecord(readRecord(bytes.subarray(at + FRAME_HEADER_BYTES, end)));
+  } catch (error) {
+    throw damaged(path, at, String(error));
+  }
+}
+
+/** The record and the checksum behind it, or what is wrong with it. */
+function recordAt(
+  bytes: Buffer,
+  at: number,
+  frame: Frame,
+  crc: number,
+): { readonly record: WalRecord; readonly crc: number } | string {
+  const start = at + FRAME_HEADER_BYTES;
+  try {
+    const raw = readRecord(bytes.subarray(start, start + frame.recordBytes));
+    const after = checksumBehind(raw, crc);
+    return after === undefined
+      ? 'a record fails its checksum'
+      : { record: decodeRecord(raw), crc: after };
+  } catch (error) {
+    if (error instanceof WireError) return error.message;
+    throw error;
+  }
+}
+
+/**
+ * The running checksum after a record; undefined = the record fails it. A record of type crc sets the checksum, and must
+ * repeat the one so far if there is one (0 = none).
+ */
+function checksumBehind(raw: RawRecord, before: number): number | undefined {
+  if (raw.type === RecordType.Crc) {
+    const fits = before === 0 || before === raw.crc;
+    return fits ? raw.crc : undefined;
+  }
+  const crc = crc32c(before, raw.data);
+  return crc === raw.crc ? crc : undefined;
+}
+
+/**
+ * True when the record is complete by its own inner length, so that the frame's length must be wrong: that is damage, not
+ * an unfinished write.
+ */
+function isWhole(bytes: Buffer, at: number, framed: number, crc: number): boolean {
+  const recordBytes = innerLength(bytes.subarray(at + FRAME_HEADER_BYTES));
+  if (recordBytes === undefined || recordBytes === framed) return false;
+  return typeof recordAt(bytes, at, { recordBytes, paddingBytes: 0 }, crc) !== 'string';
+}
+
+/** True when the frame's part of some sector is all zeros (decoder.isTornEntry). */
+function isTorn(bytes: Buffer, at: number, end: number): boolean {
+  for (let from = at + FRAME_HEADER_BYTES; from < end; ) {
+    const to = Math.min(from - (from % SECTOR_BYTES) + SECTOR_BYTES, end);
+    if (bytes.subarray(from, to).every(byte => byte === 0)) return true;
+    from = to;
+  }
+  return false;
+}
+
+export function damaged(file: string, offset: number, text: string): SyncerError {
+  const message = `${file}: offset ${offset}: ${text}`;
+  return new SyncerError('WAL_DAMAGED', message, { file, offset });
+}
+
+const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
+  let rest = byte;
+  for (let bit = 0; bit < 8; bit += 1) rest = (rest >>> 1) ^ (rest & 1 ? 0x82f63b78 : 0);
+  return rest;
+});
+
+/** CRC-32 with the polynomial of Castagnoli, going on from what came `before`; begin with 0. */
+function crc32c(before: number, bytes: Uint8Array): number {
+  let crc = ~before;
+  for (let i = 0; i < bytes.length; i += 1) {
+    crc = (crc >>> 8) ^ (TABLE[(crc ^ (bytes[i] as number)) & 0xff] as number);
+  }
+  return ~crc >>> 0;
+}

@@ -1,0 +1,76 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { Permission } from '../../base/model/changes.ts';
+import { Writer } from './cursor.ts';
+
+/*
+ * Writes what backend.ts reads, without fields that have their initial value (proto3), as members do.
+ */
+
+interface KeyValue {
+  readonly key: ByteString;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly version: number;
+  readonly value: Uint8Array;
+  /** 0n = none. */
+  readonly lease: bigint;
+}
+
+/** Room for the numbers of a KeyValue, its tags and lengths. */
+const FIELDS_BYTES = 64;
+
+export function encodeKeyValue(row: KeyValue): Uint8Array {
+  const { key, createRevision, modRevision, version, value, lease } = row;
+  const writer = new Writer(key.length + value.length + FIELDS_BYTES)
+    .byteStringField(1, key)
+    .uintField(2, createRevision)
+    .uintField(3, modRevision)
+    .uintField(4, version);
+  if (value.length > 0) writer.bytesField(5, value);
+  if (lease !== 0n) writer.int64Field(6, lease);
+  return writer.take();
+}
+
+/** A KeyValue with only its key, which marks the key as deleted. */
+export function encodeTombstone(key: ByteString): Uint8Array {
+  return new Writer(key.length + FIELDS_BYTES).byteStringField(1, key).take();
+}
+
+/** @param ttl in seconds, all of which remain */
+export function encodeLease(id: bigint, ttl: number): Uint8Array {
+  return new Writer(32).int64Field(1, id).uintField(2, ttl).take();
+}
+
+export function encodeUser(user: {
+  readonly name: ByteString;
+  /** The bcrypt string. */
+  readonly password: Uint8Array | 'unknown';
+  readonly roles: readonly ByteString[];
+  readonly noPassword: boolean | undefined;
+}): Uint8Array {
+  const writer = new Writer().byteStringField(1, user.name);
+  // Without a password nobody can log in as this user.
+  if (user.password !== 'unknown') writer.bytesField(2, user.password);
+  for (const role of user.roles) writer.byteStringField(3, role);
+  if (user.noPassword !== undefined) {
+    writer.bytesField(4, user.noPassword ? new Writer(2).boolField(1, true).take() : NO_OPTIONS);
+  }
+  return writer.take();
+}
+
+export function encodeRole(role: {
+  readonly name: ByteString;
+  readonly permissions: readonly Permission[];
+}): Uint8Array {
+  const writer = new Writer().byteStringField(1, role.name);
+  for (const { permType, key, rangeEnd } of role.permissions) {
+    const permission = new Writer(key.length + rangeEnd.length + FIELDS_BYTES);
+    if (permType !== 0) permission.uintField(1, permType);
+    permission.byteStringField(2, key);
+    if (rangeEnd !== '') permission.byteStringField(3, rangeEnd);
+    writer.bytesField(2, permission.take());
+  }
+  return writer.take();
+}
+
+const NO_OPTIONS = new Uint8Array(0);

@@ -1,0 +1,269 @@
+import { ErrorLog } from '../../base/errors/error-log.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { Metrics } from '../../base/metrics.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { Position } from '../../base/model/position.ts';
+import { openDestinationClient } from '../../config/destination-client.ts';
+import type { Config } from '../../config/options.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { httpOptionsOf } from '../../server/admin-client.ts';
+import { healthRoutes } from '../../server/http/health-routes.ts';
+import { HttpServer } from '../../server/http/server.ts';
+import { exportMetrics } from '../../server/status/export-metrics.ts';
+import type { Progress } from '../../server/status/phase.ts';
+import type { Status } from '../../server/status/status.ts';
+import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
+import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
+import { lookAtCheckpoint } from '../guards/read-checkpoint.ts';
+import { refuseReversed } from '../guards/refuse-reversed.ts';
+import { buildDestination, type Destination } from '../pipeline/destination.ts';
+import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
+import type { MeetSource } from '../source/source.ts';
+import { statusOf } from '../status.ts';
+import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
+import { keepsForeign, neededSeeding } from '../writer/on-nonempty.ts';
+import { refuseSource } from '../writer/refuse-source.ts';
+import type { Checkpoint } from '../writer/types.ts';
+import { judgeCheckpoint } from '../writer/validate-checkpoint.ts';
+import { checkSnapshot, clusterOf } from './given-snapshot.ts';
+import type { SeedingPreview } from './seeding-preview.ts';
+import { previewSeeding } from './seeding-preview.ts';
+
+/*
+ * Room `bootstrap`: a destination from a snapshot file, without replication. Read this file, then new-standby.ts for one that is
+ * born full.
+ */
+
+interface BootstrapOptions {
+  readonly config: Config;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly logger: Logger;
+  /** Made by `etcdctl snapshot save`, `etcdutl`, or taken from a member. */
+  readonly snapshot: string;
+  /** The source's cluster ID, when it can't be asked; undefined = ask it. */
+  readonly clusterId: bigint | undefined;
+  readonly meet: MeetSource;
+  /** Only says what would change. */
+  readonly dryRun: boolean;
+}
+
+export interface BootstrapReport {
+  readonly clusterId: bigint;
+  readonly index: number;
+  readonly revision: number;
+  /** The changes that a dry run has found; undefined when it was no dry run, or there was nothing to compare. */
+  readonly preview: SeedingPreview | undefined;
+  /** Where the destination stands now. */
+  readonly checkpoint: number;
+  /** Puts and deletes that were made. */
+  readonly operations: number;
+  /** The destination has still to be compared with the source, for which this snapshot is too old: `run` does that. */
+  readonly comparisonDue: boolean;
+}
+
+type Outcome = Pick<BootstrapReport, 'preview' | 'checkpoint' | 'operations' | 'comparisonDue'>;
+
+/**
+ * Seeds the local state and the destination from a snapshot file. The same call resumes a run that broke off, and leaves
+ * finished work as it is.
+ */
+export class Bootstrap {
+  readonly #options: BootstrapOptions;
+  readonly #abort = new AbortController();
+  readonly #metrics = new Metrics();
+  readonly #errors: ErrorLog;
+  readonly #startedMs = performance.now();
+  #install: SnapshotInstall | undefined;
+  #destination: Destination | undefined;
+  #isDone = false;
+
+  constructor(options: BootstrapOptions) {
+    this.#options = options;
+    this.#errors = new ErrorLog(options.logger, this.#metrics);
+    exportMetrics(
+      this.#metrics,
+      () => this.status(),
+      () => undefined,
+    );
+  }
+
+  get progress(): Progress | undefined {
+    return this.#install?.progress;
+  }
+
+  status(): Status {
+    const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1000);
+    const status = statusOf('bootstrapping', uptimeSeconds, this.#errors.recent, undefined);
+    return this.progress === undefined ? status : { ...status, bootstrap: this.progress };
+  }
+
+  /** Stops as soon as the pending requests are answered; `run` rejects. */
+  stop(): void {
+    this.#abort.abort();
+    this.#destination?.writer.stop();
+  }
+
+  /** Errors: SNAPSHOT_*, SAME_CLUSTER, PAIR_REVERSED, DEST_*, STATE_*, DATA_DIR, LOG_LOCKED, SOURCE_CLUSTER_MISMATCH, INTERRUPTED. */
+  async run(): Promise<BootstrapReport> {
+    const { config, logger } = this.#options;
+    const health = {
+      status: () => this.status(),
+      ready: () => this.#isDone,
+      reason: () => 'a snapshot is being brought to the destination',
+    };
+    const http = new HttpServer(httpOptionsOf(config), logger);
+    http.add(...healthRoutes(this.#metrics, health));
+    const lock = await config.dataDir.lock();
+    try {
+      await http.listen();
+      return await this.#run();
+    } catch (error) {
+      if (!this.#abort.signal.aborted || error instanceof SyncerError) throw error;
+      throw new SyncerError('INTERRUPTED', 'stopped before it was done', {}, { cause: error });
+    } finally {
+      await http.close();
+      this.#metrics.close();
+      await lock.release();
+    }
+  }
+
+  async #run(): Promise<BootstrapReport> {
+    const { config, environment, logger, snapshot, meet } = this.#options;
+    const pending = await checkSnapshot(snapshot, logger);
+    const { meta } = pending;
+    this.#abort.signal.throwIfAborted();
+    const clusterId =
+      this.#options.clusterId ?? clusterOf(meta, await meet(config, environment, logger));
+    await refuseReversed(config, environment, logger);
+    await lookAtCheckpoint(config, environment, logger, clusterId);
+    const storage = await openStorage(
+      config.dataDir,
+      clusterId,
+      config.logMaxSize,
+      () => undefined,
+    );
+    const client = await openDestinationClient(config, environment, logger);
+    try {
+      const report = this.#options.dryRun
+        ? await this.#preview(client, clusterId, storage, pending)
+        : await this.#seed(client, clusterId, storage, pending);
+      this.#isDone = true;
+      return { clusterId, index: meta.index, revision: meta.revision, ...report };
+    } finally {
+      client.close();
+      await closeStorage(storage);
+    }
+  }
+
+  async #seed(
+    client: EtcdClient,
+    clusterId: bigint,
+    storage: Storage,
+    pending: PendingSnapshot,
+  ): Promise<Outcome> {
+    const { config, logger } = this.#options;
+    const { state } = storage;
+    const destination = buildDestination(config, client, clusterId, logger, {
+      onConfirmed: () => Promise.resolve(),
+      onRetry: error => this.#errors.note(error),
+      onTrouble: error => this.#errors.note(error),
+    });
+    this.#destination = destination;
+    // A `stop` before this point had no writer to stop.
+    this.#abort.signal.throwIfAborted();
+    const { writer } = destination;
+    const { confirmed, checkpointIndex } = state;
+    const { history } = storage;
+    const checkpoint = await writer.open({ clusterId, confirmed, checkpointIndex, history });
+    if (this.#isPast(confirmed, pending)) {
+      return outcomeAt(checkpoint, 0);
+    }
+    writer.nameSeat(undefined);
+    const install = this.#installer(storage, destination);
+    const writing = writer.run();
+    const bringing = install.bring(pending);
+    try {
+      // A writer that was stopped ends without an error: then `bringing` gives the reason.
+      await Promise.race([bringing, writing.then(() => bringing)]);
+    } finally {
+      writer.stop();
+      await Promise.allSettled([writing, bringing]);
+    }
+    return outcomeAt(writer.checkpoint, writer.stats.operations);
+  }
+
+  async #preview(
+    client: EtcdClient,
+    clusterId: bigint,
+    storage: Storage,
+    pending: PendingSnapshot,
+  ): Promise<Outcome> {
+    const { config, logger } = this.#options;
+    const destination = buildDestination(config, client, clusterId, logger, {
+      onConfirmed: () => Promise.resolve(),
+    });
+    const { filter } = destination;
+    const { confirmed, checkpointIndex } = storage.state;
+    const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
+    const { checkpoint, answeredBy } = await readCheckpoint(client, key);
+    // A dry run refuses whatever a real run would refuse.
+    await refuseSource(client, answeredBy, { clusterId });
+    const { history } = storage;
+    judgeCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
+    const needed = await neededSeeding(checkpoint, client, filter, config.onNonempty);
+    const index = checkpoint?.index ?? 0;
+    // A destination that is at or past the snapshot is left as it is, too: see SnapshotInstall.
+    if (this.#isPast(confirmed, pending) || index >= pending.position.index) {
+      const lacksAuth = checkpoint?.skipsAuth === true && config.auth !== 'skip';
+      const outcome = outcomeAt(checkpoint, 0);
+      const comparisonDue = outcome.comparisonDue || needed !== undefined || lacksAuth;
+      return { ...outcome, comparisonDue };
+    }
+    const install = this.#installer(storage, destination);
+    const preview = await install.preview(pending, (state, onProgress) =>
+      previewSeeding({
+        client,
+        filter,
+        keepsForeign: keepsForeign(checkpoint, config.onNonempty),
+        withAuth: config.auth !== 'skip',
+        state,
+        logger,
+        signal: this.#abort.signal,
+        onProgress,
+      }),
+    );
+    return { preview, checkpoint: index, operations: 0, comparisonDue: false };
+  }
+
+  /** True when the state is already at or past the snapshot, which then must not replace it. */
+  #isPast(confirmed: Position, { position }: PendingSnapshot): boolean {
+    if (confirmed.index < position.index) return false;
+    const { logger } = this.#options;
+    logger.info({ confirmed: confirmed.index }, 'the state is past the snapshot already');
+    return true;
+  }
+
+  #installer({ state, snapshots, former }: Storage, { writer }: Destination): SnapshotInstall {
+    this.#install = new SnapshotInstall({
+      pending: snapshots,
+      state,
+      writer,
+      former,
+      logger: this.#options.logger,
+      signal: this.#abort.signal,
+      onInstalled: () => undefined,
+    });
+    return this.#install;
+  }
+}
+
+function outcomeAt(checkpoint: Checkpoint | undefined, operations: number): Outcome {
+  const { index = 0, seeding } = checkpoint ?? {};
+  return {
+    preview: undefined,
+    checkpoint: index,
+    operations,
+    comparisonDue: seeding !== undefined,
+  };
+}

@@ -1,0 +1,222 @@
+import { randomBytes } from 'node:crypto';
+import type { FileHandle } from 'node:fs/promises';
+import bcrypt from 'bcryptjs';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import { loadLogin } from '../../config/load.ts';
+import type { Config } from '../../config/options.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import type { Progress } from '../../server/status/phase.ts';
+import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
+import { refuseExisting, writeNewFile } from '../../storage/snapshot/new-file.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { appendTrailer } from '../../storage/snapshot/trailer.ts';
+import { firstRevision } from '../guards/revisions.ts';
+import { BootstrapProgress } from '../pipeline/bootstrap-progress.ts';
+import { DatabaseSizes } from '../source/database-sizes.ts';
+import { saveSnapshot } from '../source/save-snapshot.ts';
+import type { MeetSource } from '../source/source.ts';
+import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
+import { checkpointKey, encodeCheckpoint, filterMark } from '../writer/checkpoint.ts';
+import { destinationTtl } from '../writer/lease-keeper.ts';
+import { renamedAuth } from '../writer/planner/renamed-auth.ts';
+import type { Checkpoint } from '../writer/types.ts';
+import { checkSnapshot, clusterOf, type GivenSnapshot, leaveForRun } from './given-snapshot.ts';
+import { type StandbyAuth, standbyAuth } from './standby-auth.ts';
+import { type StandbyContents, writeStandby } from './standby-file.ts';
+
+/** The default of etcd's --bcrypt-cost. */
+const BCRYPT_COST = 10;
+
+interface NewStandbyOptions {
+  readonly config: Config;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly logger: Logger;
+  /** A file of the source; undefined = ask it for one. */
+  readonly snapshot: string | undefined;
+  /** The source's cluster ID, when it can't be asked; undefined = ask it. */
+  readonly clusterId: bigint | undefined;
+  readonly meet: MeetSource;
+  /** The file to make. */
+  readonly out: string;
+  /** The revision that the standby is to begin with; undefined = one far above the source's. */
+  readonly revision: number | undefined;
+}
+
+export interface NewStandbyReport {
+  readonly clusterId: bigint;
+  /** The entry of the source at which the standby stands. */
+  readonly index: number;
+  readonly sourceRevision: number;
+  /** The revision that the standby begins with. */
+  readonly revision: number;
+  readonly bytes: number;
+  readonly isAuthOn: boolean;
+  /** Descriptions of the source's users, roles and auth settings that the standby did not get. */
+  readonly held: readonly string[];
+}
+
+interface Written {
+  readonly bytes: number;
+  /** Rows of the snapshot, replaced ones included. */
+  readonly rows: number;
+}
+
+/**
+ * Makes the database file of a new standby from a snapshot of the source, and leaves the snapshot in the data directory,
+ * so that `run` goes on after it. A call that broke off can be repeated: the file gets its name only when all else is
+ * done.
+ */
+export class NewStandby {
+  readonly #options: NewStandbyOptions;
+  readonly #abort = new AbortController();
+  readonly #progress: BootstrapProgress;
+
+  constructor(options: NewStandbyOptions) {
+    this.#options = options;
+    this.#progress = new BootstrapProgress(options.logger);
+  }
+
+  get progress(): Progress | undefined {
+    return this.#progress.current;
+  }
+
+  /** Ends within a moment; `run` rejects. */
+  stop(): void {
+    this.#abort.abort(new SyncerError('INTERRUPTED', 'stopped before it was done'));
+  }
+
+  /** Errors: SNAPSHOT_*, STATE_*, DATA_DIR, LOG_LOCKED, SOURCE_*, CONFIG_INVALID, INTERRUPTED. */
+  async run(): Promise<NewStandbyReport> {
+    const { config, logger, snapshot, out } = this.#options;
+    await refuseExisting(out);
+    await using _ = await config.dataDir.lock();
+    const given = snapshot === undefined ? undefined : await checkSnapshot(snapshot, logger, true);
+    this.#abort.signal.throwIfAborted();
+    const clusterId = this.#options.clusterId ?? (await this.#meet(given));
+    const { dataDir, logMaxSize } = config;
+    const storage = await openStorage(dataDir, clusterId, logMaxSize, () => undefined);
+    try {
+      return await this.#progress.during(async () =>
+        this.#make(clusterId, storage, given ?? (await this.#save(storage))),
+      );
+    } finally {
+      await closeStorage(storage);
+    }
+  }
+
+  async #meet(given: GivenSnapshot | undefined): Promise<bigint> {
+    const { config, environment, logger, meet } = this.#options;
+    const met = await meet(config, environment, logger);
+    return given === undefined ? met.clusterId : clusterOf(given.meta, met);
+  }
+
+  /** Saves a snapshot of the source. A partial file is removed from the data directory at the next start. */
+  async #save({ snapshots }: Storage): Promise<GivenSnapshot> {
+    const { config, environment, logger } = this.#options;
+    using client = await openSourceClient(config, environment, logger);
+    const sizes = await DatabaseSizes.open(config, environment, logger);
+    try {
+      this.#progress.start('saving', 0, 0);
+      const file = await saveSnapshot({
+        client,
+        sizes,
+        dir: snapshots.dir,
+        onProgress: (bytes, total) => this.#progress.report(bytes, 0, total),
+        signal: this.#abort.signal,
+      });
+      return await checkSnapshot(file, logger, true);
+    } finally {
+      sizes.close();
+    }
+  }
+
+  async #make(
+    clusterId: bigint,
+    { state, history, snapshots }: Storage,
+    given: GivenSnapshot,
+  ): Promise<NewStandbyReport> {
+    const { config, out } = this.#options;
+    const { position, meta } = given;
+    if (state.confirmed.index > position.index) {
+      const text = `${config.dataDir} stands at entry ${state.confirmed.index}, the snapshot at ${position.index}: take a newer one, or an empty data directory`;
+      throw new SyncerError('SNAPSHOT_OLD', text);
+    }
+    const revision = firstRevision(meta.revision, this.#options.revision);
+    const filter = keyFilterOf(config);
+    const born = config.auth === 'skip' ? undefined : await this.#auth(given, filter);
+    const checkpoint: Checkpoint = {
+      clusterId,
+      ...position,
+      revision: meta.revision,
+      writer: randomBytes(8).toString('hex'),
+      partsDone: 0,
+      filter: filterMark(filter),
+      skipsAuth: born === undefined,
+      ...(history === 0 ? {} : { history }),
+    };
+    const contents = {
+      filter,
+      auth: born?.auth,
+      checkpoint: {
+        key: checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId),
+        value: encodeCheckpoint(checkpoint),
+      },
+      revision,
+    };
+    const write = (handle: FileHandle, path: string): Promise<Written> =>
+      this.#write(handle, path, given, contents);
+    return await writeNewFile(out, write, async ({ written: { bytes, rows }, publish }) => {
+      if (state.confirmed.index < position.index) await leaveForRun(snapshots, { ...given, rows });
+      this.#hold(born);
+      await publish();
+      const { index } = position;
+      const held = (born?.held ?? []).map(({ what }) => what);
+      const isAuthOn = born?.auth.enabled === true;
+      return { clusterId, index, sourceRevision: meta.revision, revision, bytes, isAuthOn, held };
+    });
+  }
+
+  async #write(
+    handle: FileHandle,
+    path: string,
+    { file, position, rows }: GivenSnapshot,
+    contents: Pick<StandbyContents, 'filter' | 'auth' | 'checkpoint' | 'revision'>,
+  ): Promise<Written> {
+    const { leaseTtlFloor } = this.#options.config;
+    let read = 0;
+    await using snapshot = await SnapshotFile.open(file, 'known');
+    this.#progress.start('writing', position.index, rows);
+    const bytes = await writeStandby(handle, {
+      ...contents,
+      snapshot,
+      ttlOf: ttl => destinationTtl(ttl, leaseTtlFloor),
+      onProgress: done => {
+        read = done;
+        this.#progress.report(done, 0);
+      },
+      signal: this.#abort.signal,
+    });
+    await appendTrailer(path, handle, bytes);
+    return { bytes, rows: read };
+  }
+
+  async #auth({ meta }: GivenSnapshot, filter: KeyFilter): Promise<StandbyAuth> {
+    const { config, environment } = this.#options;
+    const { user, password } = loadLogin('dest', config, environment);
+    const own =
+      user === undefined || password === undefined || password === ''
+        ? undefined
+        : { user, hash: await bcrypt.hash(password, BCRYPT_COST) };
+    return standbyAuth(renamedAuth(meta.auth, filter), own, config.destKeepUsers);
+  }
+
+  /** Keeps what the standby did not get, for `status` and `auth settle`. */
+  #hold(born: StandbyAuth | undefined): void {
+    const files = new HeldAuthFiles(this.#options.config.dataDir.heldAuth);
+    files.replace((born?.held ?? []).map(item => ({ ...item, since: new Date().toISOString() })));
+  }
+}

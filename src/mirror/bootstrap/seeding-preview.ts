@@ -1,0 +1,77 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { visibleLeaseIds } from '../../etcd/client/leases.ts';
+import { readAuth } from '../../etcd/client/read-auth.ts';
+import { authDifference } from '../writer/auth/auth-difference.ts';
+import { targetPages } from '../writer/key-pages.ts';
+import type { ConfirmedState } from '../writer/lease-recovery.ts';
+import { difference } from '../writer/planner/difference.ts';
+import { renamedAuth } from '../writer/planner/renamed-auth.ts';
+import { statePages } from '../writer/state-pages.ts';
+
+const NONE = '' as ByteString;
+
+/** Counts of the changes that seeding would make at the destination. */
+export interface SeedingPreview {
+  /** Keys of the snapshot that are replicated. */
+  readonly keys: number;
+  readonly puts: number;
+  readonly deletes: number;
+  readonly leaseGrants: number;
+  /** Changes of users and roles; undefined when they are left alone. */
+  readonly authChanges: number | undefined;
+}
+
+interface PreviewOptions {
+  readonly client: EtcdClient;
+  readonly filter: KeyFilter;
+  /** True when keys that only the destination has are kept. */
+  readonly keepsForeign: boolean;
+  readonly withAuth: boolean;
+  readonly state: ConfirmedState;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+  readonly onProgress: (compared: number, writes: number) => void;
+}
+
+/**
+ * Compares a snapshot with what the destination holds, and writes nothing. Errors: those of the client; the signal's
+ * reason.
+ */
+export async function previewSeeding(options: PreviewOptions): Promise<SeedingPreview> {
+  const { client, filter, keepsForeign, withAuth, state, logger, signal, onProgress } = options;
+  const held = targetPages({
+    client,
+    filter,
+    after: NONE,
+    keysOnly: false,
+    retry: (what, attempt) => {
+      const isPermanent = ({ code }: SyncerError): boolean => code !== 'DEST_UNREACHABLE';
+      return retry(attempt, { logger, signal, what, isPermanent });
+    },
+  });
+  let keys = 0;
+  let puts = 0;
+  let deletes = 0;
+  const pieces = difference(held, statePages(state, filter, NONE), () => !keepsForeign);
+  for await (const { ops, compared } of pieces) {
+    keys += compared;
+    for (const [, op] of ops) {
+      if (op.kind === 'put') puts += 1;
+      else deletes += 1;
+    }
+    onProgress(keys, puts + deletes);
+  }
+  const there = await visibleLeaseIds(client, () => Array.from(state.leases(), ([id]) => id));
+  let leaseGrants = 0;
+  for (const [id] of state.leases()) if (!there.has(id)) leaseGrants += 1;
+  const authChanges = withAuth
+    ? authDifference(await readAuth(client), renamedAuth(state.auth, filter), NEW_AUTH_STATE).length
+    : undefined;
+  return { keys, puts, deletes, leaseGrants, authChanges };
+}

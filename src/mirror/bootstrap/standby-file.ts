@@ -1,0 +1,154 @@
+import type { FileHandle } from 'node:fs/promises';
+import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import type { AuthState } from '../../base/model/changes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { DatabaseWriter, type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';
+import type { Page } from '../../etcd/bbolt/page.ts';
+import {
+  encodeKeyValue,
+  encodeLease,
+  encodeRole,
+  encodeTombstone,
+  encodeUser,
+} from '../../etcd/wire/backend-encode.ts';
+import { readRow } from '../../storage/snapshot/rows.ts';
+import { BucketName, encodeRevision, isTombstone } from '../../storage/snapshot/schema.ts';
+import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+
+/** A batch ends with the leaf that brings it to so many bytes. */
+const BATCH_BYTES = 1024 * 1024;
+const NO_LEASE = 0n;
+
+export interface StandbyContents {
+  readonly snapshot: SnapshotFile;
+  readonly filter: KeyFilter;
+  /** The standby's users and roles; undefined = it manages its own. */
+  readonly auth: AuthState | undefined;
+  /** Returns the TTL in seconds that a lease of the source gets at the standby. */
+  readonly ttlOf: (sourceTtl: number) => number;
+  readonly checkpoint: { readonly key: ByteString; readonly value: Uint8Array };
+  /** The revision that the standby begins with. Everything before it is to be compacted. */
+  readonly revision: number;
+  readonly onProgress: (rows: number) => void;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Writes the database of a standby with the contents of a snapshot, and our checkpoint. Each key keeps the revisions that
+ * it has at the source: a compare-and-swap that is right there is right here, and no later write reuses one of them.
+ * Replaced rows are included too: members compact them when they start, as the scheduled compaction tells them to.
+ *
+ * Returns the bytes of the database. Errors: those of SnapshotFile and the file system, the signal's reason.
+ */
+export async function writeStandby(handle: FileHandle, contents: StandbyContents): Promise<number> {
+  const { snapshot, auth, ttlOf, revision } = contents;
+  const database = new DatabaseWriter(handle);
+  const leases = new Set<bigint>();
+  await database.bucket(BucketName.Lease, leaseRows(snapshot, ttlOf, leases));
+  await database.bucket(BucketName.Key, keyRows(contents, leases));
+  await database.bucket(BucketName.Meta, [
+    [elementOf(Buffer.from('scheduledCompactRev'), encodeRevision(revision))],
+  ]);
+  await database.bucket(BucketName.Auth, [authRows(auth)]);
+  await database.bucket(BucketName.AuthUsers, [namedRows(auth?.users, encodeUser)]);
+  await database.bucket(BucketName.AuthRoles, [namedRows(auth?.roles, encodeRole)]);
+  for (const name of [
+    BucketName.Alarm,
+    BucketName.Cluster,
+    BucketName.Members,
+    BucketName.MembersRemoved,
+  ]) {
+    await database.bucket(name, []);
+  }
+  return await database.end();
+}
+
+/** The rows of keys that are replicated, and the checkpoint behind them. */
+async function* keyRows(
+  { snapshot, filter, checkpoint, revision, onProgress, signal }: StandbyContents,
+  leases: ReadonlySet<bigint>,
+): AsyncGenerator<readonly Element[]> {
+  let batch: Element[] = [];
+  let [rows, bytes] = [0, 0];
+  for await (const leaf of snapshot.leaves(BucketName.Key)) {
+    for (let i = 0; i < leaf.count; i += 1) {
+      const row = rowOf(snapshot.path, leaf, i, filter, leases);
+      if (row === undefined) continue;
+      batch.push(row);
+      bytes += row.valueSize;
+    }
+    rows += leaf.count;
+    if (bytes < BATCH_BYTES) continue;
+    yield batch;
+    [batch, bytes] = [[], 0];
+    onProgress(rows);
+    signal.throwIfAborted();
+  }
+  yield batch;
+  onProgress(rows);
+  const { key, value } = checkpoint;
+  const numbers = { createRevision: revision, modRevision: revision, version: 1, lease: NO_LEASE };
+  yield [elementOf(encodeRevision(revision), encodeKeyValue({ key, value, ...numbers }))];
+}
+
+/** A row as the standby has it; undefined = its key is not replicated, or it only marks a revision that was raised. */
+function rowOf(
+  file: string,
+  leaf: Page,
+  index: number,
+  filter: KeyFilter,
+  leases: ReadonlySet<bigint>,
+): Element | undefined {
+  const fields = readRow(file, leaf, index);
+  if (fields === undefined) return undefined;
+  const { bytes } = leaf;
+  const key = bytes.toString('latin1', fields.keyStart, fields.keyEnd) as ByteString;
+  const mapped = filter.map(key);
+  if (mapped === undefined) return undefined;
+  const keySize = leaf.keySize(index);
+  // A key whose lease has ended gets no lease.
+  const lease = leases.has(fields.lease) ? fields.lease : NO_LEASE;
+  if (mapped === key && lease === fields.lease) {
+    return { bytes, start: leaf.keyStart(index), keySize, valueSize: leaf.valueSize(index) };
+  }
+  if (isTombstone(keySize)) return elementOf(leaf.key(index), encodeTombstone(mapped));
+  const { createRevision, modRevision, version, valueStart, valueEnd } = fields;
+  const value = bytes.subarray(valueStart, valueEnd);
+  const row = { key: mapped, createRevision, modRevision, version, value, lease };
+  return elementOf(leaf.key(index), encodeKeyValue(row));
+}
+
+/** @param ids receives the IDs of all leases */
+async function* leaseRows(
+  snapshot: SnapshotFile,
+  ttlOf: (sourceTtl: number) => number,
+  ids: Set<bigint>,
+): AsyncGenerator<readonly Element[]> {
+  for await (const batch of snapshot.leases()) {
+    yield batch.map(([id, { ttl }]) => {
+      ids.add(id);
+      const key = Buffer.alloc(8);
+      key.writeBigInt64BE(id);
+      return elementOf(key, encodeLease(id, ttlOf(ttl)));
+    });
+  }
+}
+
+function authRows(auth: AuthState | undefined): readonly Element[] {
+  if (auth === undefined) return [];
+  const revision = Buffer.alloc(8);
+  revision.writeBigUInt64BE(BigInt(auth.revision));
+  return [
+    elementOf(Buffer.from('authEnabled'), Buffer.from([auth.enabled ? 1 : 0])),
+    elementOf(Buffer.from('authRevision'), revision),
+  ];
+}
+
+function namedRows<T>(
+  held: ReadonlyMap<ByteString, T> = new Map(),
+  encode: (record: T) => Uint8Array,
+): readonly Element[] {
+  return [...held]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, record]) => elementOf(fromByteString(name), encode(record)));
+}

@@ -1,0 +1,384 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
+import type { DestinationConfig } from '../../config/options/destination.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
+import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import { checkpointKey, type FoundCheckpoint, readCheckpoint } from '../writer/checkpoint.ts';
+import { LeaseScope } from '../writer/lease-scope.ts';
+import { keepsForeign, type OnNonempty } from '../writer/on-nonempty.ts';
+import { type Ownership, ownershipOf } from '../writer/ownership.ts';
+import { renamedAuth } from '../writer/planner/renamed-auth.ts';
+import { sameCluster } from '../writer/refuse-source.ts';
+import { authDifferences, readAuthOf, removableAuth } from './auth.ts';
+import { KeyCheck, type KeyCheckMark } from './key-check.ts';
+import { LiveSource } from './key-source.ts';
+import { lookAtLeases } from './leases.ts';
+import { type Authenticate, type Login, lookAtLogins } from './logins.ts';
+import { type PaceLimits, paceOf } from './pace.ts';
+import { AlignedPairs } from './pair.ts';
+import { type BesideKeys, type CheckReport, Findings, reportOf } from './report.ts';
+import { Patience } from './retry-budget.ts';
+import { scopeOf } from './scope.ts';
+import { settledDifferences } from './settle.ts';
+import type { Difference, DifferenceKind } from './types.ts';
+
+/*
+ * Room `verify`: compares source and destination by what their clients would read, and plans repairs. Read this file, then
+ * key-check.ts. In this room only `resync` and `probe` write.
+ */
+
+/** How long one request is repeated while a cluster is away. */
+export const PATIENCE_MS = 30_000;
+
+/** Options common to all comparisons with the destination. */
+export interface CompareOptions extends PaceLimits {
+  readonly destination: EtcdClient;
+  readonly filter: KeyFilter;
+  readonly checkpointPrefix: ByteString;
+  /** Source keys that begin with it are compared; '' = all that are replicated. */
+  readonly onlyPrefix: ByteString;
+  readonly withValues: boolean;
+  /** The option of `run`. Where foreign keys are kept, data that only the destination has is no difference. */
+  readonly onNonempty: OnNonempty;
+  /** Differences that are kept; all are counted. */
+  readonly limit: number;
+  readonly logger: Logger;
+}
+
+export interface CheckOptions extends CompareOptions {
+  readonly source: EtcdClient;
+  readonly withLeases: boolean;
+  readonly withAuth: boolean;
+  /** Count the keys first, so that `progress` has a total. A member holds up all other requests while it counts. */
+  readonly withTotal?: boolean;
+  /** Users of the destination that replication leaves as they are. */
+  readonly keptUsers: readonly string[];
+  /** Users to log in as at both sides; undefined = nobody. */
+  readonly logins?: LoginOptions | undefined;
+  /** The point that an interrupted check had reached; undefined = the beginning. */
+  readonly from?: CheckMark | undefined;
+  /** The share of values and TTLs that is compared, 0 to 1. */
+  readonly share: number;
+  readonly seed: number;
+  /** How long an aligned pair, or the arrival of what is on its way, is waited for. */
+  readonly waitMs: number;
+  /** Index that a running replicator of these two clusters has confirmed; undefined = none can be asked. */
+  readonly confirmedIndex: (source: bigint, destination: bigint) => Promise<number | undefined>;
+}
+
+interface LoginOptions {
+  readonly list: readonly Login[];
+  readonly source: Authenticate;
+  readonly destination: Authenticate;
+}
+
+/** How far a check has come with the keys, and what it found on the way. */
+export interface CheckMark {
+  readonly keys: KeyCheckMark;
+  readonly counts: Readonly<Partial<Record<DifferenceKind, number>>>;
+  readonly first: readonly Difference[];
+}
+
+interface CheckProgress {
+  readonly step: 'checking' | 'checking leases';
+  readonly done: number;
+  /** 0 = not known. */
+  readonly total: number;
+  readonly seconds: number;
+}
+
+/** One comparison of the destination with the source. It writes nothing to either. */
+export class Check {
+  readonly #options: CheckOptions;
+  readonly #patience: Patience;
+  readonly #findings: Findings;
+  readonly #unsettled: Findings;
+  readonly #startedMs = performance.now();
+  #ownership: Ownership = { keys: true, leases: true };
+  /** True when the destination follows a watch, whose positions are revisions. */
+  #isWatched = false;
+  #keys: KeyCheck | undefined;
+  /** The mark once all keys are compared; a resumed check looks at leases, users and roles anew. */
+  #keysDone: CheckMark | undefined;
+  #beside: Partial<BesideKeys> = {};
+  /** Progress of the leases; undefined until the comparison of their TTLs begins. */
+  #leases: { readonly done: number; readonly total: number; readonly sinceMs: number } | undefined;
+
+  constructor(options: CheckOptions) {
+    this.#options = options;
+    this.#patience = new Patience(options.logger, options.signal, PATIENCE_MS);
+    this.#findings = new Findings(options.limit);
+    this.#unsettled = new Findings(options.limit);
+    if (options.from !== undefined) this.#findings.restore(options.from);
+  }
+
+  /** Undefined until the first pair is known. */
+  get progress(): CheckProgress | undefined {
+    if (this.#leases !== undefined) {
+      const { done, total, sinceMs } = this.#leases;
+      return {
+        step: 'checking leases',
+        done,
+        total,
+        seconds: (performance.now() - sinceMs) / 1_000,
+      };
+    }
+    if (this.#keys === undefined) return undefined;
+    const { compared, total } = this.#keys.progress;
+    const atLeast = total === 0 ? 0 : Math.max(compared, total);
+    return { step: 'checking', done: compared, total: atLeast, seconds: this.#seconds };
+  }
+
+  /** The point from which another check can resume; undefined = none yet. */
+  get mark(): CheckMark | undefined {
+    if (this.#keysDone !== undefined) return this.#keysDone;
+    const keys = this.#keys?.mark;
+    if (keys === undefined) return undefined;
+    return { keys, counts: this.#findings.counts, first: this.#findings.first };
+  }
+
+  /**
+   * Errors: SAME_CLUSTER, CHECK_NO_CHECKPOINT, CHECK_NO_PAIR, SOURCE_HISTORY_DIVERGED, those of the clients; the
+   * signal's reason.
+   */
+  async run(): Promise<CheckReport> {
+    const { destination, filter, checkpointPrefix, waitMs } = this.#options;
+    const { withLeases, withAuth, logins } = this.#options;
+    const begin = await this.#sourceHeader();
+    const clusterId = toId(begin.cluster_id);
+    const committed = await this.#committedIndex();
+    const key = checkpointKey(checkpointPrefix, clusterId);
+    const { checkpoint: found, answeredBy } = await this.#refuseSource(clusterId, key);
+    if (found?.diverged !== undefined) {
+      throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
+    }
+    this.#isWatched = found?.source === 'watch';
+    const index = this.#isWatched ? toNumber(begin.revision) : committed;
+    this.#ownership = ownershipOf(filter, {
+      keepsForeign: keepsForeign(found, this.#options.onNonempty),
+    });
+    const pairs = new AlignedPairs({
+      destination,
+      checkpointKey: key,
+      waitMs,
+      patience: this.#patience,
+      confirmedIndex: () => this.#options.confirmedIndex(clusterId, answeredBy),
+    });
+    const keys = this.#keyCheck(pairs);
+    this.#keys = keys;
+    await keys.run();
+    this.#keysDone = structuredClone(this.mark);
+    // Reading users takes entries of the source's log, so it comes last.
+    if (withLeases) await this.#checkLeases(pairs);
+    if (withAuth) await this.#checkAuth(pairs);
+    if (logins !== undefined) await this.#checkLogins(pairs, logins);
+    const goesOn = await pairs.goesOn(found?.index ?? 0, {
+      index,
+      revision: toNumber(begin.revision),
+    });
+    const end = await this.#sourceHeader();
+    return reportOf(keys.progress, this.#findings, {
+      clusterId,
+      sourceRevision: toNumber(end.revision),
+      isStale: !goesOn,
+      ...this.#beside,
+      unsettled: this.#unsettled.total,
+      firstUnsettled: this.#unsettled.first,
+      seconds: this.#seconds,
+    });
+  }
+
+  get #seconds(): number {
+    return (performance.now() - this.#startedMs) / 1_000;
+  }
+
+  /** A source key that our user may read. */
+  get #readable(): ByteString {
+    const { filter, onlyPrefix } = this.#options;
+    return scopeOf(filter, onlyPrefix).source[0] ?? onlyPrefix;
+  }
+
+  #sourceHeader(): Promise<pb.ResponseHeader.$Properties> {
+    return this.#patience.with('ask the source', () =>
+      readHeader(this.#options.source, this.#readable),
+    );
+  }
+
+  /** Returns the source's committed index; undefined = the source tells it only to the role root. */
+  async #committedIndex(): Promise<number | undefined> {
+    const { source } = this.#options;
+    if (this.#isWatched) return toNumber((await this.#sourceHeader()).revision);
+    try {
+      const { raftIndex } = await this.#patience.with('ask the source', () => source.status());
+      return toNumber(raftIndex);
+    } catch (error) {
+      if (error instanceof SyncerError && error.code === 'SOURCE_PERMISSION') return undefined;
+      throw error;
+    }
+  }
+
+  /**
+   * A standby may have the source's cluster ID (see refuseSource), but not its checkpoint: the source has none, or the
+   * mark of a promotion, when it was a standby itself. Returns the checkpoint of the destination.
+   */
+  async #refuseSource(clusterId: bigint, key: ByteString): Promise<FoundCheckpoint> {
+    const { source, destination } = this.#options;
+    const look = (client: EtcdClient): Promise<FoundCheckpoint> =>
+      this.#patience.with('read the checkpoint', () => readCheckpoint(client, key));
+    const there = await look(destination);
+    if (there.answeredBy !== clusterId) return there;
+    try {
+      // The position may have moved between the two answers, the writer's name stays.
+      const here = await look(source);
+      if (here.checkpoint?.writer === there.checkpoint?.writer) throw sameCluster(clusterId);
+    } catch (error) {
+      // The source's checkpoint was replaced by hand (docs/cut-over.md). The destination's is readable, so they differ.
+      if (!(error instanceof SyncerError) || error.code !== 'DEST_CHECKPOINT_FORMAT') throw error;
+    }
+    return there;
+  }
+
+  #keyCheck(pairs: AlignedPairs): KeyCheck {
+    const { source, destination, filter, onlyPrefix } = this.#options;
+    const { withValues, share, seed } = this.#options;
+    const scope = scopeOf(filter, onlyPrefix);
+    const live = new LiveSource({
+      client: source,
+      filter,
+      prefixes: scope.source,
+      pace: paceOf(this.#options),
+      patience: this.#patience,
+    });
+    return new KeyCheck({
+      source: live,
+      count: this.#options.withTotal === true ? pair => live.count(pair) : undefined,
+      destination,
+      pairs,
+      filter,
+      prefixes: scope.destination,
+      withValues,
+      share,
+      seed,
+      keepsForeign: !this.#ownership.keys,
+      pace: paceOf(this.#options),
+      patience: this.#patience,
+      findings: this.#findings,
+      from: this.#options.from?.keys,
+    });
+  }
+
+  async #checkLeases(pairs: AlignedPairs): Promise<void> {
+    const { source, destination, filter, share, seed } = this.#options;
+    const scope = new LeaseScope(filter, undefined);
+    const options = {
+      source,
+      sourcePrefix: this.#readable,
+      destination,
+      checkpointPrefix: this.#options.checkpointPrefix,
+      keepsForeign: !this.#ownership.leases,
+      replicates: scope.isFiltered ? (key: ByteString) => scope.replicates(key) : undefined,
+      share,
+      seed,
+      pace: paceOf(this.#options),
+      patience: this.#patience,
+      onProgress: (done: number, total: number) => {
+        const sinceMs = this.#leases?.sinceMs ?? performance.now();
+        this.#leases = { done, total, sinceMs };
+      },
+    };
+    try {
+      await this.#settle(pairs, async () => {
+        const { differences, compared, foreign } = await lookAtLeases(options);
+        this.#beside = { ...this.#beside, leases: compared, foreignLeases: foreign };
+        return differences;
+      });
+    } catch (error) {
+      const isRefused = error instanceof SyncerError && error.code === 'SOURCE_PERMISSION';
+      if (!isRefused || !this.#isWatched) throw error;
+      const text =
+        'our user may not see all leases of the source: only the bindings of keys were compared';
+      this.#options.logger.warn(text);
+    }
+  }
+
+  async #checkAuth(pairs: AlignedPairs): Promise<void> {
+    const { source, destination, filter, keptUsers } = this.#options;
+    const rules = { ownUser: destination.user, keptUsers };
+    await this.#settle(pairs, async () => {
+      const there = await readAuthOf(destination, this.#patience);
+      const wanted = renamedAuth(await readAuthOf(source, this.#patience), filter);
+      const foreign = removableAuth(wanted, there, rules);
+      this.#beside = {
+        ...this.#beside,
+        users: wanted.users.size,
+        roles: wanted.roles.size,
+        foreignUsers: foreign.users,
+        foreignRoles: foreign.roles,
+      };
+      return authDifferences(wanted, there, rules);
+    });
+  }
+
+  async #checkLogins(
+    pairs: AlignedPairs,
+    { list, source, destination }: LoginOptions,
+  ): Promise<void> {
+    const patient =
+      (authenticate: Authenticate): Authenticate =>
+      login =>
+        this.#patience.with('log in', () => authenticate(login));
+    await this.#settle(pairs, async () => {
+      const look = await lookAtLogins(list, patient(source), patient(destination));
+      this.#beside = { ...this.#beside, logins: look.tried };
+      return look.differences;
+    });
+  }
+
+  async #settle(pairs: AlignedPairs, look: () => Promise<readonly Difference[]>): Promise<void> {
+    const { differences, isCertain } = await settledDifferences({
+      look,
+      committedIndex: () => this.#committedIndex(),
+      isPolled: this.#isWatched,
+      pairs,
+      patience: this.#patience,
+    });
+    (isCertain ? this.#findings : this.#unsettled).add(differences);
+  }
+}
+
+/** The default time to wait: a replicator with nothing to write moves its checkpoint only once a minute. */
+export const WAIT_SECONDS = 90;
+
+/** The options that only the caller of a check can supply. */
+type Given = 'source' | 'destination' | 'confirmedIndex' | 'limit' | 'logger' | 'signal';
+
+/**
+ * Returns default options that compare everything that `run` with this configuration replicates, at full speed. The
+ * caller overrides them as needed. Errors: CONFIG_INVALID.
+ */
+export function checkOptionsOf(
+  config: FilterConfig & DestinationConfig,
+): Omit<CheckOptions, Given> {
+  return {
+    filter: keyFilterOf(config),
+    checkpointPrefix: utf8ToByteString(config.checkpointPrefix),
+    onlyPrefix: '' as ByteString,
+    withValues: true,
+    withLeases: true,
+    withAuth: config.auth !== 'skip',
+    keptUsers: config.destKeepUsers,
+    onNonempty: config.onNonempty,
+    share: 1,
+    seed: 0,
+    maxRate: 0,
+    maxLoad: 1,
+    isBehind: async () => false,
+    waitMs: WAIT_SECONDS * 1_000,
+  };
+}

@@ -1,0 +1,259 @@
+import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ClientDuplexStream } from '@grpc/grpc-js';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, toByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { countKeys, keysUnder } from '../../etcd/client/prefix.ts';
+import { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import { type Percentiles, percentilesOf } from './percentiles.ts';
+import type { ProbedSource } from './probed-source.ts';
+
+/** Puts that may wait for the source's answer at a time: a slow source is not flooded. */
+const MAX_IN_FLIGHT = 64;
+const POLL_MS = 20;
+/** Time that keys on their way get to arrive after the probe was told to end. */
+const LAST_WAIT_MS = 1_000;
+/** How long the destination may take to delete the probe's keys. */
+const CLEAN_UP_MS = 10_000;
+/** Seconds by which the keys outlive a probe that can't delete them. */
+const RESERVE_SECONDS = 60;
+const VALUE = Buffer.from('etcd-syncer probe');
+
+interface ProbeOptions {
+  readonly source: ProbedSource;
+  readonly destination: EtcdClient;
+  /** Endpoints of the destination's client. */
+  readonly destEndpoints: readonly string[];
+  readonly filter: KeyFilter;
+  /** The key prefix at the source. Each run appends a random name, and writes its keys below that. */
+  readonly prefix: ByteString;
+  readonly count: number;
+  readonly intervalMs: number;
+  /** Stop sending after this time, whatever the count; undefined = when `count` keys are sent. */
+  readonly durationMs: number | undefined;
+  /** How long keys may take to arrive after the last was sent. */
+  readonly waitMs: number;
+  /** Ends the probe early; the results so far are reported. */
+  readonly signal: AbortSignal;
+}
+
+export interface ProbeReport {
+  readonly sent: number;
+  readonly visible: number;
+  /** From sending a key to its event at the destination; undefined when none arrived. */
+  readonly lag: Percentiles | undefined;
+  /** From sending a key to the source's answer; this is part of `lag`. */
+  readonly write: Percentiles | undefined;
+  /** False when keys are still at the destination: they go when the replicator gets there, or with their lease. */
+  readonly isClean: boolean;
+}
+
+/**
+ * Measures what a client would see: puts keys at the source and watches them arrive at the destination. They go on both sides
+ * at the end, also when the probe dies.
+ *
+ * Errors: those of the clients; CONFIG_INVALID when the prefix is not replicated.
+ */
+export async function runProbe(options: ProbeOptions): Promise<ProbeReport> {
+  const prefix = `${options.prefix}${randomBytes(6).toString('hex')}/` as ByteString;
+  const target = options.filter.map(prefix);
+  if (target === undefined) {
+    const text = `keys under ${JSON.stringify(options.prefix)} are not replicated: name others with --probe-prefix`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const run = new Run(options, prefix, target);
+  return await run.run();
+}
+
+class Run {
+  readonly #options: ProbeOptions;
+  readonly #prefix: ByteString;
+  readonly #target: ByteString;
+  readonly #sentAt = new Map<ByteString, number>();
+  readonly #lags: number[] = [];
+  readonly #writes: number[] = [];
+  #sent = 0;
+  #inFlight = 0;
+  #failure: SyncerError | undefined;
+
+  constructor(options: ProbeOptions, prefix: ByteString, target: ByteString) {
+    this.#options = options;
+    this.#prefix = prefix;
+    this.#target = target;
+  }
+
+  async run(): Promise<ProbeReport> {
+    const { source, destination, destEndpoints } = this.#options;
+    // The watch has no deadline and does not fail over, so first move the client to an endpoint that answers.
+    await askEachEndpoint(destEndpoints, () => this.#isEmpty());
+    const arrivals = await Arrivals.open(destination, this.#target, key => this.#arrived(key));
+    try {
+      await source.begin(this.#prefix, this.#seconds);
+      try {
+        await this.#send(arrivals);
+        await this.#wait(arrivals);
+      } finally {
+        await this.#settleWrites();
+        await source.end();
+      }
+    } finally {
+      arrivals.close();
+    }
+    if (this.#failure !== undefined) throw this.#failure;
+    return {
+      sent: this.#sent,
+      visible: this.#lags.length,
+      lag: percentilesOf(this.#lags),
+      write: percentilesOf(this.#writes),
+      isClean: await this.#isClean(),
+    };
+  }
+
+  /** Seconds after which the keys may expire by themselves. */
+  get #seconds(): number {
+    const { count, intervalMs, durationMs = count * intervalMs, waitMs } = this.#options;
+    return Math.ceil((durationMs + waitMs) / 1_000) + RESERVE_SECONDS;
+  }
+
+  async #send(arrivals: Arrivals): Promise<void> {
+    const { count, intervalMs, durationMs = Number.POSITIVE_INFINITY } = this.#options;
+    const begin = performance.now();
+    for (let i = 0; i < count; i += 1) {
+      const dueMs = begin + i * intervalMs;
+      // Check the clock as well: the source may be slower than the interval, which may be 0.
+      if (Math.max(dueMs, performance.now()) - begin >= durationMs) return;
+      await this.#pause(dueMs - performance.now());
+      while (this.#inFlight >= MAX_IN_FLIGHT && !this.#isOver) await this.#pause(POLL_MS);
+      if (this.#isOver) return;
+      arrivals.throwIfBroken();
+      void this.#put(i);
+    }
+  }
+
+  async #put(number: number): Promise<void> {
+    const name = String(number).padStart(9, '0') as ByteString;
+    const sentAt = performance.now();
+    this.#sentAt.set(`${this.#target}${name}` as ByteString, sentAt);
+    this.#sent += 1;
+    this.#inFlight += 1;
+    try {
+      await this.#options.source.put(`${this.#prefix}${name}` as ByteString, VALUE);
+      this.#writes.push(performance.now() - sentAt);
+    } catch (error) {
+      this.#failure ??= toSyncerError(error);
+    } finally {
+      this.#inFlight -= 1;
+    }
+  }
+
+  #arrived(key: ByteString): void {
+    const sentAt = this.#sentAt.get(key);
+    // A second event of the key: the replicator went over it again.
+    if (sentAt === undefined) return;
+    this.#sentAt.delete(key);
+    this.#lags.push(performance.now() - sentAt);
+  }
+
+  async #wait(arrivals: Arrivals): Promise<void> {
+    const begin = performance.now();
+    while (this.#sentAt.size > 0 && this.#failure === undefined) {
+      arrivals.throwIfBroken();
+      const { waitMs, signal } = this.#options;
+      const patience = signal.aborted ? Math.min(waitMs, LAST_WAIT_MS) : waitMs;
+      if (performance.now() - begin >= patience) return;
+      await sleep(POLL_MS);
+    }
+  }
+
+  /** Waits for the puts under way, whose keys the clean-up might otherwise miss. */
+  async #settleWrites(): Promise<void> {
+    while (this.#inFlight > 0) await sleep(POLL_MS);
+  }
+
+  async #isClean(): Promise<boolean> {
+    const deadline = performance.now() + CLEAN_UP_MS;
+    for (;;) {
+      if (await this.#isEmpty()) return true;
+      if (performance.now() > deadline) return false;
+      await sleep(POLL_MS * 5);
+    }
+  }
+
+  /** Returns true when the destination has no key of the probe. */
+  async #isEmpty(): Promise<boolean> {
+    // Without the last slash, since a source may also have a key for the parent node.
+    const name = this.#target.slice(0, -1) as ByteString;
+    return (await countKeys(this.#options.destination, name)) === 0;
+  }
+
+  get #isOver(): boolean {
+    return this.#options.signal.aborted || this.#failure !== undefined;
+  }
+
+  /** Sleeps, but returns at once when the signal is aborted. */
+  async #pause(ms: number): Promise<void> {
+    if (ms <= 0) return;
+    const { signal } = this.#options;
+    await sleep(ms, undefined, { signal }).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
+  }
+}
+
+/** Watches the keys under a prefix of the destination, and says of each when it was put. */
+class Arrivals {
+  readonly #stream: ClientDuplexStream<pb.WatchRequest.$Properties, pb.WatchResponse>;
+  readonly #created: Promise<void>;
+  #failure: SyncerError | undefined;
+  #isClosed = false;
+
+  private constructor(
+    stream: ClientDuplexStream<pb.WatchRequest.$Properties, pb.WatchResponse>,
+    endpoint: string,
+    onPut: (key: ByteString) => void,
+  ) {
+    this.#stream = stream;
+    this.#created = new Promise((resolve, reject) => {
+      const fail = (text: string): void => {
+        if (this.#isClosed) return;
+        this.#failure = new SyncerError('DEST_REFUSED', `${endpoint} Watch: ${text}`);
+        reject(this.#failure);
+      };
+      stream.on('data', (response: pb.WatchResponse) => {
+        if (response.canceled === true) fail(response.cancel_reason || 'it was cancelled');
+        else if (response.created === true) resolve();
+        for (const { type, kv } of response.events ?? []) {
+          const isPut = (type ?? pb.Event.EventType.PUT) === pb.Event.EventType.PUT;
+          if (isPut && kv?.key) onPut(toByteString(kv.key));
+        }
+      });
+      stream.on('error', error => fail(error.message));
+      stream.on('end', () => fail('it ended'));
+    });
+  }
+
+  /** Resolves when the server watches. Errors: those of the client; DEST_REFUSED when it will not. */
+  static async open(
+    client: EtcdClient,
+    prefix: ByteString,
+    onPut: (key: ByteString) => void,
+  ): Promise<Arrivals> {
+    const stream = await client.watch(keysUnder(prefix));
+    const arrivals = new Arrivals(stream, client.endpoint, onPut);
+    await arrivals.#created;
+    return arrivals;
+  }
+
+  /** Errors: DEST_REFUSED when the watch has broken off. */
+  throwIfBroken(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#stream.cancel();
+  }
+}

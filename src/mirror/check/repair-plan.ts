@@ -1,0 +1,115 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { Difference, DifferenceKind } from './types.ts';
+
+/** The actions that repair a difference. */
+export const REPAIR_ACTIONS = [
+  'put',
+  'delete',
+  'grant lease',
+  'renew lease',
+  'revoke lease',
+  'change user',
+  'change role',
+] as const;
+type RepairAction = (typeof REPAIR_ACTIONS)[number];
+
+/** undefined = a repair of the destination does not mend it. */
+const ACTION_OF: Readonly<Record<DifferenceKind, RepairAction | undefined>> = {
+  'key-missing': 'put',
+  'key-extra': 'delete',
+  value: 'put',
+  binding: 'put',
+  'lease-missing': 'grant lease',
+  'lease-extra': 'revoke lease',
+  'lease-ttl': 'renew lease',
+  'user-missing': 'change user',
+  'user-role': 'change user',
+  'role-missing': 'change role',
+  permission: 'change role',
+  // The user is given the source's password again.
+  login: 'change user',
+};
+
+const LEASE = / lease$/;
+/** Actions that take several requests one after another, where keys go together. */
+const SLOW = / (lease|user|role)$/;
+
+/** One thing to be put right. */
+export interface RepairStep {
+  readonly action: RepairAction;
+  /** A key of the destination, a lease's ID in hex, or the name of a user or role. */
+  readonly subject: ByteString;
+}
+
+/** Turns differences into repair steps, without duplicates; leases that keys need come first. Pure. */
+export function planRepair(found: readonly Difference[]): readonly RepairStep[] {
+  const steps = new Map<string, RepairStep>();
+  for (const { kind, subject } of found) {
+    const action = ACTION_OF[kind];
+    if (action !== undefined) steps.set(`${action} ${subject}`, { action, subject });
+  }
+  return [...steps.values()].sort((a, b) => orderOf(a) - orderOf(b));
+}
+
+/** A part of a plan as it is sent to the writer. */
+interface RepairChunk {
+  readonly keys: readonly ByteString[];
+  readonly leases: readonly ByteString[];
+  readonly users: readonly ByteString[];
+  readonly roles: readonly ByteString[];
+}
+
+/** Limits on the size of one chunk. */
+interface ChunkLimits {
+  readonly steps: number;
+  /** Number of steps for leases, users and roles. */
+  readonly slow: number;
+  /** Bytes of the names. */
+  readonly bytes: number;
+}
+
+/** Cuts a plan into parts of bounded size, in its order. Pure. */
+export function* chunksOf(
+  steps: readonly RepairStep[],
+  limits: ChunkLimits,
+): Generator<RepairChunk> {
+  let part: RepairStep[] = [];
+  let slow = 0;
+  let bytes = 0;
+  for (const step of steps) {
+    const ofSlow = Number(SLOW.test(step.action));
+    const isFull =
+      part.length >= limits.steps ||
+      slow + ofSlow > limits.slow ||
+      bytes + step.subject.length > limits.bytes;
+    if (part.length > 0 && isFull) {
+      yield chunkOf(part);
+      part = [];
+      slow = 0;
+      bytes = 0;
+    }
+    part.push(step);
+    slow += ofSlow;
+    bytes += step.subject.length;
+  }
+  if (part.length > 0) yield chunkOf(part);
+}
+
+function chunkOf(steps: readonly RepairStep[]): RepairChunk {
+  const of = (pattern: RegExp): ByteString[] =>
+    steps.filter(({ action }) => pattern.test(action)).map(({ subject }) => subject);
+  return {
+    keys: of(/^(put|delete)$/),
+    leases: of(LEASE),
+    users: of(/ user$/),
+    roles: of(/ role$/),
+  };
+}
+
+/** The order of steps: leases to grant or renew, keys, leases to revoke, roles, then users, which need the roles. */
+function orderOf({ action }: RepairStep): number {
+  if (action === 'grant lease' || action === 'renew lease') return 0;
+  if (action === 'put' || action === 'delete') return 1;
+  if (action === 'revoke lease') return 2;
+  return action === 'change role' ? 3 : 4;
+}

@@ -1,0 +1,176 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ErrorLog } from '../../base/errors/error-log.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { Metrics } from '../../base/metrics.ts';
+import { openDestinationClient } from '../../config/destination-client.ts';
+import type { FilterConfig } from '../../config/key-filter.ts';
+import type { ChecksConfig } from '../../config/options/checks.ts';
+import type { DestinationConfig } from '../../config/options/destination.ts';
+import type { SourceConfig } from '../../config/options/source.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import type { CheckStatus } from '../../server/status/status.ts';
+import { Check, checkOptionsOf } from './check.ts';
+import { type CheckReport, resultOf, STALE } from './report.ts';
+import type { Difference } from './types.ts';
+
+/** Differences that are kept for the message. */
+const LIMIT = 3;
+/** Share of the interval before the first check: a process that keeps restarting must not read everything each time. */
+const FIRST_SHARE = 0.1;
+const MAX_FIRST_MS = 600_000;
+const POLL_MS = 500;
+
+export interface ScheduledCheckOptions {
+  readonly intervalSeconds: number;
+  /** Returns true when the replicator has caught up; until then nothing is compared. */
+  readonly isReplicating: () => boolean;
+  /** Makes one comparison. @param run the number of earlier comparisons */
+  readonly compare: (run: number, signal: AbortSignal) => Promise<CheckReport>;
+  /** Called when the last comparison has ended. */
+  readonly close: () => void;
+  readonly metrics: Metrics;
+  readonly errors: ErrorLog;
+  readonly logger: Logger;
+}
+
+/** The replication that is checked. */
+interface CheckedPipeline
+  extends Omit<ScheduledCheckOptions, 'intervalSeconds' | 'compare' | 'close'> {
+  readonly config: SourceConfig & DestinationConfig & FilterConfig & ChecksConfig;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly confirmedIndex: () => number;
+  readonly lagSeconds: () => number;
+}
+
+/**
+ * Compares the destination with the source every --check-interval while `run` replicates, and for the first time soon
+ * after it has begun to. What it finds is told by metrics and CHECK_DIFFERENT; a check that fails is told as well, and
+ * nothing ends.
+ */
+export class ScheduledCheck {
+  readonly #options: ScheduledCheckOptions;
+  readonly #abort = new AbortController();
+  readonly #running: Promise<void>;
+  #runs = 0;
+  #last: CheckStatus | undefined;
+
+  constructor(options: ScheduledCheckOptions) {
+    this.#options = options;
+    options.metrics.set('etcd_syncer_check_interval_seconds', options.intervalSeconds);
+    this.#running = this.#loop();
+  }
+
+  /** undefined without --check-interval. Errors: those of opening the clients. */
+  static async start(options: CheckedPipeline): Promise<ScheduledCheck | undefined> {
+    const { config, environment, logger } = options;
+    if (config.checkInterval === 0) return undefined;
+    // Checks have their own clients: a slow read must not make the writer fail over to another endpoint.
+    const source = await openSourceClient(config, environment, logger, { usesHttp2: true });
+    try {
+      const destination = await openDestinationClient(config, environment, logger);
+      return new ScheduledCheck({
+        ...options,
+        intervalSeconds: config.checkInterval,
+        compare: (run, signal) =>
+          new Check({
+            ...checkOptionsOf(config),
+            source,
+            destination,
+            share: config.checkSample / 100,
+            // A different sample each time.
+            seed: run,
+            maxRate: config.checkMaxRate,
+            maxLoad: config.checkMaxLoad / 100,
+            isBehind: async () =>
+              config.checkMaxLag > 0 && options.lagSeconds() > config.checkMaxLag,
+            limit: LIMIT,
+            confirmedIndex: async () => options.confirmedIndex(),
+            logger,
+            signal,
+          }).run(),
+        close: () => {
+          source.close();
+          destination.close();
+        },
+      });
+    } catch (error) {
+      source.close();
+      throw error;
+    }
+  }
+
+  /** The result of the last completed check; undefined before the first. */
+  get last(): CheckStatus | undefined {
+    return this.#last;
+  }
+
+  /** Resolves when what is under way has ended. */
+  async stop(): Promise<void> {
+    const { metrics, close } = this.#options;
+    metrics.set('etcd_syncer_check_interval_seconds', 0);
+    this.#abort.abort();
+    await this.#running;
+    close();
+  }
+
+  async #loop(): Promise<void> {
+    const { intervalSeconds, isReplicating } = this.#options;
+    const { signal } = this.#abort;
+    const pause = (delayMs: number): Promise<void> => sleep(delayMs, undefined, { signal });
+    const intervalMs = intervalSeconds * 1_000;
+    try {
+      await pause(Math.min(intervalMs * FIRST_SHARE, MAX_FIRST_MS));
+      for (;;) {
+        while (!isReplicating()) await pause(POLL_MS);
+        await this.#once(signal);
+        await pause(intervalMs);
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+  }
+
+  async #once(signal: AbortSignal): Promise<void> {
+    const { compare, metrics, errors } = this.#options;
+    const run = this.#runs;
+    this.#runs += 1;
+    try {
+      this.#tell(await compare(run, signal));
+    } catch (error) {
+      if (signal.aborted) return;
+      metrics.add('etcd_syncer_check_failures_total');
+      if (this.#last !== undefined) {
+        this.#last = { ...this.#last, failed_at: new Date().toISOString() };
+      }
+      errors.report(toSyncerError(error));
+    }
+  }
+
+  /** Errors: CHECK_NO_PAIR when all that differs may be on its way still, or replication does not go on. */
+  #tell(report: CheckReport): void {
+    const { metrics, errors, logger } = this.#options;
+    const { keys, values, leases, total, unsettled, counts, first, seconds } = report;
+    if (resultOf(report) === 'unknown') {
+      const names = namesOf(report.firstUnsettled);
+      const text = `${unsettled} leases, users or roles may be on their way, such as ${names}`;
+      throw new SyncerError('CHECK_NO_PAIR', unsettled > 0 ? text : STALE);
+    }
+    for (const [kind, count] of Object.entries(counts)) {
+      metrics.set('etcd_syncer_check_differences', count, { kind });
+    }
+    metrics.set('etcd_syncer_check_keys', keys);
+    metrics.set('etcd_syncer_check_coverage_ratio', keys === 0 ? 1 : values / keys);
+    metrics.set('etcd_syncer_check_last_success_timestamp_seconds', Date.now() / 1_000);
+    this.#last = { at: new Date().toISOString(), keys, differences: total, seconds };
+    logger.info({ keys, leases, differences: total, unsettled, seconds }, 'checked');
+    if (total === 0) return;
+    const kinds = Object.entries(counts).filter(([, count]) => count > 0);
+    const text = kinds.map(([kind, count]) => `${count} ${kind}`).join(', ');
+    errors.report(new SyncerError('CHECK_DIFFERENT', `${text}; such as ${namesOf(first)}`));
+  }
+}
+
+function namesOf(differences: readonly Difference[]): string {
+  return differences.map(({ subject }) => JSON.stringify(subject)).join(', ');
+}

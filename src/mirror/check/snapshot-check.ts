@@ -1,0 +1,226 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
+import type { StateReader } from '../../base/model/changes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { checkpointKey, decodeCheckpoint, readCheckpoint } from '../writer/checkpoint.ts';
+import { keepsForeign } from '../writer/on-nonempty.ts';
+import type { KeyPage } from '../writer/planner/page-cursor.ts';
+import { statePages } from '../writer/state-pages.ts';
+import type { Checkpoint } from '../writer/types.ts';
+import { type CompareOptions, PATIENCE_MS } from './check.ts';
+import { KeyCheck } from './key-check.ts';
+import type { KeySource } from './key-source.ts';
+import { paceOf } from './pace.ts';
+import { flawOf } from './pair.ts';
+import { type CheckReport, Findings, reportOf } from './report.ts';
+import { Patience } from './retry-budget.ts';
+import { scopeOf } from './scope.ts';
+import type { AlignedPair } from './types.ts';
+
+interface SnapshotCheckOptions extends CompareOptions {
+  readonly clusterId: bigint;
+  readonly contents: SnapshotContents;
+}
+
+/**
+ * Compares the destination, where it stood at a snapshot's revision or shortly before, with the snapshot: keys,
+ * values and bindings. Leases, users and roles have no history there and are left out.
+ *
+ * Errors: CHECK_NO_CHECKPOINT, CHECK_NO_PAIR, those of the client; the signal's reason.
+ */
+export async function checkSnapshot(options: SnapshotCheckOptions): Promise<CheckReport> {
+  const { destination, filter, contents, clusterId, signal, limit } = options;
+  const startedMs = performance.now();
+  const patience = new Patience(options.logger, signal, PATIENCE_MS);
+  const findings = new Findings(limit);
+  const scope = scopeOf(filter, options.onlyPrefix);
+  const key = checkpointKey(options.checkpointPrefix, clusterId);
+  const there = await patience.with('read the checkpoint', () => readCheckpoint(destination, key));
+  const keys = new KeyCheck({
+    ...options,
+    keepsForeign: keepsForeign(there.checkpoint, options.onNonempty),
+    source: new SnapshotSource(contents, filter, scope.source),
+    pairs: new SnapshotPairs({
+      destination,
+      checkpointKey: key,
+      sourceRevision: contents.state.revision,
+      patience,
+    }),
+    prefixes: scope.destination,
+    share: 1,
+    seed: 0,
+    pace: paceOf(options),
+    patience,
+    findings,
+  });
+  await keys.run();
+  return reportOf(keys.progress, findings, {
+    clusterId,
+    sourceRevision: contents.state.revision,
+    seconds: (performance.now() - startedMs) / 1_000,
+  });
+}
+
+interface SnapshotPairOptions {
+  readonly destination: Pick<EtcdClient, 'range'>;
+  readonly checkpointKey: ByteString;
+  /** Revision of the snapshot. */
+  readonly sourceRevision: number;
+  readonly patience: Patience;
+}
+
+/** A past version of the checkpoint, and a revision of the destination at which that version was current. */
+interface Found {
+  readonly checkpoint: Checkpoint;
+  readonly writtenAt: number;
+  readonly revision: number;
+}
+
+/**
+ * The last revision of the destination at which it stood at the snapshot's revision or before it. It is in the
+ * checkpoint's own history, which the destination keeps until it is compacted.
+ */
+export class SnapshotPairs {
+  readonly #options: SnapshotPairOptions;
+
+  constructor(options: SnapshotPairOptions) {
+    this.#options = options;
+  }
+
+  /** Errors: CHECK_NO_CHECKPOINT, CHECK_NO_PAIR, those of the client. */
+  async take(): Promise<AlignedPair> {
+    const { sourceRevision, checkpointKey } = this.#options;
+    const newest = await this.#at(0);
+    if (newest === undefined) {
+      const text = `the destination has no key ${JSON.stringify(checkpointKey)}`;
+      throw new SyncerError('CHECK_NO_CHECKPOINT', text);
+    }
+    const isBefore = ({ checkpoint }: Found): boolean => checkpoint.revision <= sourceRevision;
+    const found = isBefore(newest) ? newest : await this.#search(newest.writtenAt - 1, isBefore);
+    if (found === undefined) {
+      const text = `the destination has compacted where it stood at the snapshot's revision ${sourceRevision}`;
+      throw new SyncerError('CHECK_NO_PAIR', text);
+    }
+    const { checkpoint, revision } = await this.#whole(found);
+    return {
+      index: checkpoint.index,
+      sourceRevision: checkpoint.revision,
+      destinationRevision: revision,
+    };
+  }
+
+  /**
+   * Returns `found`, or the last consistent checkpoint before it if `found` is in the middle of a change. Errors:
+   * CHECK_NO_PAIR.
+   */
+  async #whole(found: Found): Promise<Found> {
+    const flaw = flawOf(found.checkpoint, 0);
+    if (flaw === undefined) return found;
+    const { index } = found.checkpoint;
+    const earlier = await this.#search(
+      found.writtenAt - 1,
+      ({ checkpoint }) => checkpoint.index < index || flawOf(checkpoint, 0) === undefined,
+    );
+    if (earlier === undefined) {
+      throw new SyncerError('CHECK_NO_PAIR', `${flaw}; nothing tells how it stood before`);
+    }
+    return await this.#whole(earlier);
+  }
+
+  /**
+   * Finds the last checkpoint up to the destination's revision `last` that satisfies `isBefore`. Checkpoints never go
+   * back, so a binary search works.
+   */
+  async #search(last: number, isBefore: (found: Found) => boolean): Promise<Found | undefined> {
+    let found: Found | undefined;
+    let [low, high] = [1, last];
+    while (low <= high) {
+      const middle = Math.floor((low + high) / 2);
+      const there = await this.#at(middle);
+      if (there === undefined) low = middle + 1;
+      else if (isBefore(there)) {
+        found = there;
+        low = middle + 1;
+      } else high = there.writtenAt - 1;
+    }
+    return found;
+  }
+
+  /** @param revision 0 = now. Undefined where there is no checkpoint, or its history is compacted. */
+  async #at(revision: number): Promise<Found | undefined> {
+    const { destination, checkpointKey, patience } = this.#options;
+    const key = Buffer.from(checkpointKey, 'latin1');
+    try {
+      const { kvs, header } = await patience.with('read the checkpoint', () =>
+        destination.range({ key, revision: toLong(BigInt(revision)) }),
+      );
+      const kv = kvs?.[0];
+      if (kv === undefined) return undefined;
+      return {
+        checkpoint: decodeCheckpoint(kv.value ?? EMPTY_BYTES),
+        writtenAt: toNumber(kv.mod_revision),
+        revision: revision === 0 ? toNumber(header?.revision) : revision,
+      };
+    } catch (error) {
+      if (isEtcdError(error, 'has been compacted')) return undefined;
+      throw error;
+    }
+  }
+}
+
+/** The contents of a snapshot of the source. */
+export interface SnapshotContents {
+  readonly state: StateReader;
+  /** Returns the source revision at which an absent key was deleted; undefined = not known. */
+  readonly deletedAt: (key: ByteString) => number | undefined;
+  /** `deletedAt` knows the deletions after this revision, unless they were compacted. */
+  readonly deletionsAfter: number;
+}
+
+/**
+ * The source as a snapshot of it tells. The destination never stood at the snapshot's own revision, unless a
+ * batch ended just there; so a pair lies at or before it, and what changed in between can't be told.
+ */
+export class SnapshotSource implements KeySource {
+  readonly #contents: SnapshotContents;
+  readonly #filter: KeyFilter;
+  readonly #prefixes: readonly ByteString[];
+
+  /** @param prefixes source prefixes to look under, ascending */
+  constructor(contents: SnapshotContents, filter: KeyFilter, prefixes: readonly ByteString[]) {
+    this.#contents = contents;
+    this.#filter = filter;
+    this.#prefixes = prefixes;
+  }
+
+  pages(after: ByteString): AsyncGenerator<KeyPage> {
+    return statePages(this.#contents.state, this.#filter, after, this.#prefixes);
+  }
+
+  async value(key: ByteString): Promise<Uint8Array> {
+    return this.#contents.state.getKey(this.#filter.unmap(key))?.value ?? EMPTY_BYTES;
+  }
+
+  async isLive(lease: bigint): Promise<boolean> {
+    return this.#contents.state.getLease(lease) !== undefined;
+  }
+
+  /**
+   * A key that changed after the pair's revision had another state then; and a compaction may have removed the record of
+   * when a key was deleted.
+   */
+  isKnown(key: ByteString, { sourceRevision }: AlignedPair): boolean {
+    const { state, deletedAt, deletionsAfter } = this.#contents;
+    if (sourceRevision >= state.revision) return true;
+    const sourceKey = this.#filter.unmap(key);
+    const record = state.getKey(sourceKey);
+    if (record !== undefined) return record.modRevision <= sourceRevision;
+    const deleted = deletedAt(sourceKey);
+    return deleted === undefined
+      ? Math.max(state.compactRevision, deletionsAfter) <= sourceRevision
+      : deleted <= sourceRevision;
+  }
+}

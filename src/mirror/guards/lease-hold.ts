@@ -1,0 +1,143 @@
+import { errorText } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { pause, withTimeout } from '../../base/util/pause.ts';
+import { retry } from '../../base/util/retry.ts';
+import { openDestinationClient } from '../../config/destination-client.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
+import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
+import { LeaseKeeper } from '../writer/lease-keeper.ts';
+import type { ConfirmedState } from '../writer/lease-recovery.ts';
+import { LeaseScope } from '../writer/lease-scope.ts';
+import type { Checkpoint } from '../writer/types.ts';
+
+const DEADLINE_MS = 2_000;
+/** Well below the quiet time of a promotion, in which only clients may renew leases. */
+const POLL_MS = 500;
+/** Bounds how long a single renewal delays the exit. It allows for some 100,000 leases. */
+const RENEW_TIMEOUT_MS = 15_000;
+
+export interface LeaseHoldOptions {
+  readonly config: Config;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly logger: Logger;
+  readonly clusterId: bigint;
+}
+
+/**
+ * Renews a pair's leases at the destination while replication is stopped. It sends only keepalives: nothing is granted,
+ * revoked or written. It sends none once the checkpoint is promoted or gone, because the leases then belong to the
+ * destination's clients.
+ */
+export class LeaseHold {
+  readonly #options: LeaseHoldOptions;
+  readonly #leases: readonly { id: bigint; ttl: number; hasKeys: boolean }[];
+
+  /** @param state read only here, so the caller may close it afterwards */
+  constructor(options: LeaseHoldOptions, state: ConfirmedState) {
+    const scope = new LeaseScope(keyFilterOf(options.config), undefined);
+    this.#options = options;
+    this.#leases = [...state.leases()].map(([id, { ttl }]) => ({
+      id,
+      ttl,
+      hasKeys: scope.hasReplicatedKeys(id, state),
+    }));
+  }
+
+  /** True when replicated keys would expire without the hold. */
+  get protectsKeys(): boolean {
+    return this.#leases.some(({ hasKeys }) => hasKeys);
+  }
+
+  /** Renews every lease once, so that each has its whole TTL. A failure is logged, and never hides why replication stopped. */
+  async renewOnce(signal: AbortSignal): Promise<void> {
+    if (this.#leases.length === 0) return;
+    await this.#withClient(signal, async (client, keeper) => {
+      if (!this.#adoptAll(keeper, await this.#readCheckpoint(client))) return;
+      const ids = this.#leases.map(({ id }) => id);
+      await keeper.renew(ids, withTimeout(signal, RENEW_TIMEOUT_MS));
+      const held = this.#leases.filter(({ id, hasKeys }) => hasKeys && keeper.has(id));
+      if (held.length === 0) return;
+      const seconds = held.reduce(
+        (least, { id, ttl }) => Math.min(least, keeper.ttlOf(id, ttl)),
+        Number.POSITIVE_INFINITY,
+      );
+      this.#options.logger.warn(
+        { leases: held.length, seconds },
+        `renewed the leases at the destination: leased keys begin to expire in ${seconds} s unless etcd-syncer is started again`,
+      );
+    });
+  }
+
+  /**
+   * Keeps the leases alive until the signal is aborted or `isOver` accepts the checkpoint, and waits for a destination that
+   * is down. Returns false when the leases cannot or must not be held any longer.
+   */
+  async keepUntil(
+    signal: AbortSignal,
+    isOver: (checkpoint: Checkpoint) => boolean = () => false,
+  ): Promise<boolean> {
+    const { logger } = this.#options;
+    let hasEndedInOrder = false;
+    await this.#withClient(signal, async (client, keeper) => {
+      const retried = { logger, signal, what: 'read the checkpoint', maxDelayMs: POLL_MS };
+      const read = () => retry(() => this.#readCheckpoint(client), retried);
+      let checkpoint = await read();
+      if (!this.#adoptAll(keeper, checkpoint)) return;
+      keeper.start();
+      logger.info({ leases: this.#leases.length }, 'renewing leases while replication is stopped');
+      do {
+        await pause(POLL_MS, signal);
+        checkpoint = await read();
+      } while (isReplicated(checkpoint) && !isOver(checkpoint));
+      hasEndedInOrder = isReplicated(checkpoint);
+    });
+    return hasEndedInOrder || signal.aborted;
+  }
+
+  async #withClient(
+    signal: AbortSignal,
+    work: (client: EtcdClient, keeper: LeaseKeeper) => Promise<void>,
+  ): Promise<void> {
+    const { config, environment, logger } = this.#options;
+    try {
+      const limits = { deadlineMs: DEADLINE_MS };
+      using client = await openDestinationClient(config, environment, logger, limits);
+      // A lease that has expired comes back when replication resumes, or with a promotion.
+      const keeper = new LeaseKeeper(client, config.leaseTtlFloor, logger, () => undefined);
+      try {
+        await work(client, keeper);
+      } finally {
+        keeper.stop();
+      }
+    } catch (error) {
+      if (signal.aborted) return;
+      logger.warn({ reason: errorText(error) }, 'could not renew the leases at the destination');
+    }
+  }
+
+  async #readCheckpoint(client: EtcdClient): Promise<Checkpoint | undefined> {
+    const { config, clusterId } = this.#options;
+    const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
+    const read = () => readCheckpoint(client, key);
+    return (await askEachEndpoint(config.destEndpoints, read)).checkpoint;
+  }
+
+  /** Returns false when the leases are not this pair's to renew. */
+  #adoptAll(keeper: LeaseKeeper, checkpoint: Checkpoint | undefined): boolean {
+    if (!isReplicated(checkpoint)) return false;
+    keeper.setScope(new LeaseScope(keyFilterOf(this.#options.config), checkpoint));
+    for (const { id, ttl, hasKeys } of this.#leases) {
+      keeper.adopt(id, ttl);
+      if (hasKeys) keeper.markInUse(id);
+    }
+    return true;
+  }
+}
+
+function isReplicated(checkpoint: Checkpoint | undefined): checkpoint is Checkpoint {
+  return checkpoint !== undefined && checkpoint.promoted === undefined;
+}

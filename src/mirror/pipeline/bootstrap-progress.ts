@@ -1,0 +1,61 @@
+import type { Logger } from '../../base/logger.ts';
+import type { Progress } from '../../server/status/phase.ts';
+import { describeProgress } from '../../server/status/phase.ts';
+
+const REPORT_MS = 5_000;
+
+/**
+ * How far a bootstrap is: one line of the log per interval, also while the destination gives no answer, and the
+ * numbers for /status, the metrics and the bar.
+ */
+export class BootstrapProgress {
+  readonly #logger: Logger;
+  #current: Progress | undefined;
+  #startedMs = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** undefined outside of a bootstrap. */
+  get current(): Progress | undefined {
+    return this.#current;
+  }
+
+  /** A step begins; `total` is 0 where it is not known. */
+  start(step: Progress['step'], index: number, total: number): void {
+    this.#startedMs = performance.now();
+    this.#current = { step, index, done: 0, total, writes: 0, seconds: 0 };
+    this.#timer ??= setInterval(() => this.#log(), REPORT_MS);
+  }
+
+  /** @param total the new total, if it is known by now */
+  report(done: number, writes: number, total = this.#current?.total ?? 0): void {
+    if (this.#current !== undefined) {
+      this.#current = { ...this.#current, done, total, writes, seconds: this.#seconds() };
+    }
+  }
+
+  /** Runs work that reports its steps here, and clears the progress when the work ends or fails. */
+  async during<T>(work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } finally {
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+      this.#current = undefined;
+    }
+  }
+
+  #log(): void {
+    if (this.#current === undefined) return;
+    this.#current = { ...this.#current, seconds: this.#seconds() };
+    const { index } = this.#current;
+    this.#logger.info({ index }, `bootstrapping: ${describeProgress(this.#current)}`);
+  }
+
+  #seconds(): number {
+    return (performance.now() - this.#startedMs) / 1000;
+  }
+}

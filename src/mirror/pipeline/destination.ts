@@ -1,0 +1,73 @@
+import { randomBytes } from 'node:crypto';
+import type { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
+import type { DestinationConfig } from '../../config/options/destination.ts';
+import type { ProgramConfig } from '../../config/options/program.ts';
+import { txnLimits } from '../../config/txn-limits.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { AuthWriter } from '../writer/auth/auth-writer.ts';
+import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
+import { checkpointKey } from '../writer/checkpoint.ts';
+import { LeaseKeeper } from '../writer/lease-keeper.ts';
+import type { DestinationParts } from '../writer/parts.ts';
+import { DestinationWriter, type WriterOptions } from '../writer/writer.ts';
+
+/** The writer of the destination, and its parts. */
+export interface Destination
+  extends Pick<DestinationParts, 'client' | 'filter' | 'leases' | 'auth'> {
+  readonly writer: DestinationWriter;
+}
+
+type DestinationEvents = Pick<
+  WriterOptions,
+  'onConfirmed' | 'onBatch' | 'onRetry' | 'onRecovered' | 'fence'
+> & {
+  /** Called with errors that don't stop the writing. */
+  readonly onTrouble?: (error: SyncerError) => void;
+};
+
+/** Wires the writer and its parts. Errors: CONFIG_INVALID for filters and limits that can't work. */
+export function buildDestination(
+  config: FilterConfig & DestinationConfig & ProgramConfig,
+  client: EtcdClient,
+  clusterId: bigint,
+  logger: Logger,
+  { onTrouble, ...events }: DestinationEvents,
+): Destination {
+  const checkpointPrefix = utf8ToByteString(config.checkpointPrefix);
+  const filter = keyFilterOf(config);
+  const leases: LeaseKeeper = new LeaseKeeper(
+    client,
+    config.leaseTtlFloor,
+    logger,
+    id => writer.leaseLost(id),
+    onTrouble,
+  );
+  const auth =
+    config.auth === 'skip'
+      ? undefined
+      : new AuthWriter({
+          client,
+          logger,
+          keepUsers: config.destKeepUsers,
+          held: new HeldAuthFiles(config.dataDir.heldAuth),
+          onUnanswered: subject => writer.authUnanswered(subject),
+        });
+  const writer: DestinationWriter = new DestinationWriter({
+    client,
+    leases,
+    auth,
+    filter,
+    limits: txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys),
+    clusterId,
+    checkpointKey: checkpointKey(checkpointPrefix, clusterId),
+    onNonempty: config.onNonempty,
+    writerName: randomBytes(8).toString('hex'),
+    logger,
+    onTrouble,
+    ...events,
+  });
+  return { client, filter, leases, auth, writer };
+}

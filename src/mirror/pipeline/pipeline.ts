@@ -1,0 +1,510 @@
+import { isOfSource } from '../../base/errors/error-codes.ts';
+import type { ErrorLog } from '../../base/errors/error-log.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { Metrics } from '../../base/metrics.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { stepsBetween } from '../../base/model/position.ts';
+import type { FilterConfig } from '../../config/key-filter.ts';
+import type { DestinationConfig } from '../../config/options/destination.ts';
+import type { ProgramConfig } from '../../config/options/program.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { Fence } from '../../etcd/client/write-gate.ts';
+import { CatchUp } from '../../server/status/catch-up.ts';
+import { LagClock } from '../../server/status/lag.ts';
+import type { Phase, Progress } from '../../server/status/phase.ts';
+import type { KeptState } from '../../storage/data-dir/storage.ts';
+import { tellRevisions } from '../guards/revisions.ts';
+import { UpstreamWatch } from '../guards/upstream-watch.ts';
+import type { End, GivenUp, SourceContext, SourceStream } from '../source/source.ts';
+import { logUnmatchedPrefixes } from '../source/unmatched-prefixes.ts';
+import { settleAtStart } from '../writer/auth/settle-held.ts';
+import { LeaseSweep } from '../writer/lease-sweep.ts';
+import { ownershipOf } from '../writer/ownership.ts';
+import { renamedAuth } from '../writer/planner/renamed-auth.ts';
+import { ReturningKeys } from '../writer/returning-keys.ts';
+import type { Checkpoint } from '../writer/types.ts';
+import { ApplyLoop } from './apply-loop.ts';
+import { buildDestination, type Destination } from './destination.ts';
+import { OutcomeCounts } from './outcome-counts.ts';
+import { SnapshotInstall } from './snapshot-install.ts';
+import type { Stall, StallSample } from './stall.ts';
+import { StallMonitor } from './stall-monitor.ts';
+import { StateCommits } from './state-commits.ts';
+
+/*
+ * Room `pipeline`: from a source to the destination. Read this file, then apply-loop.ts. It knows sources only through
+ * source.ts.
+ */
+
+const DRAIN_MS = 10_000;
+
+/** The parts that a pipeline is built from, and its callbacks. */
+interface PipelineOptions {
+  readonly config: DestinationConfig & FilterConfig & ProgramConfig;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  readonly errors: ErrorLog;
+  readonly storage: KeptState;
+  /** Client of the destination. */
+  readonly client: EtcdClient;
+  readonly openSource: (context: SourceContext) => SourceStream;
+  /** True when the source is already being followed, and only its events are handed to us from now on. */
+  readonly isFollowed?: boolean;
+  /** With --ha: the proof that this replica leads. */
+  readonly fence?: (() => Fence) | undefined;
+  /** Refuses to go on when another etcd-syncer replicates the other way; see the function `refuseReversed`. */
+  readonly refuseReversed: () => Promise<void>;
+  /** Called when the destination has everything that the source had at our start, and again after entries were missing. */
+  readonly onCaughtUp?: () => void;
+  /** Called once, when the checkpoint is claimed: the destination can be promoted from then on. */
+  readonly onWriting?: () => void;
+}
+
+/**
+ * The way of the data, from a source to the destination: the source's steps move the state and become effects, which the
+ * writer sends in batches. Read ApplyLoop for the middle of it.
+ */
+export class Pipeline {
+  readonly storage: KeptState;
+  readonly destination: Destination;
+  readonly source: SourceStream;
+  readonly lag = new LagClock();
+  readonly outcomes = new OutcomeCounts();
+  /** How many entries the destination has confirmed of this source since it was opened; those of snapshots do not count. */
+  confirmedEntries = 0;
+  readonly #options: PipelineOptions;
+  readonly #stateCommits: StateCommits;
+  readonly #apply: ApplyLoop;
+  readonly #catchUp: CatchUp;
+  readonly #install: SnapshotInstall;
+  readonly #stalls: StallMonitor;
+  /** undefined until the checkpoint is claimed, and where a chain was declared. */
+  #upstream: UpstreamWatch | undefined;
+  readonly #abort = new AbortController();
+  readonly #ended: Promise<SyncerError | undefined>;
+  #end: (error: SyncerError | undefined) => void = () => undefined;
+  #failure: SyncerError | undefined;
+  #isDraining = false;
+  #isBlocked = false;
+  /** Last entry that the destination confirmed. The state follows up to 50 ms later. */
+  #confirmedIndex = 0;
+  /** We are the first to write to the destination. */
+  #isNew = false;
+  #isPromoted = false;
+  /** No checkpoint is to be left at the destination. */
+  #isWithdrawn = false;
+  #isFrozen = false;
+  #applying: Promise<void> = Promise.resolve();
+  #writing: Promise<void> = Promise.resolve();
+
+  constructor(options: PipelineOptions) {
+    const { config, logger, metrics, storage, client } = options;
+    const { state } = storage;
+    this.#options = options;
+    this.storage = storage;
+    this.#stateCommits = new StateCommits(state);
+    this.#catchUp = new CatchUp(logger, () => {
+      tellRevisions(this, this.#isNew, logger);
+      logUnmatchedPrefixes(config, state, logger);
+      options.onCaughtUp?.();
+    });
+    this.#stalls = new StallMonitor(() => this.#stallSample(), options.errors, logger);
+    this.#ended = new Promise(resolve => {
+      this.#end = resolve;
+    });
+    this.source = options.openSource({
+      signal: this.#abort.signal,
+      isStandingBy: () => false,
+      isCaughtUp: () => this.phase === 'replicating',
+      checkpoint: () => this.destination.writer.checkpoint,
+      held: () => this.destination.auth?.held ?? [],
+      onCommitted: commit => this.#onCommitted(commit),
+      onStand: () => this.#followStand(),
+      onPicture: () => this.#apply.wake(),
+      onFailed: error => this.#fail(error),
+    });
+    this.destination = buildDestination(config, client, this.source.clusterId, logger, {
+      onConfirmed: (position, checkpointIndex) =>
+        this.#onConfirmed(position.index, checkpointIndex),
+      onBatch: (_, seconds) => metrics.observe('etcd_syncer_batch_seconds', seconds),
+      onRetry: error => {
+        this.#isBlocked = true;
+        options.errors.note(error);
+      },
+      onRecovered: () => {
+        this.#isBlocked = false;
+      },
+      onTrouble: error => options.errors.note(error),
+      fence: options.fence,
+    });
+    this.#install = new SnapshotInstall({
+      pending: storage.snapshots,
+      state,
+      writer: this.destination.writer,
+      former: storage.former,
+      logger,
+      signal: this.#abort.signal,
+      onInstalled: index => this.#reached(index),
+    });
+    this.#apply = new ApplyLoop({
+      install: this.#install,
+      sourceIndex: () => this.#catchUp.barrier,
+      steps: this.source.steps,
+      state,
+      writer: this.destination.writer,
+      filter: this.destination.filter,
+      onApplied: ({ outcome, changes }) => {
+        this.outcomes.count(outcome);
+        if (outcome.kind === 'left-out') this.source.leftOut();
+        this.#upstream?.applied(changes);
+      },
+      onReady: () => this.#reached(state.confirmed.index),
+    });
+  }
+
+  get phase(): Phase {
+    if (this.stall !== undefined) return 'stalled';
+    if (this.progress !== undefined) return 'bootstrapping';
+    if (this.#isDraining) return 'draining';
+    const isToCompare = this.destination.writer.checkpoint?.seeding !== undefined;
+    return this.#catchUp.isDone && !isToCompare ? 'replicating' : 'catching-up';
+  }
+
+  /** undefined unless the source is ahead and the destination has stopped making progress. */
+  get stall(): Stall | undefined {
+    return this.#isDraining ? undefined : this.#stalls.stall;
+  }
+
+  /** The error that has ended the pipeline, if one has. */
+  get failure(): SyncerError | undefined {
+    return this.#failure;
+  }
+
+  /** The last attempt to write to the destination has failed, or the checkpoint is not claimed yet. */
+  get isBlocked(): boolean {
+    return this.#isBlocked || this.destination.writer.checkpoint === undefined;
+  }
+
+  /** Progress of a bootstrap under way; undefined outside. */
+  get progress(): Progress | undefined {
+    const reading = this.source.pictureProgress;
+    const progress = reading && { ...reading, writes: 0 };
+    return this.#install.progress ?? progress;
+  }
+
+  /** The checkpoint is claimed. */
+  get isWriting(): boolean {
+    return this.destination.writer.checkpoint !== undefined && !this.#abort.signal.aborted;
+  }
+
+  /** No further entry is taken, for good. */
+  get isFrozen(): boolean {
+    return this.#isFrozen;
+  }
+
+  /** Aborted when the pipeline ends, for whatever reason. */
+  get ending(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  get received(): number {
+    return this.source.received;
+  }
+
+  get committed(): number {
+    return this.source.committed;
+  }
+
+  /** Last entry that the source is known to have committed, whether or not it has come. */
+  get sourceCommitted(): number {
+    return Math.max(this.committed, this.source.stand.index);
+  }
+
+  /** Last entry that the destination has. */
+  get confirmed(): number {
+    return Math.max(this.#confirmedIndex, this.storage.state.confirmed.index);
+  }
+
+  get isReady(): boolean {
+    return this.#apply.isReady;
+  }
+
+  get isDrained(): boolean {
+    return this.#apply.isIdle && this.destination.writer.isIdle;
+  }
+
+  get writes(): number {
+    return this.#apply.writes;
+  }
+
+  writtenKeys(count: number): readonly ByteString[] {
+    return this.#apply.writtenKeys(count);
+  }
+
+  get silentMs(): number | undefined {
+    return this.source.silentMs;
+  }
+
+  get sinceLevelMs(): number | undefined {
+    return this.source.stand.sinceLevelMs;
+  }
+
+  get sourceRate(): number {
+    return this.source.stand.rate;
+  }
+
+  /** A snapshot is being received, or brought to the destination. */
+  get isSnapshotComing(): boolean {
+    return this.source.isPictureComing || this.progress !== undefined;
+  }
+
+  /** An index that was committed when this was called; undefined when the source told none in time. */
+  async readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
+    return await this.source.barrier(timeoutMs, signal);
+  }
+
+  /** Takes no further entry, for good; resolves when all that were taken are confirmed. Errors: those of the writer. */
+  async freeze(): Promise<void> {
+    this.#isFrozen = true;
+    this.#apply.stop();
+    await this.#applying;
+    if (!(await this.destination.writer.drain(Number.POSITIVE_INFINITY))) {
+      throw new SyncerError('INTERNAL', 'the writer ended before all was confirmed');
+    }
+  }
+
+  /** The destination is promoted: the end of the seat is no failure any more. */
+  promoted(): void {
+    this.#isPromoted = true;
+  }
+
+  async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
+    return await this.source.giveUp(end, signal);
+  }
+
+  async writesAfter(index: number): Promise<number | undefined> {
+    return await this.source.writesAfter(index);
+  }
+
+  /** Replicates until `stop` or an error that a retry cannot fix, with which it rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    try {
+      if (this.#options.isFollowed === true) this.#joinSource();
+      else await this.source.start(signal);
+      this.#write(signal);
+      this.#stalls.start(this.#abort.signal);
+      const error = await this.#ended;
+      if (error !== undefined) throw error;
+    } finally {
+      // Also when the start fails half way: what runs already would keep the process alive.
+      await this.#shutDown();
+    }
+  }
+
+  /** Ends after what is under way is confirmed, or DRAIN_MS later. */
+  stop(): void {
+    this.#end(undefined);
+  }
+
+  /** Ends at once: another replica writes. */
+  abandon(error: SyncerError): void {
+    this.destination.writer.stop();
+    this.#fail(error);
+  }
+
+  /** Takes over the positions of a source that is already followed: its earlier events went to the standby. */
+  #joinSource(): void {
+    this.#onCommitted(this.committed);
+    this.#followStand();
+  }
+
+  /** Starts writing in the background; any error but an abort fails the pipeline. */
+  #write(signal: AbortSignal): void {
+    this.#writing = this.#writeToDestination().catch((error: unknown) => {
+      if (error !== signal.reason && !isAbort(error)) this.#fail(toSyncerError(error));
+    });
+  }
+
+  async #writeToDestination(): Promise<void> {
+    const { storage, logger } = this.#options;
+    const { writer } = this.destination;
+    const checkpoint = await writer.open({
+      clusterId: this.source.clusterId,
+      source: this.source.kind,
+      seat: this.source.seat,
+      confirmed: storage.state.confirmed,
+      checkpointIndex: storage.state.checkpointIndex,
+      history: storage.history,
+      refuseReversed: this.#options.refuseReversed,
+    });
+    logger.info({ index: checkpoint.index, term: checkpoint.term }, 'claimed the checkpoint');
+    await this.source.meet(checkpoint);
+    if (checkpoint.seeding === undefined) await storage.former.drop();
+    this.#isNew = checkpoint.index === 0;
+    this.#watchUpstream(this.#isNew);
+    if (ownershipOf(this.destination.filter, checkpoint).leases) void this.#sweepLeases();
+    if (this.destination.filter.sharesKeys) void this.#bringBackKeys();
+    await this.#settleHeld(checkpoint);
+    // Entries that the destination has were committed, whether or not a leader is there to say so.
+    const isHere = this.source.holds(checkpoint);
+    this.#apply.committed(Math.max(this.committed, isHere ? checkpoint.index : 0));
+    this.#applying = this.#apply.run(checkpoint);
+    const done = Promise.all([writer.run(), this.#applying]);
+    this.#options.onWriting?.();
+    await done;
+  }
+
+  /** Retries held auth changes, but only if the state matches the destination: an older one would undo later changes. */
+  async #settleHeld({ index, partsDone, seeding, isChangingAuth }: Checkpoint): Promise<void> {
+    const { client, auth, filter } = this.destination;
+    const { confirmedReader, checkpointIndex } = this.storage.state;
+    const isWhole = partsDone === 0 && seeding === undefined && isChangingAuth === undefined;
+    if (auth === undefined || !isWhole || checkpointIndex !== index) return;
+    const wanted = renamedAuth(confirmedReader.auth, filter);
+    await settleAtStart({ client, auth, wanted, logger: this.#options.logger });
+  }
+
+  /**
+   * Ends the pipeline when our writes come back: an etcd-syncer for the other direction may have started with us, or
+   * after us. The new one gives way, and the other one waits for that.
+   */
+  #watchUpstream(isNew: boolean): void {
+    const { config, client } = this.#options;
+    const { clusterId } = client;
+    if (config.destIsClone || clusterId === undefined) return;
+    const { state } = this.storage;
+    const { writer } = this.destination;
+    const { signal } = this.#abort;
+    this.#upstream = new UpstreamWatch({
+      checkpointPrefix: config.checkpointPrefix,
+      destinationId: clusterId,
+      state,
+      isCurrent: () => {
+        const { barrier } = this.#catchUp;
+        const isLevel = barrier !== undefined && state.resolved.index >= barrier;
+        return isLevel && !this.#isFrozen;
+      },
+      onUpstream: clusterIds => writer.nameUpstream(clusterIds),
+    });
+    const watch = this.#upstream;
+    watch.run(isNew, signal).then(
+      error => {
+        this.#isWithdrawn = watch.isIntruder;
+        this.abandon(error);
+      },
+      (error: unknown) => {
+        if (!signal.aborted) this.#fail(toSyncerError(error));
+      },
+    );
+  }
+
+  async #sweepLeases(): Promise<void> {
+    const sweep = new LeaseSweep({
+      ...this.destination,
+      logger: this.#options.logger,
+      signal: this.#abort.signal,
+      isDue: () => this.isReady && !this.#isFrozen,
+    });
+    await sweep.run();
+  }
+
+  async #bringBackKeys(): Promise<void> {
+    const { client, filter, writer } = this.destination;
+    const { state } = this.storage;
+    const options = {
+      client,
+      filter,
+      logger: this.#options.logger,
+      signal: this.#abort.signal,
+      isThere: (key: ByteString) => !this.#isFrozen && state.getKeyHead(key) !== undefined,
+      repair: (keys: readonly ByteString[]) =>
+        writer.repair({ keys, leases: [], users: [], roles: [] }),
+    };
+    await new ReturningKeys(options, writer.revision).run();
+  }
+
+  #onCommitted(commit: number): void {
+    this.lag.committed(commit, Math.floor(performance.now()));
+    this.#apply.committed(commit);
+  }
+
+  async #onConfirmed(index: number, checkpointIndex: number): Promise<void> {
+    this.confirmedEntries += stepsBetween(this.confirmed, index);
+    this.#confirmedIndex = index;
+    this.#reached(index);
+    try {
+      await this.#stateCommits.confirm(index, checkpointIndex);
+      await this.source.confirmed();
+    } catch (error) {
+      this.#fail(toSyncerError(error));
+    }
+  }
+
+  #reached(index: number): void {
+    this.lag.confirmed(index);
+    this.#options.metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', Date.now() / 1000);
+    this.#catchUp.confirmed(this.confirmed);
+    const { provenSeat } = this.source;
+    const { writer } = this.destination;
+    if (provenSeat !== undefined && writer.checkpoint?.seat !== provenSeat)
+      writer.nameSeat(provenSeat);
+  }
+
+  #followStand(): void {
+    const { index, isMissing } = this.source.stand;
+    // The source may signal other news before it has told its first index.
+    if (index > 0) {
+      this.lag.committed(index, Math.floor(performance.now()));
+      this.#catchUp.told(index, isMissing);
+      this.#catchUp.confirmed(this.confirmed);
+    }
+    // The apply loop may be waiting for the source's position.
+    this.#apply.wake();
+  }
+
+  #stallSample(): StallSample {
+    const { source, confirmed, progress } = this;
+    const { writer, leases } = this.destination;
+    const isHere = source.committed > confirmed || this.#install.progress !== undefined;
+    const isBehind = !this.#isFrozen && (isHere || this.sourceCommitted > confirmed);
+    const side = isHere || this.isBlocked ? 'destination' : 'source';
+    // Leases are also polled, so their changes are no sign that missing entries arrive.
+    const leaseWork = isHere || !this.isReady ? leases.stats.granted + leases.stats.revoked : 0;
+    const transfer = { step: 'receiving', done: source.pictureBytes ?? 0 };
+    return {
+      waitingFor: isBehind ? side : undefined,
+      confirmed,
+      work: leaseWork + (writer.checkpoint?.partsDone ?? 0),
+      snapshot: progress ?? (source.isPictureComing ? transfer : undefined),
+    };
+  }
+
+  async #shutDown(): Promise<void> {
+    const { logger, storage } = this.#options;
+    const { writer } = this.destination;
+    this.#isDraining = true;
+    this.#apply.stop();
+    const drained = writer.checkpoint !== undefined && (await writer.drain(DRAIN_MS));
+    writer.stop();
+    this.#abort.abort();
+    await this.#writing;
+    if (this.#isWithdrawn) await writer.withdraw();
+    await this.#stateCommits.idle();
+    await this.source.stop();
+    logger.info({ drained, confirmed: storage.state.confirmed.index }, 'stopped');
+  }
+
+  #fail(error: SyncerError): void {
+    // After a promotion, errors of the source or of our seat no longer matter.
+    if (this.#isPromoted && isOfSource(error.code)) return;
+    // Entries received since may belong to the other history: none of them may reach the destination.
+    if (error.code === 'SOURCE_HISTORY_DIVERGED') this.destination.writer.stop();
+    this.#failure ??= error;
+    this.#end(error);
+  }
+}
+
+function isAbort(error: unknown): boolean {
+  return error instanceof Error && error.name === 'AbortError';
+}

@@ -1,0 +1,202 @@
+import type { Logger } from '../../base/logger.ts';
+import type { Progress } from '../../server/status/phase.ts';
+import type { FormerState } from '../../storage/data-dir/former-state.ts';
+import { openPicture } from '../../storage/snapshot/key-snapshot-file.ts';
+import { finishLoad, loadLeases, loadRows, loadState } from '../../storage/snapshot/load-state.ts';
+import type {
+  PendingSnapshot,
+  PendingSnapshots,
+} from '../../storage/snapshot/pending-snapshots.ts';
+import type { Picture, SnapshotRow } from '../../storage/snapshot/snapshot-file.ts';
+import type { State } from '../../storage/state/state.ts';
+import { storeReader, type TableReader } from '../../storage/state/state-tables.ts';
+import type { Store } from '../../storage/state/store.ts';
+import type { DestinationWriter } from '../writer/writer.ts';
+import { BootstrapProgress } from './bootstrap-progress.ts';
+
+interface SnapshotInstallOptions {
+  readonly pending: PendingSnapshots;
+  readonly state: State;
+  readonly writer: Pick<DestinationWriter, 'checkpoint' | 'isBlank' | 'seed'>;
+  /** undefined = the source never had another history. */
+  readonly former?: FormerState;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+  /** The destination and the state stand at `index`. */
+  readonly onInstalled: (index: number) => void;
+}
+
+/**
+ * Brings a pending snapshot to the destination and makes it the state: it is loaded into a new
+ * generation beside the old one, the difference is written, and then the new one replaces the old. Each
+ * step can be repeated after a crash.
+ */
+export class SnapshotInstall {
+  readonly #options: SnapshotInstallOptions;
+  readonly #progress: BootstrapProgress;
+
+  constructor(options: SnapshotInstallOptions) {
+    this.#options = options;
+    this.#progress = new BootstrapProgress(options.logger);
+  }
+
+  /** True when there is a snapshot that the state has not reached. */
+  get isDue(): boolean {
+    const { pending, state } = this.#options;
+    return (pending.find()?.position.index ?? 0) > state.confirmed.index;
+  }
+
+  get progress(): Progress | undefined {
+    return this.#progress.current;
+  }
+
+  /** Installs the snapshot that is due. Errors: SNAPSHOT_DAMAGED and the like, STATE_WRITE, those of Seeding. */
+  async run(): Promise<void> {
+    const { pending, onInstalled } = this.#options;
+    const snapshot = this.#choose();
+    if (snapshot === undefined) return;
+    const { index } = snapshot.position;
+    // Older snapshots are of no use any more; a newer one is installed after this one.
+    await pending.removeUpTo(index - 1);
+    await this.bring(snapshot);
+    await pending.removeUpTo(index);
+    onInstalled(index);
+  }
+
+  /** Makes a snapshot the state, of this process and of the destination. Errors: those of `run`. */
+  async bring(snapshot: PendingSnapshot): Promise<void> {
+    const { state, writer } = this.#options;
+    await this.#progress.during(async () => {
+      const store = await state.openGeneration(snapshot.position.index);
+      try {
+        const isLoaded = store.meta.position.index === snapshot.position.index;
+        if (!isLoaded && writer.isBlank) await this.#seedWhileLoading(snapshot, store);
+        else {
+          if (!isLoaded) await this.#load(snapshot, store);
+          await this.#seed(snapshot, store);
+        }
+        await state.switchTo(store, writer.checkpoint?.index ?? 0);
+      } catch (error) {
+        await state.leaveGeneration(store);
+        throw error;
+      }
+    });
+  }
+
+  /** Loads a snapshot and has `compare` look at it; what was loaded is kept for `bring`. */
+  async preview<T>(
+    snapshot: PendingSnapshot,
+    compare: (
+      loaded: TableReader,
+      onProgress: (done: number, writes: number) => void,
+    ) => Promise<T>,
+  ): Promise<T> {
+    const { state } = this.#options;
+    return await this.#progress.during(async () => {
+      const store = await state.openGeneration(snapshot.position.index);
+      try {
+        if (store.meta.position.index !== snapshot.position.index)
+          await this.#load(snapshot, store);
+        this.#progress.start('comparing', snapshot.position.index, store.key.count);
+        return await compare(storeReader(store), (done, writes) =>
+          this.#progress.report(done, writes),
+        );
+      } finally {
+        await state.leaveGeneration(store);
+      }
+    });
+  }
+
+  /**
+   * Compares the destination with our state, which is at least as new as any snapshot that it was being brought to. For a
+   * destination that was left half way, or held foreign keys.
+   */
+  async compareWithState(): Promise<void> {
+    const { state, writer, former, logger } = this.#options;
+    await this.#progress.during(async () => {
+      this.#progress.start('comparing', state.confirmed.index, state.keyCount);
+      await writer.seed({
+        position: state.confirmed,
+        state: state.confirmedReader,
+        before: () => undefined,
+        former: await former?.read(logger),
+        onProgress: (compared, writes) => this.#progress.report(compared, writes),
+      });
+      await former?.drop();
+    });
+  }
+
+  /** Picks the newest snapshot, unless the destination is already being brought to an older one. */
+  #choose(): PendingSnapshot | undefined {
+    const { pending, writer } = this.#options;
+    const seeding = writer.checkpoint?.seeding;
+    const begun = seeding === undefined ? undefined : pending.find(seeding.index);
+    return begun?.position.term === seeding?.term ? (begun ?? pending.find()) : pending.find();
+  }
+
+  async #load(pending: PendingSnapshot, store: Store): Promise<void> {
+    const { signal } = this.#options;
+    const { position, membership } = pending;
+    await using snapshot = await this.#open(pending);
+    const onProgress = (rows: number): void => this.#progress.report(rows, 0);
+    await loadState(snapshot, store, { position, membership, onProgress, signal });
+  }
+
+  /** The destination holds nothing: it gets the rows as they are read, and not when all are loaded. */
+  async #seedWhileLoading(pending: PendingSnapshot, store: Store): Promise<void> {
+    const { writer, signal } = this.#options;
+    const { position, membership } = pending;
+    await using snapshot = await this.#open(pending);
+    await loadLeases(snapshot, store, signal);
+    const rows = async function* rows(): AsyncGenerator<readonly SnapshotRow[]> {
+      yield* loadRows(snapshot, store, signal);
+      await finishLoad(snapshot, store, { position, membership, signal });
+    };
+    await writer.seed({
+      position,
+      state: storeReader(store),
+      before: () => undefined,
+      rows: { compactRevision: snapshot.meta.compactRevision, batches: rows() },
+      onProgress: (done, writes) => this.#progress.report(done, writes),
+      onComparing: () => this.#progress.start('comparing', position.index, store.key.count),
+    });
+  }
+
+  async #open(pending: PendingSnapshot): Promise<Picture> {
+    const snapshot = await openPicture(pending);
+    const { position, rows } = pending;
+    const { bytes } = snapshot.meta;
+    this.#options.logger.info({ ...position, bytes }, 'loading a snapshot');
+    this.#progress.start('loading', position.index, rows);
+    return snapshot;
+  }
+
+  async #seed({ position }: PendingSnapshot, store: Store): Promise<void> {
+    const { state, writer, former, logger } = this.#options;
+    // A checkpoint behind the snapshot: the destination is there already, by way of the log.
+    if ((writer.checkpoint?.index ?? 0) >= position.index) return;
+    this.#progress.start('comparing', position.index, store.key.count);
+    await writer.seed({
+      position,
+      state: storeReader(store),
+      before: () => (this.#isStateThere() ? state.confirmedReader : undefined),
+      ours: () => state.confirmedReader,
+      former: await former?.read(logger),
+      releaseMapped: () => store.releaseMapped(),
+      onProgress: (compared, writes) => this.#progress.report(compared, writes),
+    });
+    await former?.drop();
+  }
+
+  /**
+   * Returns true when the destination holds what the confirmed state says. Entries without effects move the state and not
+   * the checkpoint; on the way to a snapshot the state may have gone ahead silently. If part of the next entry is there,
+   * no state tells which part; before the first entry, all data there is somebody else's.
+   */
+  #isStateThere(): boolean {
+    const { state, writer } = this.#options;
+    const { index = 0, seeding, partsDone = 0, isChangingAuth } = writer.checkpoint ?? {};
+    if (index === 0 || partsDone > 0 || isChangingAuth === true) return false;
+    return seeding === undefined ? state.confirmed.index >= index : state.confirmed.index === index;
+  }
+}

@@ -1,0 +1,262 @@
+import { isForbiddenAtSource } from '../../base/errors/error-codes.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { type Finding, failed, notice, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { ROOT } from '../../base/model/auth.ts';
+import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { formatBytes, formatCount } from '../../base/util/units.ts';
+import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
+import type { DestinationConfig } from '../../config/options/destination.ts';
+import type { ProgramConfig } from '../../config/options/program.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { toId, toLong } from '../../etcd/client/int64.ts';
+import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import { isCutOver, readWriters, type Writers } from '../guards/refuse-reversed.ts';
+import { judgeRevisions, readRevisions } from '../guards/revisions.ts';
+import { isActive, pairReversed, wayBack } from '../guards/upstream.ts';
+import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
+import { mayCompact } from '../writer/may-compact.ts';
+import { neededSeeding } from '../writer/on-nonempty.ts';
+import { refuseSource, type SourceIdentity } from '../writer/refuse-source.ts';
+import { refusePromoted } from '../writer/validate-checkpoint.ts';
+import { type Limit, maxRequestBytes, maxTxnOps } from './limits.ts';
+
+/** Never written: its transaction's condition does not hold. */
+const NEVER_WRITTEN = '__etcd_syncer_preflight__' as ByteString;
+
+/**
+ * Checks that the destination has no alarms, has a leader, and is not the source. Errors: those of refuseSource and the
+ * client.
+ */
+export async function lookAtHealth(
+  config: DestinationConfig,
+  client: EtcdClient,
+  source: SourceIdentity | undefined,
+): Promise<Finding> {
+  const check = 'destination health';
+  const status = await statusOf(client);
+  const header =
+    status?.header ?? (await readHeader(client, utf8ToByteString(config.checkpointPrefix)));
+  const id = toId(header.cluster_id);
+  if (source !== undefined) await refuseSource(client, id, source);
+  if (status === undefined) {
+    return unknown(check, `cluster ${id.toString(16)} tells its alarms to the role root alone`);
+  }
+  const { errors, leader } = status;
+  const alarms = errors ?? [];
+  const raised = (['NOSPACE', 'CORRUPT'] as const).find(alarm =>
+    alarms.some(text => text.includes(alarm)),
+  );
+  if (raised !== undefined) return failed(check, `DEST_${raised}`, alarms.join(', '));
+  if (toId(leader) === 0n) return failed(check, 'DEST_UNREACHABLE', 'it has no leader');
+  if (alarms.length > 0) return warning(check, 'DEST_REFUSED', alarms.join(', '));
+  return ok(check, `cluster ${id.toString(16)}, no alarms`);
+}
+
+/** undefined = our user may not ask. Errors: all others of the client. */
+async function statusOf(client: EtcdClient): Promise<pb.StatusResponse | undefined> {
+  try {
+    return await client.status();
+  } catch (error) {
+    if (isEtcdError(error, 'permission denied')) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Checks that we may write where we have to, by a transaction with a put for each prefix whose condition never holds. It
+ * changes nothing, but the members check its permissions as for any other.
+ */
+export async function lookAtDestRights(
+  config: FilterConfig & DestinationConfig,
+  client: EtcdClient,
+): Promise<Finding> {
+  const check = 'destination rights';
+  const prefixes = [
+    ...keyFilterOf(config).destinationPrefixes,
+    utf8ToByteString(config.checkpointPrefix),
+  ];
+  const keys = [...new Set(prefixes.map(prefix => `${prefix}${NEVER_WRITTEN}` as ByteString))];
+  await client.txnOf({
+    // version < 0
+    compare: [{ result: 2, key: fromByteString(keys[0] ?? NEVER_WRITTEN) }],
+    success: keys.map(key => ({
+      request_put: { key: fromByteString(key), value: new Uint8Array(0) },
+    })),
+  });
+  const lacks = (await mayCompact(client))
+    ? []
+    : ['nothing is compacted there, so that its database grows', 'promote refuses --bump-revision'];
+  const user = client.user ?? 'our user';
+  if (client.user !== undefined) {
+    if (!(await client.authIsOn())) return ok(check, 'auth is off');
+    const roles = await client.userRoles(utf8ToByteString(client.user));
+    if (config.auth !== 'skip' && roles?.includes(ROOT) !== true) {
+      lacks.push('users and roles cannot be carried over (or give --auth=skip)');
+    }
+  }
+  if (lacks.length === 0 && client.user !== undefined && !(await renewsLeases(client))) {
+    const text = `${client.endpoint} does not renew leases, as a grpc-proxy with auth on: name members in --dest-endpoints`;
+    return warning(check, 'DEST_LEASES_END', text);
+  }
+  if (lacks.length === 0) return ok(check, `${user} may write where it has to`);
+  const text = `${user} may write, but has not the role root: ${lacks.join('; ')}`;
+  return warning(check, 'DEST_PERMISSION', text);
+}
+
+/**
+ * Checks the data that a start would find at the destination. Errors: those of the client, DEST_CHECKPOINT_FORMAT,
+ * DEST_PROMOTED.
+ */
+export async function lookAtContents(
+  config: FilterConfig & DestinationConfig & ProgramConfig,
+  client: EtcdClient,
+  sourceId: bigint | undefined,
+): Promise<Finding> {
+  const check = 'destination contents';
+  const prefix = utf8ToByteString(config.checkpointPrefix);
+  const { checkpoint } =
+    sourceId === undefined ? {} : await readCheckpoint(client, checkpointKey(prefix, sourceId));
+  if (checkpoint !== undefined && !config.afterPromote) refusePromoted(checkpoint);
+  if (checkpoint?.diverged !== undefined) {
+    return failed(check, 'SOURCE_HISTORY_DIVERGED', checkpoint.diverged);
+  }
+  const { onNonempty } = config;
+  if (checkpoint?.keepsForeign === true && onNonempty === 'prune') {
+    const text = 'it was merged into what others have there; --on-nonempty=prune: their keys go';
+    return warning(check, 'DEST_NOT_EMPTY', text);
+  }
+  try {
+    await neededSeeding(checkpoint, client, keyFilterOf(config), 'refuse');
+  } catch (error) {
+    if (!(error instanceof SyncerError) || error.code !== 'DEST_NOT_EMPTY') throw error;
+    if (onNonempty === 'refuse') return failed(check, error.code, error.message);
+    const what = onNonempty === 'merge' ? 'foreign keys stay' : 'keys that the source lacks go';
+    return warning(check, error.code, `${error.message}; --on-nonempty=${onNonempty}: ${what}`);
+  }
+  return checkpoint === undefined
+    ? ok(check, 'empty where keys are to land')
+    : ok(check, `a checkpoint of this source at index ${formatCount(checkpoint.index)}`);
+}
+
+/**
+ * Checks that the destination is safe for clients that hold revisions of the source. Errors: those of the destination's
+ * client.
+ */
+export async function lookAtRevisions(
+  config: FilterConfig & DestinationConfig,
+  source: EtcdClient | undefined,
+  client: EtcdClient,
+): Promise<Finding> {
+  const check = 'revisions';
+  const revisions = await readRevisions(config, source, client);
+  if (revisions.source === 0) return unknown(check, "nothing tells the source's");
+  const { state, text } = judgeRevisions(revisions.source, revisions.destination);
+  return state === 'high' ? ok(check, text) : notice(check, 'DEST_REVISION_LOW', text);
+}
+
+/** Our flags and the source's limits against those of the destination. Errors: those of the clients. */
+export async function lookAtLimits(
+  config: DestinationConfig,
+  source: EtcdClient | undefined,
+  destination: EtcdClient,
+): Promise<readonly Finding[]> {
+  const bytes = await maxRequestBytes(destination);
+  const ops = await maxTxnOps(destination);
+  const ofSource = source === undefined ? undefined : await maxRequestBytes(source);
+  return [opsFinding(config, ops), bytesFinding(config, bytes, ofSource)];
+}
+
+function opsFinding({ maxTxnOps: ours }: DestinationConfig, theirs: Limit): Finding {
+  const check = 'limit of operations';
+  const text = `--max-txn-ops is ${ours}, the destination takes ${shown(theirs, formatCount)}`;
+  return ours > theirs.value && theirs.isExact
+    ? failed(check, 'DEST_LIMITS', text)
+    : ok(check, text);
+}
+
+function bytesFinding(
+  { maxRequestBytes: ours }: DestinationConfig,
+  theirs: Limit,
+  ofSource: Limit | undefined,
+): Finding {
+  const check = 'limit of bytes';
+  const source = ofSource === undefined ? '' : `, the source takes ${shown(ofSource, formatBytes)}`;
+  const text = `--max-request-bytes is ${formatBytes(ours)}, the destination takes ${shown(theirs, formatBytes)}${source}`;
+  if (ours > theirs.value && theirs.isExact) return failed(check, 'DEST_LIMITS', text);
+  if (theirs.isExact && (ofSource?.value ?? 0) > theirs.value) {
+    return warning(check, 'LIMITS_DIFFER', text);
+  }
+  return ok(check, text);
+}
+
+function shown({ value, isExact }: Limit, format: (value: number) => string): string {
+  return isExact ? format(value) : `${format(value)} or more`;
+}
+
+/** `etcd grpc-proxy` answers a keepalive that members refuse, too, but not before five seconds have gone by. */
+const ANSWER_MS = 4_000;
+/** An ID that no lease has, so that the trial keepalive renews none. */
+const NO_LEASE = 0x7e7c_d57a_6e5b_1001n;
+
+/** Returns true when keepalives get through to the members. Errors: those of the client when it can't log in. */
+async function renewsLeases(client: Pick<EtcdClient, 'keepAlive'>): Promise<boolean> {
+  const stream = await client.keepAlive();
+  let timer: NodeJS.Timeout | undefined;
+  try {
+    return await new Promise<boolean>(resolve => {
+      timer = setTimeout(() => resolve(false), ANSWER_MS);
+      stream.on('data', () => resolve(true));
+      stream.on('error', () => resolve(false));
+      stream.on('end', () => resolve(false));
+      stream.write(toLong(NO_LEASE));
+    });
+  } finally {
+    clearTimeout(timer);
+    stream.cancel();
+  }
+}
+
+type Reader = Pick<EtcdClient, 'range'>;
+
+const CHECK = 'other etcd-syncers';
+
+/** Checks for other etcd-syncers that write to the destination, or from it to the source. Errors: those of the clients. */
+export async function lookAtOtherPairs(
+  { checkpointPrefix, destIsClone }: Pick<DestinationConfig, 'checkpointPrefix' | 'destIsClone'>,
+  source: Reader | undefined,
+  destination: Reader,
+  sourceId: bigint,
+): Promise<readonly Finding[]> {
+  const there = await readWriters(destination, checkpointPrefix);
+  const others = there.checkpoints.filter(
+    checkpoint => checkpoint.clusterId !== sourceId && isActive(checkpoint),
+  );
+  const ids = others.map(({ clusterId }) => clusterId.toString(16));
+  const shared =
+    others.length === 0
+      ? ok(CHECK, 'none with this --checkpoint-prefix')
+      : warning(CHECK, 'DEST_SHARED', `cluster ${ids.join(', ')} is replicated there, too`);
+  if (source === undefined || destIsClone) return [shared];
+  const here = await writersIfAllowed(source, checkpointPrefix);
+  if (here === undefined) {
+    const text = `whether one replicates the other way: our user may not read ${JSON.stringify(checkpointPrefix)} at the source`;
+    return [shared, unknown(CHECK, text)];
+  }
+  const found = wayBack(here.checkpoints, there.clusterId);
+  if (found === undefined || isCutOver(here, there)) return [shared];
+  const { code, message } = pairReversed(found, there.clusterId, checkpointPrefix);
+  return [failed(CHECK, code, message)];
+}
+
+/** undefined = our user may not read at the source; following it needs no such right. */
+async function writersIfAllowed(source: Reader, prefix: string): Promise<Writers | undefined> {
+  try {
+    return await readWriters(source, prefix);
+  } catch (error) {
+    const { code } = toSyncerError(error);
+    if (isForbiddenAtSource(code)) return undefined;
+    throw error;
+  }
+}

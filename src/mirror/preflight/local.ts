@@ -1,0 +1,123 @@
+import { open, rm } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { errorText, SyncerError, systemCode, toSyncerError } from '../../base/errors/errors.ts';
+import { type Finding, notice, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { createLogger } from '../../base/logger.ts';
+import { freeBytes } from '../../base/util/files.ts';
+import { formatBytes } from '../../base/util/units.ts';
+import { unknownVariables } from '../../config/load.ts';
+import type { HttpConfig } from '../../config/options/http.ts';
+import type { ProgramConfig } from '../../config/options/program.ts';
+import { HttpServer } from '../../server/http/server.ts';
+import { percentilesOf } from '../check/percentiles.ts';
+
+const SYNCS = 20;
+const ENOUGH_MS = 1_000;
+const BLOCK_BYTES = 8 * 1024;
+/**
+ * The median fsync time that counts as slow. etcd wants p99 below 10 ms; our disk may be slower, as nobody waits for a
+ * single entry.
+ */
+const SLOW_MS = 100;
+
+/** Warns of environment variables that match no option. Their values are not shown: one may be a password. */
+export function lookAtEnvironment(environment: NodeJS.ProcessEnv): readonly Finding[] {
+  const names = unknownVariables(environment).join(', ');
+  if (names === '') return [];
+  return [{ check: 'environment', state: 'warning', text: `there is no option for ${names}` }];
+}
+
+/**
+ * Checks that an operator can ask the running etcd-syncer for a cut-over: when the source is dead it is too late to find
+ * out.
+ */
+export function lookAtOperators({
+  httpTokenFile,
+  httpClientCaFile,
+}: HttpConfig): readonly Finding[] {
+  if (httpTokenFile !== undefined || httpClientCaFile !== undefined) return [];
+  const text =
+    'without --http-token-file `promote` is refused as long as `run` runs: stop it before a cut-over';
+  return [notice('operators', 'HTTP_FORBIDDEN', text)];
+}
+
+/** Checks that `run` could listen on its HTTP port. Errors: HTTP_LISTEN. */
+export async function lookAtHttpPort({
+  httpListen: listen,
+}: HttpConfig): Promise<readonly Finding[]> {
+  const silent = createLogger({ level: 'silent', format: 'json' });
+  const server = new HttpServer({ listen, tls: {}, tokenFile: undefined }, silent);
+  try {
+    await server.listen();
+  } catch (error) {
+    const { cause } = toSyncerError(error);
+    if (systemCode(cause) !== 'EADDRINUSE') throw error;
+    const text = `${listen} is in use, as it is while \`run\` runs; else give another --http-listen`;
+    return [unknown('http port', text)];
+  }
+  await server.close();
+  return [ok('http port', `${listen} is free`)];
+}
+
+/** Room and speed of the data directory's disk, or of the one that it will be made on. Errors: DATA_DIR. */
+export async function lookAtDisk(config: ProgramConfig): Promise<readonly Finding[]> {
+  const dir = resolve(config.dataDir.path);
+  try {
+    return await nearestThere(dir, async existing => [
+      await lookAtSpace(existing, config.logMaxSize),
+      await lookAtSync(existing),
+    ]);
+  } catch (error) {
+    throw new SyncerError('DATA_DIR', `${dir}: ${errorText(error)}`, {}, { cause: error });
+  }
+}
+
+/** Room for a snapshot of so many bytes and the state that it becomes. Errors: those of the file system. */
+export async function lookAtSnapshotSpace(
+  { dataDir }: ProgramConfig,
+  bytes: number,
+): Promise<Finding> {
+  const check = 'snapshot space';
+  const free = await nearestThere(resolve(dataDir.path), freeBytes);
+  const text = `${formatBytes(free)} free, a snapshot of the source and its state take ${formatBytes(2 * bytes)}`;
+  return free < 2 * bytes ? warning(check, 'DISK_SPACE', text) : ok(check, text);
+}
+
+/** Runs `work` on the directory, or on its nearest ancestor that exists. */
+async function nearestThere<T>(dir: string, work: (dir: string) => Promise<T>): Promise<T> {
+  try {
+    return await work(dir);
+  } catch (error) {
+    if (systemCode(error) !== 'ENOENT' || dir === dirname(dir)) throw error;
+    return await nearestThere(dirname(dir), work);
+  }
+}
+
+async function lookAtSpace(dir: string, logMaxSize: number): Promise<Finding> {
+  const free = await freeBytes(dir);
+  const text = `${formatBytes(free)} free at ${dir}, the log may take ${formatBytes(logMaxSize)}`;
+  return free < logMaxSize ? warning('disk space', 'DISK_SPACE', text) : ok('disk space', text);
+}
+
+async function lookAtSync(dir: string): Promise<Finding> {
+  const path = join(dir, `.etcd-syncer-preflight-${process.pid}`);
+  // A killed process may have left the file behind.
+  await rm(path, { force: true });
+  const file = await open(path, 'wx', 0o600);
+  const durations: number[] = [];
+  try {
+    const start = performance.now();
+    while (durations.length < SYNCS && performance.now() - start < ENOUGH_MS) {
+      const begin = performance.now();
+      await file.write(Buffer.alloc(BLOCK_BYTES, durations.length), 0, BLOCK_BYTES, 0);
+      await file.datasync();
+      durations.push(performance.now() - begin);
+    }
+  } finally {
+    await file.close();
+    await rm(path, { force: true });
+  }
+  const { p50 = 0, max = 0 } = percentilesOf(durations) ?? {};
+  const text = `fsync takes ${p50.toFixed(1)} ms, at most ${max.toFixed(1)} ms of ${durations.length}`;
+  return p50 > SLOW_MS ? warning('disk', 'DISK_SLOW', text) : ok('disk', text);
+}

@@ -1,0 +1,122 @@
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { type Finding, failed, ok, warning } from '../../base/errors/finding.ts';
+import { openStream } from '../../base/http/client.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import type { SourceConfig } from '../../config/options/source.ts';
+import { isSupported, patchFirst } from '../../etcd/client/supported-releases.ts';
+import { hasV2Keys, v2KeysLeftOut } from '../source/v2-keys.ts';
+
+const MAX_BYTES = 4_096;
+/** The Date of an answer has whole seconds, and the answer was on its way for a while. */
+const SKEW_SECONDS = 3;
+
+interface Answer {
+  readonly url: string;
+  readonly version: string;
+  /** The member's clock minus ours; undefined when it does not tell its time. */
+  readonly skewSeconds: number | undefined;
+}
+
+/** Checks that a cluster's members are reachable, and their versions and clocks, by /version of each URL. */
+export async function lookAtMembers(
+  side: 'source' | 'destination' | 'standby',
+  urls: readonly string[],
+  tls: TlsSource,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const results = await Promise.all(
+    urls.map(url => ask(url, tls, signal).catch((error: unknown) => toSyncerError(error))),
+  );
+  const answers = results.flatMap(result => (result instanceof SyncerError ? [] : [result]));
+  const failures = results.flatMap((result, i) =>
+    result instanceof SyncerError ? [{ url: urls[i], failure: result }] : [],
+  );
+  return [
+    ...failures.map(({ url, failure }) => unreachable(side, url, failure, answers.length > 0)),
+    ...(answers.length === 0 ? [] : [versions(side, answers), clocks(side, answers)]),
+    ...(side === 'source' ? lookAtPatches(answers.map(({ version }) => version)) : []),
+  ];
+}
+
+async function ask(url: string, tls: TlsSource, signal: AbortSignal): Promise<Answer> {
+  const beforeMs = Date.now();
+  const response = await openStream(url, { path: '/version', tls, signal });
+  const middleMs = (beforeMs + Date.now()) / 2;
+  let text = '';
+  for await (const chunk of response) {
+    text += String(chunk);
+    if (text.length > MAX_BYTES) break;
+  }
+  const date = Date.parse(response.headers.date ?? '');
+  return {
+    url,
+    version: versionOf(text, url),
+    // A whole second was cut off: half of one on average.
+    skewSeconds: Number.isNaN(date) ? undefined : (date + 500 - middleMs) / 1_000,
+  };
+}
+
+function versionOf(text: string, url: string): string {
+  try {
+    const { etcdserver } = JSON.parse(text) as Record<string, unknown>;
+    if (typeof etcdserver === 'string') return etcdserver;
+  } catch (error) {
+    throw new SyncerError('PEER_UNREACHABLE', `${url}/version: ${errorText(error)}`);
+  }
+  throw new SyncerError('PEER_UNREACHABLE', `${url}/version names no version`);
+}
+
+function unreachable(
+  side: string,
+  url: string | undefined,
+  { code, message }: SyncerError,
+  othersAnswer: boolean,
+): Finding {
+  const check = `${side} members`;
+  const known =
+    code === 'STATUS_UNREACHABLE' || code === 'HTTP_REQUEST' ? 'PEER_UNREACHABLE' : code;
+  const text = message.includes(String(url)) ? message : `${url}: ${message}`;
+  return othersAnswer ? warning(check, known, text) : failed(check, known, text);
+}
+
+function versions(side: string, answers: readonly Answer[]): Finding {
+  const found = [...new Set(answers.map(({ version }) => version))].toSorted();
+  const text = `${answers.length} answer, ${found.join(' and ')}`;
+  const refused = found.filter(version => !isSupported(version));
+  if (refused.length === 0) return ok(`${side} members`, text);
+  return failed(`${side} members`, 'SOURCE_UNSUPPORTED_VERSION', text);
+}
+
+/** Warns when an upgrade of the source would fail while our seat is there. */
+function lookAtPatches(found: readonly string[]): readonly Finding[] {
+  const needed = patchFirst(found);
+  return needed === undefined ? [] : [warning('source upgrade', needed.code, needed.message)];
+}
+
+function clocks(side: string, answers: readonly Answer[]): Finding {
+  const known = answers.flatMap(({ url, skewSeconds }) =>
+    skewSeconds === undefined ? [] : [{ url, skewSeconds }],
+  );
+  const worst = known.toSorted((a, b) => Math.abs(b.skewSeconds) - Math.abs(a.skewSeconds))[0];
+  const check = `${side} clocks`;
+  if (worst === undefined) return ok(check, 'no member tells its time');
+  const off = Math.abs(worst.skewSeconds);
+  if (off <= SKEW_SECONDS)
+    return ok(check, 'equal to ours within the second that they are told in');
+  const way = worst.skewSeconds > 0 ? 'ahead of' : 'behind';
+  return warning(check, 'CLOCK_SKEW', `${worst.url} is ${Math.round(off)} s ${way} us`);
+}
+
+/** Warns when the source has keys of the v2 API, which are not replicated. Errors: CONFIG_FILE, those of TlsSource. */
+export async function lookAtV2Keys(
+  config: SourceConfig,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<Finding> {
+  const check = 'source v2 API';
+  const areThere = await hasV2Keys(config, logger, signal);
+  if (areThere === undefined) return ok(check, 'not served');
+  const { code, message } = v2KeysLeftOut();
+  return areThere ? warning(check, code, message) : ok(check, 'served, and without keys');
+}

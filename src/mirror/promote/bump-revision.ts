@@ -1,0 +1,181 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, EMPTY_BYTES, utf8ToByteString } from '../../base/model/bytes.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import { writeCreateCompare, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
+
+/** Limits on concurrent writes and on their bytes; enough to share the server's fsyncs. */
+const IN_FLIGHT = 128;
+const BYTES_IN_FLIGHT = 1024 * 1024;
+const TRIAL_MS = 500;
+/** Bytes sent between two compactions: the destination keeps each write until then, and its space is limited. */
+const KEPT_BYTES = 16 * 1024 * 1024;
+
+interface BumpOptions {
+  readonly client: Pick<EtcdClient, 'txn' | 'range' | 'deleteRange' | 'compact'>;
+  readonly checkpointKey: ByteString;
+  /** True when our user has the right to compact. */
+  readonly mayCompact: boolean;
+  /** Called with the number of revisions written so far, and the total. */
+  readonly onProgress: (done: number, total: number) => void;
+  readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Raises the destination's revision by writing a key of ours again and again, one revision each. Every write is
+ * guarded by the checkpoint being there, the one that was found at the start.
+ */
+export class RevisionBump {
+  readonly #options: BumpOptions;
+  readonly #scratchKey: ByteString;
+  #revision = 0;
+  /** The revision at which the last call of `raise` began, and the revision that it had to exceed. */
+  #from = 0;
+  #target = 0;
+
+  constructor(options: BumpOptions) {
+    this.#options = options;
+    this.#scratchKey = (options.checkpointKey + utf8ToByteString('/revision')) as ByteString;
+  }
+
+  /** The destination's revision, as it was last heard of. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /**
+   * Measures how many revisions a second can be written, by sending `count` transactions or as many as fit into half a
+   * second. They pass through the destination's raft log but write nothing. Errors: permanent ones of the client; the
+   * signal's reason.
+   */
+  async measure(count: number): Promise<number> {
+    const writer = new Writer(256);
+    writeVersionCompare(writer, this.#scratchKey, Number.MAX_SAFE_INTEGER);
+    writePutOp(writer, this.#scratchKey, EMPTY_BYTES, 0n);
+    const request = writer.finish();
+    const { client, retry } = this.#options;
+    const startedMs = performance.now();
+    let done = 0;
+    await this.#atOnce(
+      request,
+      () => done < count && performance.now() - startedMs < TRIAL_MS,
+      async () => {
+        await retry('measure how fast it writes', () => client.txn(request));
+        done += 1;
+      },
+    );
+    return (done * 1_000) / (performance.now() - startedMs);
+  }
+
+  /**
+   * Goes on until the revision is above `target`, then deletes the key that was written and compacts everything
+   * before: whoever comes with a revision of the source is told that it is compacted, and begins anew. Can be
+   * repeated.
+   *
+   * Errors: permanent ones of the client, DEST_CHECKPOINT_LOST; the signal's reason.
+   */
+  async raise(target: number): Promise<void> {
+    const request = await this.#begin();
+    const atOnce = Math.ceil(KEPT_BYTES / request.length);
+    this.#from = this.#revision;
+    this.#target = target;
+    while (this.#revision <= target) {
+      await this.#write(request, Math.min(target, this.#revision + atOnce));
+      await this.#compact();
+    }
+    await this.#clean();
+    await this.#compact();
+  }
+
+  /** Deletes the key that was written. */
+  async #clean(): Promise<void> {
+    const { client, retry } = this.#options;
+    const { header } = await retry('delete the key that raised the revision', () =>
+      client.deleteRange({ key: Buffer.from(this.#scratchKey, 'latin1') }),
+    );
+    this.#revision = Math.max(this.#revision, toNumber(header?.revision));
+  }
+
+  /** Compacts the destination up to its current revision. */
+  async compact(): Promise<void> {
+    const { client, checkpointKey, retry } = this.#options;
+    const { header } = await retry('ask for the revision', () =>
+      client.range({ key: Buffer.from(checkpointKey, 'latin1') }),
+    );
+    this.#revision = Math.max(this.#revision, toNumber(header?.revision));
+    await this.#compact();
+  }
+
+  async #compact(): Promise<void> {
+    const { client, mayCompact, retry } = this.#options;
+    if (!mayCompact) return;
+    await retry('compact', async () => {
+      try {
+        await client.compact(toLong(BigInt(this.#revision)));
+      } catch (error) {
+        // An earlier run has already compacted this far.
+        if (!isEtcdError(error, 'has been compacted')) throw error;
+      }
+    });
+  }
+
+  /** Reads the current revision, and returns the guarded transaction that raises it by one. */
+  async #begin(): Promise<Uint8Array> {
+    const { client, checkpointKey, retry } = this.#options;
+    const { kvs, header } = await retry('read the checkpoint', () =>
+      client.range({ key: Buffer.from(checkpointKey, 'latin1') }),
+    );
+    const found = kvs?.[0];
+    if (found === undefined) {
+      throw new SyncerError('DEST_CHECKPOINT_LOST', 'the destination has no checkpoint');
+    }
+    const writer = new Writer(256);
+    writeCreateCompare(writer, checkpointKey, toNumber(found.create_revision));
+    writePutOp(writer, this.#scratchKey, EMPTY_BYTES, 0n);
+    this.#revision = toNumber(header?.revision);
+    return writer.finish();
+  }
+
+  async #write(request: Uint8Array, target: number): Promise<void> {
+    const { client, onProgress, retry } = this.#options;
+    await this.#atOnce(
+      request,
+      () => this.#revision <= target,
+      async () => {
+        const { succeeded, header } = await retry('raise the revision', () => client.txn(request));
+        if (!succeeded) {
+          throw new SyncerError('DEST_CHECKPOINT_LOST', 'the checkpoint is gone or was made anew');
+        }
+        this.#revision = Math.max(this.#revision, toNumber(header?.revision));
+        const total = this.#target + 1 - this.#from;
+        onProgress(Math.min(total, this.#revision - this.#from), total);
+      },
+    );
+  }
+
+  /** Runs `work`, which sends `request`, repeatedly and concurrently for as long as `isWanted` returns true. */
+  async #atOnce(
+    request: Uint8Array,
+    isWanted: () => boolean,
+    work: () => Promise<void>,
+  ): Promise<void> {
+    const { signal } = this.#options;
+    let failed = false;
+    const worker = async (): Promise<void> => {
+      while (!failed && isWanted()) {
+        signal.throwIfAborted();
+        try {
+          await work();
+        } catch (error) {
+          failed = true;
+          throw error;
+        }
+      }
+    };
+    const length = Math.min(IN_FLIGHT, Math.ceil(BYTES_IN_FLIGHT / request.length));
+    await Promise.all(Array.from({ length }, worker));
+  }
+}

@@ -1,0 +1,225 @@
+import type { ErrorLog } from '../../base/errors/error-log.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { Fence } from '../../etcd/client/write-gate.ts';
+import type { KeptState } from '../../storage/data-dir/storage.ts';
+import { ApplyLoop } from '../pipeline/apply-loop.ts';
+import { buildDestination, type Destination } from '../pipeline/destination.ts';
+import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
+import type { End, GivenUp, LeftOver, LeftOverOptions, OpenLeftOver } from '../source/source.ts';
+import type { Checkpoint } from '../writer/types.ts';
+import type { CutOverPipeline } from './promotion-pipeline.ts';
+
+interface OfflineOptions extends LeftOverOptions {
+  readonly errors: ErrorLog;
+  readonly fence?: (() => Fence) | undefined;
+  /** Tells whether the source answers. Used by a dry run, which takes no seat through which to ask. */
+  readonly isSourceThere?: () => Promise<boolean>;
+}
+
+/** Brings the data that a replication has left in the data directory to the destination, without the source. */
+export class OfflinePipeline implements CutOverPipeline {
+  readonly destination: Destination;
+  readonly sourceRate: number | undefined;
+  readonly #options: OfflineOptions;
+  readonly #leftOver: LeftOver;
+  /** When the source was heard last, by performance.now(); undefined = not known. */
+  readonly #heardMs: number | undefined;
+  /** When all that the source had committed was here, by performance.now(); undefined = not known. */
+  readonly #levelMs: number | undefined;
+  readonly #abort = new AbortController();
+  #apply: ApplyLoop | undefined;
+  #starting: Promise<void> = Promise.resolve();
+  #writing: Promise<void> = Promise.resolve();
+  #applying: Promise<void> = Promise.resolve();
+  readonly #failed = new AbortController();
+
+  private constructor(
+    options: OfflineOptions,
+    leftOver: LeftOver,
+    silentMs: number | undefined,
+    sinceLevelMs: number | undefined,
+    sourceRate: number | undefined,
+  ) {
+    const { config, clusterId, client, logger, errors, fence } = options;
+    const { state } = leftOver.kept;
+    this.#options = options;
+    this.#leftOver = leftOver;
+    this.#heardMs = silentMs === undefined ? undefined : performance.now() - silentMs;
+    this.sourceRate = sourceRate;
+    this.#levelMs = sinceLevelMs === undefined ? undefined : performance.now() - sinceLevelMs;
+    this.destination = buildDestination(config, client, clusterId, logger, {
+      onConfirmed: (position, checkpointIndex) => state.confirm(position.index, checkpointIndex),
+      onRetry: error => errors.note(error),
+      onTrouble: error => errors.note(error),
+      fence,
+    });
+  }
+
+  /** Errors: those of `openLeftOver`. */
+  static async open(options: OfflineOptions, openLeftOver: OpenLeftOver): Promise<OfflinePipeline> {
+    const { dataDir } = options.config;
+    const silentMs = await dataDir.sourceHeard.sinceMs();
+    const sinceLevelMs = await dataDir.sourceLevel.sinceMs();
+    const rate = await dataDir.sourceLevel.rate();
+    const leftOver = await openLeftOver(options);
+    return new OfflinePipeline(options, leftOver, silentMs, sinceLevelMs, rate);
+  }
+
+  get storage(): KeptState {
+    return this.#leftOver.kept;
+  }
+
+  /** Aborted with the error that ended the writing. */
+  get failed(): AbortSignal {
+    return this.#failed.signal;
+  }
+
+  get silentMs(): number | undefined {
+    return this.#heardMs === undefined ? undefined : performance.now() - this.#heardMs;
+  }
+
+  get sinceLevelMs(): number | undefined {
+    return this.#levelMs === undefined ? undefined : performance.now() - this.#levelMs;
+  }
+
+  get isSnapshotComing(): boolean {
+    return false;
+  }
+
+  get received(): number {
+    return this.#leftOver.received;
+  }
+
+  get committed(): number {
+    return this.#leftOver.committed;
+  }
+
+  get sourceCommitted(): number {
+    return this.#leftOver.sourceCommitted;
+  }
+
+  /** Without a start there is nothing to wait for. */
+  get isReady(): boolean {
+    return this.#apply?.isReady ?? true;
+  }
+
+  /** Nothing comes of the source any more. */
+  get isDrained(): boolean {
+    return (this.#apply?.isIdle ?? true) && this.destination.writer.isIdle;
+  }
+
+  get writes(): number {
+    return this.#apply?.writes ?? 0;
+  }
+
+  writtenKeys(count: number): readonly ByteString[] {
+    return this.#apply?.writtenKeys(count) ?? [];
+  }
+
+  /** Opens the destination's writer and begins to send the local data. Errors: those of DestinationWriter.open. */
+  async start(): Promise<void> {
+    this.#starting = this.#start();
+    await this.#starting;
+  }
+
+  async #start(): Promise<void> {
+    const { storage, destination } = this;
+    const { clusterId, config, logger } = this.#options;
+    const { state, snapshots } = storage;
+    const { writer } = destination;
+    const checkpoint = await writer.open({
+      clusterId,
+      source: config.source,
+      isGone: true,
+      confirmed: state.confirmed,
+      checkpointIndex: state.checkpointIndex,
+      history: storage.history,
+    });
+    this.#leftOver.met(checkpoint);
+    const install = new SnapshotInstall({
+      pending: snapshots,
+      state,
+      writer,
+      logger,
+      signal: this.#abort.signal,
+      onInstalled: () => undefined,
+    });
+    const apply = new ApplyLoop({
+      install,
+      // A destination without a position is not compared with a log that may be a part only: its keys would be deleted.
+      sourceIndex: () => (checkpoint.index > 0 ? this.committed : undefined),
+      steps: this.#leftOver.steps,
+      state,
+      writer,
+      filter: destination.filter,
+      onApplied: () => undefined,
+    });
+    this.#writing = this.#watch(writer.run());
+    if (this.committed < checkpoint.index) {
+      await this.#followDestination(apply, checkpoint);
+      return;
+    }
+    this.#apply = apply;
+    apply.committed(this.committed);
+    this.#applying = this.#watch(apply.run(checkpoint));
+  }
+
+  /**
+   * Handles a destination that is ahead of the local data: a killed process had not saved all that it had sent, or
+   * another replica has written since.
+   */
+  async #followDestination(apply: ApplyLoop, checkpoint: Checkpoint): Promise<void> {
+    this.#options.logger.warn(
+      { checkpoint: checkpoint.index, committed: this.committed },
+      'the destination is ahead of what is here: there is nothing to bring to it',
+    );
+    if (this.storage.snapshots.find() === undefined) {
+      await apply.moveState(this.committed, checkpoint);
+    }
+  }
+
+  async readIndex(): Promise<number | undefined> {
+    return (await this.#options.isSourceThere?.()) === true ? this.committed : undefined;
+  }
+
+  async freeze(): Promise<void> {
+    this.#apply?.stop();
+    await this.#applying;
+    this.failed.throwIfAborted();
+    if (!(await this.destination.writer.drain(Number.POSITIVE_INFINITY))) {
+      throw new SyncerError('INTERNAL', 'the writer ended before all was confirmed');
+    }
+  }
+
+  promoted(): void {
+    // There is no seat whose end could be met.
+  }
+
+  async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
+    return await this.#leftOver.giveUp(end, signal);
+  }
+
+  async writesAfter(): Promise<undefined> {
+    // Nothing is received any more.
+  }
+
+  async close(): Promise<void> {
+    this.#abort.abort();
+    this.destination.writer.stop();
+    // A caller that called the promotion off may not have waited for `start`, which ends now.
+    await this.#starting.catch(() => undefined);
+    this.#apply?.stop();
+    await this.#applying;
+    await this.#writing;
+    await this.#leftOver.close();
+  }
+
+  async #watch(work: Promise<void>): Promise<void> {
+    try {
+      await work;
+    } catch (error) {
+      if (!this.#abort.signal.aborted) this.#failed.abort(toSyncerError(error));
+    }
+  }
+}

@@ -1,0 +1,81 @@
+import type { ErrorLog } from '../../base/errors/error-log.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import type { Config } from '../../config/options.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { Fence } from '../../etcd/client/write-gate.ts';
+import type { IsAnswering, OpenLeftOver } from '../source/source.ts';
+import { OfflinePipeline } from './offline-pipeline.ts';
+import type { PromotedCheckpoint } from './promoted-mark.ts';
+import type { CutOver } from './promotion.ts';
+
+/** The parameters of a promotion without a source. */
+export interface WithoutSource {
+  readonly clusterId: bigint;
+  readonly client: EtcdClient;
+  readonly fence: (() => Fence) | undefined;
+  readonly signal: AbortSignal;
+}
+
+interface PromoteOfflineOptions extends WithoutSource {
+  readonly config: Config;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly logger: Logger;
+  readonly errors: ErrorLog;
+  readonly openLeftOver: OpenLeftOver;
+  readonly isAnswering: IsAnswering;
+  /** This process is `etcd-syncer promote`, not `run`. */
+  readonly isPromoteCommand: boolean;
+}
+
+/**
+ * Promotes with the data in the data directory, and settles the leases. Returns false when a replicator should look for
+ * its seat again, after a failed promotion or a dry run. Errors: those of CutOver.run.
+ */
+export async function promoteOffline(
+  promotion: CutOver,
+  options: PromoteOfflineOptions,
+): Promise<boolean> {
+  const { client, signal, isPromoteCommand } = options;
+  const { dryRun } = promotion.request;
+  const replication = await OfflinePipeline.open(
+    dryRun ? { ...options, isSourceThere: () => options.isAnswering(options) } : options,
+    options.openLeftOver,
+  );
+  const until = AbortSignal.any([signal, replication.failed, promotion.calledOff]);
+  try {
+    const found = await promotion.findMark(client, until);
+    if (found !== undefined) {
+      reportOver(found, options);
+      await promotion.resume(replication, found, until);
+    } else {
+      if (!dryRun) await orAborted(replication.start(), until);
+      await promotion.run(replication, until);
+    }
+    if (!dryRun) await promotion.settle(replication.storage.state, client, until);
+    return isPromoteCommand || !dryRun;
+  } catch (thrown) {
+    const error = toSyncerError(thrown);
+    promotion.failed(error);
+    if (isPromoteCommand || promotion.isMarked || signal.aborted) throw thrown;
+    options.errors.report(error);
+    return false;
+  } finally {
+    await replication.close();
+  }
+}
+
+/**
+ * Reports a finished promotion: a process that was started to replicate and only waits must not look healthy, since the
+ * mark may be an old one.
+ */
+function reportOver(
+  { index, promoted }: PromotedCheckpoint,
+  { isPromoteCommand, errors }: PromoteOfflineOptions,
+): void {
+  if (isPromoteCommand || !promoted.areLeasesSettled) return;
+  const at = new Date(promoted.atMs).toISOString();
+  const text = `the destination was promoted at ${at}, standing at entry ${index}: nothing is replicated`;
+  errors.report(new SyncerError('DEST_PROMOTED', text));
+}

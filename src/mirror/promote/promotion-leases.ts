@@ -1,0 +1,273 @@
+import type { Logger } from '../../base/logger.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { DestinationConfig } from '../../config/options/destination.ts';
+import type { ReplicationConfig } from '../../config/options/replication.ts';
+import type { TxnLimits } from '../../config/txn-limits.ts';
+import { txnLimits } from '../../config/txn-limits.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import { writeCreateCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
+import type { PromotionRequest } from '../../server/promotion/types.ts';
+import type { LeaseKeeper } from '../writer/lease-keeper.ts';
+import { type ConfirmedState, leasedKeys } from '../writer/lease-recovery.ts';
+import { LeaseScope } from '../writer/lease-scope.ts';
+import type { Checkpoint } from '../writer/types.ts';
+import { OwnLifetimes } from './own-lifetimes.ts';
+import type { CutOverPipeline } from './promotion-pipeline.ts';
+import type { OnProgress } from './promotion-revisions.ts';
+import { QUIET_MS } from './settle-leases.ts';
+
+/** Share of a lease's TTL that may have gone by since its last keepalive, at the most. */
+const FRESH_SHARE = 2 / 3;
+const FRESH_SECONDS = 10;
+/** The longest time without our keepalives before clients are let in; after it all leases are renewed again. */
+const MAX_SILENT_MS = 10_000;
+/** Leases that get their last keepalive right before clients are let in, those with the shortest TTL: a second's work. */
+const LAST_KEEPALIVES = 10_000;
+
+/** Decides whether a lease needs renewing, given its ID and its TTL at the source. */
+type IsDue = (id: bigint, ttl: number) => boolean;
+
+interface CutOverLeasesOptions {
+  readonly replication: CutOverPipeline;
+  readonly config: DestinationConfig & ReplicationConfig;
+  /** Key of the promoted checkpoint. */
+  readonly checkpointKey: ByteString;
+  /** The promoted checkpoint, which tells whether the destination is shared. */
+  readonly checkpoint?: Checkpoint | undefined;
+  /** --lease-grace. */
+  readonly graceSeconds: number;
+  readonly logger: Logger;
+  /** Retries a request while the destination is down. */
+  readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Looks after leases from the promotion mark until clients are let in. They must not expire, and at the end our
+ * keepalives must pause, so that refreshes by clients can be told from ours. Errors of all calls: permanent ones of the
+ * client; the signal's reason.
+ */
+export class CutOverLeases {
+  readonly #options: CutOverLeasesOptions & { readonly scope: LeaseScope };
+  readonly #lifetimes: OwnLifetimes;
+  #silentSinceMs = 0;
+
+  constructor(options: CutOverLeasesOptions) {
+    const { replication, config, checkpointKey, checkpoint, retry, signal } = options;
+    const { client, leases, filter } = replication.destination;
+    const { many } = client;
+    const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
+    const { confirmedReader: state } = replication.storage.state;
+    const scope = new LeaseScope(filter, checkpoint);
+    this.#options = { ...options, scope };
+    // A resumed promotion has no open writer that would have set the scope.
+    if (scope.isShared) leases.setScope(scope);
+    this.#lifetimes = new OwnLifetimes({
+      client: many,
+      leases,
+      checkpointKey,
+      limits,
+      ownsKeys: scope.isShared ? keys => scope.ownsKeys(keys, state) : undefined,
+      retry,
+      signal,
+    });
+  }
+
+  /** Leases that have their source TTL again: ID to TTL in seconds. */
+  get own(): ReadonlyMap<bigint, number> {
+    return this.#lifetimes.own;
+  }
+
+  /** Deletes the notes that OwnLifetimes has left at the destination. Call it once clients are let in. */
+  async clear(): Promise<void> {
+    await this.#lifetimes.clear();
+  }
+
+  /** Renews the leases that nobody has kept alive since a crash. Call it before anything that takes long. */
+  async renewUnseen(): Promise<void> {
+    const { replication, config, scope } = this.#options;
+    const { leases } = replication.destination;
+    await this.#lifetimes.finish();
+    await this.#renew(id => leases.isUnseen(id));
+    // A process before this one has made them anew: they need the same care as those that we make.
+    for (const [id, { ttl }] of scope.neededLeases(replication.storage.state.confirmedReader)) {
+      const isOwn = ttl < config.leaseTtlFloor && leases.has(id) && leases.ttlOf(id, ttl) <= ttl;
+      if (isOwn) this.#lifetimes.own.set(id, ttl);
+    }
+  }
+
+  /** Gives leases that live longer here than at the source their own TTLs, as many as fit into the time. */
+  async giveOwnLifetimes(limitSeconds: number, onProgress: OnProgress): Promise<void> {
+    const { replication, scope, logger } = this.#options;
+    const raised = raisedLeases(replication, scope).filter(([id]) => !this.own.has(id));
+    if (raised.length === 0 || limitSeconds === 0) return;
+    const startedMs = performance.now();
+    await this.#lifetimes.give(raised, startedMs + limitSeconds * 1_000, onProgress);
+    const seconds = Math.round(performance.now() - startedMs) / 1_000;
+    const leases = this.own.size;
+    logger.info({ leases, raised: raised.length, seconds }, 'leases have their own lifetimes');
+  }
+
+  /** Renews the leases that may have less time left than their TTL plus the grace, then stops all our keepalives. */
+  async fallSilent(): Promise<void> {
+    const { replication, scope, graceSeconds } = this.#options;
+    const { leases } = replication.destination;
+    await this.#fallSilent((id, ttl) => {
+      // Leases with their own TTL get their last keepalive after the quiet time.
+      if (this.own.has(id)) return false;
+      // The renewal of a keyless lease shows the other pairs that clients may use it here: see SharedLeases.mayRevoke.
+      if (!scope.needs(id, replication.storage.state.confirmedReader)) return true;
+      const isFading = ttl + graceSeconds + FRESH_SECONDS > leases.ttlOf(id, ttl) * FRESH_SHARE;
+      return isFading || leases.isUnseen(id);
+    });
+  }
+
+  /** Renews all leases again if the destination was unreachable for so long that they may expire before clients come. */
+  async renewIfSilentForLong(): Promise<void> {
+    if (performance.now() - this.#silentSinceMs <= MAX_SILENT_MS) return;
+    await this.#fallSilent(() => true);
+  }
+
+  async #fallSilent(isDue: IsDue): Promise<void> {
+    const { replication, signal } = this.#options;
+    const { leases } = replication.destination;
+    await this.#renew(isDue);
+    this.#silentSinceMs = performance.now();
+    const raised = [...replication.storage.state.confirmedReader.leases()].filter(
+      ([id]) => !this.own.has(id),
+    );
+    if (raised.length > 0) {
+      for (const [id] of raised) leases.forget(id);
+      await pause(QUIET_MS, signal);
+    }
+    // A lease with its own TTL expires by itself, whoever refreshed it last: start its time as late as possible.
+    const last = [...this.own].toSorted(([, a], [, b]) => a - b).slice(0, LAST_KEEPALIVES);
+    for (const [id, ttl] of this.own) if (!leases.has(id)) leases.hold(id, ttl);
+    const ids = last.map(([id]) => id);
+    if (ids.length > 0) await leases.renew(ids, signal);
+    leases.pause();
+  }
+
+  /** Renews the leases that are due and brings back expired ones. Afterwards all leases are being kept alive. */
+  async #renew(isDue: IsDue): Promise<void> {
+    const { replication, config, scope, logger, retry, signal } = this.#options;
+    const { leases } = replication.destination;
+    const { confirmedReader: state } = replication.storage.state;
+    const due: bigint[] = [];
+    for (const [id, { ttl }] of state.leases()) {
+      // Nobody has kept it alive here: the source died before we had caught up, or this goes on after a crash.
+      const isUnknown = !leases.has(id);
+      if (isUnknown) leases.adopt(id, ttl);
+      if (isUnknown && scope.isFiltered && scope.needs(id, state)) leases.markInUse(id);
+      if (isUnknown || isDue(id, ttl)) due.push(id);
+    }
+    if (due.length > 0) await leases.renew(due, signal);
+    const lost = due.filter(id => !leases.has(id) && scope.needs(id, state));
+    if (lost.length === 0) return;
+    // They come back with a raised TTL.
+    for (const id of lost) this.#lifetimes.own.delete(id);
+    const { filter } = replication.destination;
+    const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
+    await bringBackLeases(lost, { ...replication.destination, limits, state, logger, retry });
+    // Bringing them back may have taken minutes.
+    await leases.renew(due, signal);
+  }
+}
+
+/** ID and own TTL of this pair's leases that live longer at the destination than at the source. */
+export function raisedLeases(
+  { storage, destination }: CutOverPipeline,
+  scope: LeaseScope,
+): [bigint, number][] {
+  return scope
+    .neededLeases(storage.state.confirmedReader)
+    .flatMap(([id, { ttl }]) =>
+      destination.leases.ttlOf(id, ttl) > ttl ? [[id, ttl] as [bigint, number]] : [],
+    );
+}
+
+/**
+ * Counts the leases that expire at the destination before --lease-grace is over. Leases that are granted anew don't
+ * count: they are kept alive through the grace.
+ */
+export function leasesCutShort(
+  { storage, destination }: CutOverPipeline,
+  { leaseGrace, leaseLimit }: PromotionRequest,
+  scope: LeaseScope,
+): number {
+  if (leaseGrace === 0) return 0;
+  return scope.neededLeases(storage.state.confirmedReader).filter(([id, { ttl }]) => {
+    const there = destination.leases.ttlOf(id, ttl);
+    const isMadeAnew = there > ttl && leaseLimit > 0;
+    return !isMadeAnew && ttl + leaseGrace > there;
+  }).length;
+}
+
+/** Leases granted before their keys are put: a crash in between leaves no more than these without keys. */
+const AT_ONCE = 256;
+const IN_FLIGHT = 64;
+
+interface LostLeasesOptions {
+  readonly client: Pick<EtcdClient, 'txn'>;
+  readonly leases: Pick<LeaseKeeper, 'grant'>;
+  readonly filter: KeyFilter;
+  readonly limits: TxnLimits;
+  /** The local state, which may be older than the destination. */
+  readonly state: ConfirmedState;
+  readonly logger: Logger;
+  /** Retries a request while the destination is down. */
+  readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
+}
+
+/**
+ * Brings back leases that ran out at the destination before clients were let in, with their keys as the state has them.
+ * A key that is there stays as it is: it may be newer. A lease or key that is gone because a later entry ended it comes back,
+ * too, since nothing here tells the two apart: it lasts until the lease is settled, or for as long as its owner refreshes it.
+ *
+ * After the mark only: replication that went on would not know of such keys. Errors: permanent ones of the client; the
+ * signal's reason.
+ */
+export async function bringBackLeases(
+  lost: readonly bigint[],
+  { client, leases, filter, limits, state, logger, retry }: LostLeasesOptions,
+): Promise<void> {
+  let keys = 0;
+  for (let from = 0; from < lost.length; from += AT_ONCE) {
+    const grants = new Map<bigint, number>();
+    for (const id of lost.slice(from, from + AT_ONCE)) grants.set(id, state.getLease(id)?.ttl ?? 0);
+    await retry('grant lost leases again', () => leases.grant(grants));
+    for (const ops of leasedKeys(grants.keys(), state, filter, limits)) {
+      await inParallel([...ops], IN_FLIGHT, async ([key, op]) => {
+        if (op.kind !== 'put') return;
+        const request = putIfAbsent(key, op.value, op.lease);
+        if (await retry('put a key of a lost lease', () => isDone(client, request))) keys += 1;
+      });
+    }
+  }
+  logger.warn(
+    { code: 'DEST_LEASE_LOST', leases: lost.length, keys },
+    'leases had run out at the destination: granted them again, with their keys as they are known here',
+  );
+}
+
+async function isDone(client: Pick<EtcdClient, 'txn'>, request: Uint8Array): Promise<boolean> {
+  try {
+    return (await client.txn(request)).succeeded === true;
+  } catch (error) {
+    // The lease is so short that it has expired again; it is checked once more before clients are let in.
+    if (isEtcdError(error, 'requested lease not found')) return false;
+    throw error;
+  }
+}
+
+function putIfAbsent(key: ByteString, value: Uint8Array, lease: bigint): Uint8Array {
+  const writer = new Writer(256);
+  writeCreateCompare(writer, key, 0);
+  writePutOp(writer, key, value, lease);
+  return writer.finish();
+}

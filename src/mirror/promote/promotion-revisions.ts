@@ -1,0 +1,152 @@
+import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import type { DestinationConfig } from '../../config/options/destination.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { countKeys } from '../../etcd/client/prefix.ts';
+import type { Rates, RevisionWork } from '../../server/promotion/types.ts';
+import { RevisionBump } from './bump-revision.ts';
+import { type FreshRevisionsOptions, refreshRevisions, staleKeys } from './fresh-revisions.ts';
+import type { CutOverPipeline } from './promotion-pipeline.ts';
+import { isLittle } from './revisions.ts';
+
+/** Number of keys that can be rewritten in the time that one revision takes: they share requests. */
+const KEYS_PER_REVISION = 10;
+
+/** Called with the amount done so far, and the total. */
+export type OnProgress = (done: number, total: number) => void;
+
+interface CutOverRevisionsOptions {
+  readonly replication: CutOverPipeline;
+  readonly config: DestinationConfig;
+  /** Key of the checkpoint. */
+  readonly checkpointKey: ByteString;
+  readonly mayCompact: boolean;
+  readonly onProgress: OnProgress;
+  /** Retries a request while the destination is down. */
+  readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Prepares the destination's revisions for clients that hold revisions of the source, so that none is given out twice.
+ * Errors of all calls: permanent ones of the client, DEST_CHECKPOINT_LOST; the signal's reason.
+ */
+export class CutOverRevisions {
+  readonly #options: CutOverRevisionsOptions;
+  readonly #bump: RevisionBump;
+
+  constructor(options: CutOverRevisionsOptions) {
+    this.#options = options;
+    const { many: client } = options.replication.destination.client;
+    this.#bump = new RevisionBump({ ...options, client });
+  }
+
+  /** Measures the destination's write rates with at most this many requests. Writes nothing. */
+  async measure(requests: number): Promise<Rates> {
+    const revisions = await this.#bump.measure(requests);
+    return { revisions, keys: KEYS_PER_REVISION * revisions };
+  }
+
+  /**
+   * Estimates the work needed so that the destination uses no revision up to `target`. Writes nothing.
+   *
+   * @param limitSeconds if rewriting all keys would take longer, they are only counted, not examined one by one
+   */
+  async look(target: number, limitSeconds: number): Promise<RevisionWork> {
+    const { created, revision } = await this.#readCheckpoint();
+    const revisions = Math.max(0, target + 1 - revision);
+    const isPastKept = revisions === 0 && (await this.#hasRevision(target + 1));
+    // Keys older than the checkpoint key were equal to the source's, and all others have later revisions.
+    if (created > target) return { revisions, keys: 0, isPastKept, rates: undefined };
+    const keys = await this.#countKeys();
+    const rates = isLittle({ revisions, keys }) ? undefined : await this.measure(revisions + keys);
+    const isLong = rates !== undefined && keys > limitSeconds * rates.keys;
+    if (revisions > 0 || isLong) return { revisions, keys, isPastKept, rates };
+    let stale = 0;
+    for await (const page of staleKeys(target, this.#keyOptions())) stale += page.length;
+    return { revisions, keys: stale, isPastKept, rates };
+  }
+
+  /** Returns true when this many further revisions can be written within `seconds`. */
+  async isWithin(revisions: number, seconds: number): Promise<boolean> {
+    if (isLittle({ revisions, keys: 0 })) return true;
+    return revisions <= seconds * (await this.measure(revisions)).revisions;
+  }
+
+  /** Raises the revision above `target`. */
+  async raise(target: number): Promise<void> {
+    await this.#bump.raise(target);
+  }
+
+  /** Rewrites the stale keys whose revisions are not above `target`, and compacts the history before that. */
+  async refreshKeys(target: number): Promise<void> {
+    const { onProgress } = this.#options;
+    const { created } = await this.#readCheckpoint();
+    if (created > target) return;
+    const total = await this.#countKeys();
+    await refreshRevisions(
+      target,
+      this.#keyOptions(),
+      done => onProgress(done, total),
+      () => this.#bump.compact(),
+    );
+  }
+
+  #keyOptions(): FreshRevisionsOptions {
+    const { replication, config, retry, signal } = this.#options;
+    const { client, filter, writer } = replication.destination;
+    const { confirmed, confirmedReader: state } = replication.storage.state;
+    // A state that is older than the destination does not know when its keys were written last.
+    const isLevel = confirmed.index >= (writer.checkpoint?.index ?? Number.POSITIVE_INFINITY);
+    return {
+      client,
+      filter,
+      maxTxnOps: config.maxTxnOps,
+      sourceRevision: state.revision,
+      sourceRevisionOf: key => (isLevel ? state.getKeyHead(key)?.modRevision : undefined),
+      bytesOf: key => key.length + (state.getKey(filter.unmap(key))?.value.length ?? 0),
+      retry,
+      signal,
+    };
+  }
+
+  /** The revision that made the checkpoint, and the one that the destination is at. */
+  async #readCheckpoint(): Promise<{ readonly created: number; readonly revision: number }> {
+    const { replication, checkpointKey, retry } = this.#options;
+    const { client } = replication.destination;
+    const request = { key: fromByteString(checkpointKey) };
+    const { kvs, header } = await retry('read the checkpoint', () => client.range(request));
+    return { created: toNumber(kvs?.[0]?.create_revision), revision: toNumber(header?.revision) };
+  }
+
+  /** Returns true when a client can still read at this revision, and watch from it. */
+  async #hasRevision(revision: number): Promise<boolean> {
+    const { replication, checkpointKey, retry } = this.#options;
+    const { client } = replication.destination;
+    const request = {
+      key: fromByteString(checkpointKey),
+      revision: toLong(BigInt(revision)),
+      count_only: true,
+    };
+    return await retry('look for an old revision', async () => {
+      try {
+        await client.range(request);
+        return true;
+      } catch (error) {
+        if (isEtcdError(error, 'has been compacted')) return false;
+        throw error;
+      }
+    });
+  }
+
+  /** Counts all keys below our prefixes, including those of other writers. */
+  async #countKeys(): Promise<number> {
+    const { replication, retry } = this.#options;
+    const { client, filter } = replication.destination;
+    let keys = 0;
+    for (const prefix of filter.destinationPrefixes) {
+      keys += await retry('count the keys', () => countKeys(client, prefix));
+    }
+    return keys;
+  }
+}

@@ -1,0 +1,110 @@
+import { existsSync } from 'node:fs';
+import { isOfSource } from '../base/errors/error-codes.ts';
+import type { ErrorLog } from '../base/errors/error-log.ts';
+import { errorText, type SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import { withTimeout } from '../base/util/pause.ts';
+import type { Config } from '../config/options.ts';
+import { State } from '../storage/state/state.ts';
+import { LeaseHold } from './guards/lease-hold.ts';
+import type { Checkpoint } from './writer/types.ts';
+
+/** The back-off between attempts, as a supervisor would have it. */
+const RETRY_MS = { first: 10_000, last: 300_000 };
+
+interface SourceFailuresOptions {
+  readonly config: Config;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly logger: Logger;
+  readonly errors: ErrorLog;
+  /** Aborted when the process is told to stop. */
+  readonly signal: AbortSignal;
+  /** True when a promotion waits for replication to be started again. */
+  readonly isPromotionRequested: () => boolean;
+  /** Called when the process stays up without replicating. */
+  readonly onWaiting: () => void;
+}
+
+/**
+ * Keeps leased keys at the destination from expiring after an error at the source has stopped replication.
+ *
+ * The process renews the leases and exits, so every restart by a supervisor renews them again. A ZooKeeper registry is in
+ * live use at the destination and must not depend on a supervisor: while it has leased keys, the process stays up instead.
+ */
+export class SourceFailures {
+  readonly #options: SourceFailuresOptions;
+  #retryMs = RETRY_MS.first;
+  #resumedMs = 0;
+
+  constructor(options: SourceFailuresOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns true when replication is to be started again, false when the process is to exit with the failure. The caller
+   * holds the lock of the data directory and has closed the state. Rejects with the signal's reason when the process is
+   * told to stop while it waits.
+   */
+  async handle(failure: SyncerError): Promise<boolean> {
+    const { config, errors, logger, signal, onWaiting } = this.#options;
+    // After `leave`, replication has ended on purpose.
+    if (signal.aborted || !isOfSource(failure.code) || failure.code === 'SEAT_LEFT') return false;
+    const hold = await this.#readLeases();
+    if (hold === undefined) return false;
+    if (config.source !== 'zookeeper' || !hold.protectsKeys) {
+      await hold.renewOnce(signal);
+      return false;
+    }
+    onWaiting();
+    errors.report(failure);
+    logger.warn('replication has stopped; staying up to renew the leases of the sessions');
+    const mayResume = await this.#wait(hold, failure.code === 'SOURCE_HISTORY_DIVERGED');
+    signal.throwIfAborted();
+    this.#resumedMs = performance.now();
+    return mayResume;
+  }
+
+  /** Waits for a promotion, a resync or, unless only an operator can resolve the failure, for the next attempt. */
+  async #wait(hold: LeaseHold, isDiverged: boolean): Promise<boolean> {
+    const { config, signal, isPromotionRequested } = this.#options;
+    const history = (await config.dataDir.history.read()) ?? 0;
+    const isOver = (checkpoint: Checkpoint): boolean => {
+      const isResynced =
+        (checkpoint.history ?? 0) !== history || checkpoint.successor !== undefined;
+      // With --ha the instance waits among the others, which are halted by the mark in the checkpoint.
+      const isHalted = config.ha && isDiverged && checkpoint.diverged !== undefined;
+      return isResynced || isHalted || isPromotionRequested();
+    };
+    // An instance under --ha has to rejoin the others even if the mark could not be written.
+    const until = isDiverged && !config.ha ? signal : withTimeout(signal, this.#nextDelayMs());
+    return await hold.keepUntil(until, isOver);
+  }
+
+  #nextDelayMs(): number {
+    if (performance.now() - this.#resumedMs > RETRY_MS.last) this.#retryMs = RETRY_MS.first;
+    const delayMs = this.#retryMs;
+    this.#retryMs = Math.min(RETRY_MS.last, 2 * delayMs);
+    return delayMs;
+  }
+
+  /** undefined when the data directory has no state, or it cannot be read. */
+  async #readLeases(): Promise<LeaseHold | undefined> {
+    const { config, logger } = this.#options;
+    try {
+      const clusterId = await config.dataDir.clusterId();
+      if (clusterId === undefined || !existsSync(config.dataDir.state)) return undefined;
+      const state = await State.open(config.dataDir.state, clusterId);
+      try {
+        return new LeaseHold({ ...this.#options, clusterId }, state.confirmedReader);
+      } finally {
+        await state.close();
+      }
+    } catch (error) {
+      logger.warn(
+        { reason: errorText(error) },
+        'could not read the leases from the data directory',
+      );
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,180 @@
+import type { Logger } from '../../base/logger.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { TlsSource } from '../../base/tls/tls.ts';
+import { loadLogin, tlsFilesOf } from '../../config/load.ts';
+import type { SourceConfig } from '../../config/options/source.ts';
+import { urlOf } from '../../etcd/client/endpoints.ts';
+import { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import { MemberMetrics } from './member-metrics.ts';
+
+const DEADLINE_MS = 2_000;
+
+/** The size of a member's database, and its quota. */
+export interface DatabaseSize {
+  readonly memberId: bigint;
+  /** Size of the database's file, and so of a snapshot. */
+  readonly bytes: number;
+  /** The size without free pages, which the next writes can reuse. */
+  readonly usedBytes: number;
+  /** Infinity = there is no quota; undefined = the member does not tell. */
+  readonly quotaBytes: number | undefined;
+  /** How many raft entries it has committed. */
+  readonly entries: number;
+}
+
+export interface ClientStreams {
+  readonly keepalives: number;
+  readonly watches: number;
+  /** True when a voting member did not answer, so that there may be more. */
+  readonly isPartial: boolean;
+}
+
+type SizedMember = Pick<Member, 'id' | 'clientUrls'>;
+
+interface Login {
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
+}
+
+/**
+ * Asks members of the source how large their databases are, by Status. Where that has no quota (before 3.6), or is refused (some
+ * releases want the role root for it), by /metrics of the client URL.
+ */
+export class DatabaseSizes {
+  readonly #tls: TlsSource;
+  readonly #login: Login;
+  readonly #endpoints: ReadonlySet<string>;
+  readonly #clients = new Map<string, EtcdClient>();
+  /** Quotas by URL; cached, since a quota changes only with a restart of the member. */
+  readonly #quotas = new Map<string, number>();
+
+  /** Errors: those of loadLogin and TlsSource. */
+  static async open(
+    config: SourceConfig,
+    environment: NodeJS.ProcessEnv,
+    logger: Logger,
+  ): Promise<DatabaseSizes> {
+    const { sourceEndpoints } = config;
+    const login = sourceEndpoints.length === 0 ? {} : loadLogin('source', config, environment);
+    const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
+    return new DatabaseSizes(tls, login, sourceEndpoints);
+  }
+
+  private constructor(tls: TlsSource, login: Login, endpoints: readonly string[]) {
+    this.#tls = tls;
+    this.#login = login;
+    this.#endpoints = new Set(endpoints.map(urlOf));
+  }
+
+  /**
+   * Reads the sizes of these members, through --source-endpoints and the members' own client URLs, which never get our
+   * password. Members that don't answer are left out, as are answers of other servers: a member's URL may lead elsewhere
+   * from here.
+   */
+  async read(members: readonly SizedMember[]): Promise<readonly DatabaseSize[]> {
+    const named = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
+    const urls = [...new Set([...this.#endpoints, ...named])];
+    const sizes = await Promise.all(urls.map(url => this.#ask(url)));
+    return members.flatMap(({ id }) => sizes.find(size => size?.memberId === id) ?? []);
+  }
+
+  /** A member's revision and commit index from its /metrics; undefined = that endpoint does not serve them. */
+  async raftPosition(
+    endpoint: string,
+  ): Promise<{ readonly revision: number; readonly index: number } | undefined> {
+    const metrics = await this.#metrics(urlOf(endpoint));
+    const revision = metrics?.value('etcd_debugging_mvcc_current_revision');
+    const index = metrics?.value('etcd_server_proposals_committed_total');
+    return revision && index ? { revision, index } : undefined;
+  }
+
+  /** The streams that clients have open at these members, from /metrics. */
+  async clientStreams(members: readonly Member[]): Promise<ClientStreams> {
+    const named = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
+    const urls = [...new Set([...this.#endpoints, ...named])];
+    const pages = await Promise.all(urls.map(url => this.#metrics(url)));
+    const streams = { keepalives: 0, watches: 0, isPartial: false };
+    for (const { id } of members.filter(({ isLearner }) => !isLearner)) {
+      const page = pages.find(each => each?.memberId === id);
+      streams.isPartial ||= page === undefined;
+      streams.keepalives += page?.openStreams('LeaseKeepAlive') ?? 0;
+      streams.watches += page?.openStreams('Watch') ?? 0;
+    }
+    return streams;
+  }
+
+  close(): void {
+    for (const client of this.#clients.values()) client.close();
+    this.#tls.close();
+  }
+
+  async #ask(url: string): Promise<DatabaseSize | undefined> {
+    const told = await this.#status(url).catch(() => undefined);
+    if (told?.quotaBytes !== undefined) return told;
+    const known = this.#quotas.get(url);
+    if (told !== undefined && known !== undefined) return { ...told, quotaBytes: known };
+    const metrics = await this.#metrics(url);
+    const measured = metrics && sizeIn(metrics);
+    if (measured?.quotaBytes !== undefined) this.#quotas.set(url, measured.quotaBytes);
+    return told === undefined ? measured : { ...told, quotaBytes: measured?.quotaBytes };
+  }
+
+  async #status(url: string): Promise<DatabaseSize> {
+    const { header, dbSize, dbSizeInUse, dbSizeQuota, raftIndex } =
+      await this.#client(url).status();
+    const bytes = Number(dbSize ?? 0);
+    return {
+      memberId: toId(header?.member_id),
+      bytes,
+      usedBytes: Number(dbSizeInUse ?? 0) || bytes,
+      quotaBytes: quotaOf(Number(dbSizeQuota ?? 0)),
+      entries: Number(raftIndex ?? 0),
+    };
+  }
+
+  async #metrics(url: string): Promise<MemberMetrics | undefined> {
+    return await MemberMetrics.fetch(url, this.#tls).catch(() => undefined);
+  }
+
+  #client(url: string): EtcdClient {
+    const known = this.#clients.get(url);
+    if (known !== undefined) return known;
+    const { user, password } = this.#endpoints.has(url) ? this.#login : {};
+    const client = new EtcdClient({
+      endpoints: [url],
+      tls: this.#tls,
+      sharesTls: true,
+      side: 'source',
+      deadlineMs: DEADLINE_MS,
+      user,
+      password,
+    });
+    this.#clients.set(url, client);
+    return client;
+  }
+}
+
+/** undefined = the page is not etcd's. */
+export function sizeIn(metrics: MemberMetrics): DatabaseSize | undefined {
+  const { memberId } = metrics;
+  const bytes = metrics.value('etcd_mvcc_db_total_size_in_bytes');
+  if (memberId === undefined || bytes === undefined) return undefined;
+  return {
+    memberId,
+    bytes,
+    usedBytes: metrics.value('etcd_mvcc_db_total_size_in_use_in_bytes') ?? bytes,
+    quotaBytes: quotaOf(metrics.value('etcd_server_quota_backend_bytes') ?? 0),
+    entries: metrics.value('etcd_server_proposals_committed_total') ?? 0,
+  };
+}
+
+/** @param told the quota as reported: 0 = the member does not say, negative = there is no quota */
+function quotaOf(told: number): number | undefined {
+  if (told === 0) return undefined;
+  return told < 0 ? Number.POSITIVE_INFINITY : told;
+}
+
+function isHttp(url: string): boolean {
+  return /^https?:\/\//.test(url);
+}

@@ -1,0 +1,150 @@
+import type { SourceKind } from '../../base/model/position.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { closeKeptState, type KeptState, openKeptState } from '../../storage/data-dir/storage.ts';
+import type {
+  OpenedSource,
+  OpenSourceOptions,
+  SeatlessKind,
+  SourceContext,
+  SourceStream,
+} from './source.ts';
+
+const RECORD_MS = 1_100;
+
+/**
+ * An open source, with its data on our disk. It can serve two consumers in turn: first a replica that stands by, then the
+ * pipeline that writes, without anything being sent twice.
+ */
+export class KeptSource {
+  readonly kind: SourceKind;
+  readonly kept: KeptState;
+  readonly #opened: OpenedSource;
+  readonly #recording: NodeJS.Timeout;
+  #relay: SourceRelay | undefined;
+  #stream: SourceStream | undefined;
+  #isFollowed = false;
+
+  private constructor(kind: SourceKind, kept: KeptState, opened: OpenedSource, dataDir: DataDir) {
+    this.kind = kind;
+    this.kept = kept;
+    this.#opened = opened;
+    // A promotion after this process has ended estimates from these files how much may be missing.
+    const { sourceHeard, sourceLevel } = dataDir;
+    this.#recording = setInterval(() => {
+      if (this.#stream === undefined) return;
+      const { silentMs, stand } = this.#stream;
+      if (silentMs !== undefined) sourceHeard.note(silentMs);
+      if (stand.sinceLevelMs !== undefined) sourceLevel.note(stand.sinceLevelMs, stand.rate);
+    }, RECORD_MS).unref();
+  }
+
+  /** Errors: those of openKeptState and of its kind; nothing is left open then. */
+  static async open(
+    options: OpenSourceOptions,
+    kind: SeatlessKind,
+    clusterId: bigint,
+  ): Promise<KeptSource> {
+    const { dataDir, source } = options.config;
+    const kept = await openKeptState(dataDir, clusterId, source);
+    try {
+      return new KeptSource(source, kept, await kind.open(options, clusterId, kept), dataDir);
+    } catch (error) {
+      await closeKeptState(kept);
+      throw error;
+    }
+  }
+
+  /** True when the source was started for a standby: the pipeline that takes it over only needs its positions. */
+  get isFollowed(): boolean {
+    return this.#isFollowed;
+  }
+
+  /** True when no more steps will come. */
+  get hasFailed(): boolean {
+    return this.#relay?.hasFailed === true;
+  }
+
+  /** Returns the stream, whose events go to `context` from now on instead of the previous context. */
+  readonly open = (context: SourceContext): SourceStream => {
+    if (this.#relay === undefined) this.#relay = new SourceRelay(context);
+    else this.#relay.handTo(context);
+    this.#stream ??= this.#opened.open(this.#relay);
+    return this.#stream;
+  };
+
+  /** Starts the source for a replica that stands by. Errors: those of SourceStream.start, after which it has failed. */
+  async follow(context: SourceContext, signal: AbortSignal): Promise<SourceStream> {
+    const stream = this.open(context);
+    try {
+      await stream.start(signal);
+    } catch (error) {
+      this.#relay?.fail();
+      throw error;
+    }
+    this.#isFollowed = true;
+    return stream;
+  }
+
+  /** Stops following the source for good. Errors: those of SourceStream.stop. */
+  async unfollow(): Promise<void> {
+    this.#relay?.fail();
+    this.#relay?.end();
+    await this.#stream?.stop();
+  }
+
+  /** Errors: those of SourceStream.stop and closeKeptState. */
+  async close(): Promise<void> {
+    clearInterval(this.#recording);
+    try {
+      await this.unfollow();
+    } finally {
+      this.#opened.close();
+      await closeKeptState(this.kept);
+    }
+  }
+}
+
+/** Forwards a source's calls to the current context, since a source knows only one context for its whole life. */
+class SourceRelay implements SourceContext {
+  readonly #ended = new AbortController();
+  #context: SourceContext;
+  #hasFailed = false;
+
+  constructor(context: SourceContext) {
+    this.#context = context;
+    this.handTo(context);
+  }
+
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  handTo(context: SourceContext): void {
+    this.#context.signal.removeEventListener('abort', this.end);
+    this.#context = context;
+    if (context.signal.aborted) this.end();
+    else context.signal.addEventListener('abort', this.end);
+  }
+
+  readonly end = (): void => this.#ended.abort();
+
+  get signal(): AbortSignal {
+    return this.#ended.signal;
+  }
+
+  readonly isStandingBy = (): boolean => this.#context.isStandingBy();
+  readonly isCaughtUp = (): boolean => this.#context.isCaughtUp();
+  readonly checkpoint: SourceContext['checkpoint'] = () => this.#context.checkpoint();
+  readonly held: SourceContext['held'] = () => this.#context.held();
+  readonly onCommitted = (index: number): void => this.#context.onCommitted(index);
+  readonly onStand = (): void => this.#context.onStand();
+  readonly onPicture = (): void => this.#context.onPicture();
+  readonly onFailed: SourceContext['onFailed'] = error => {
+    this.fail();
+    this.#context.onFailed(error);
+  };
+
+  fail(): void {
+    this.#hasFailed = true;
+  }
+}

@@ -1,0 +1,47 @@
+import { openStream } from '../../base/http/client.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+
+const DEADLINE_MS = 2_000;
+/** Largest answer of /metrics, which takes some 160 KB. */
+const MAX_METRICS_BYTES = 4 * 1024 * 1024;
+
+/** The /metrics page of an etcd member. */
+export class MemberMetrics {
+  readonly #text: string;
+
+  constructor(text: string) {
+    this.#text = text;
+  }
+
+  /** Reads the page at a client URL. Rejects when the URL does not serve it. */
+  static async fetch(url: string, tls: TlsSource): Promise<MemberMetrics> {
+    const response = await openStream(url, { path: '/metrics', tls, timeoutMs: DEADLINE_MS });
+    let text = '';
+    for await (const chunk of response) {
+      text += String(chunk);
+      if (text.length > MAX_METRICS_BYTES) throw new Error(`${url}/metrics does not end`);
+    }
+    return new MemberMetrics(text);
+  }
+
+  /** undefined = the page is not etcd's. */
+  get memberId(): bigint | undefined {
+    const id = /^etcd_server_id\{server_id="([0-9a-f]{1,16})"\} 1$/m.exec(this.#text)?.[1];
+    return id === undefined ? undefined : BigInt(`0x${id}`);
+  }
+
+  /** The value of a metric without labels. */
+  value(name: string): number | undefined {
+    const value = Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(this.#text)?.[1]);
+    return Number.isFinite(value) ? value : undefined;
+  }
+
+  /** The calls of a gRPC method that have started and not ended. */
+  openStreams(method: string): number {
+    const total = (name: string): number => {
+      const series = new RegExp(`^${name}\\{.*grpc_method="${method}".*\\} (\\S+)$`, 'gm');
+      return [...this.#text.matchAll(series)].reduce((sum, [, value]) => sum + Number(value), 0);
+    };
+    return Math.max(0, total('grpc_server_started_total') - total('grpc_server_handled_total'));
+  }
+}

@@ -1,0 +1,130 @@
+import { randomUUID } from 'node:crypto';
+import { createWriteStream } from 'node:fs';
+import { mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import type { ServiceError } from '@grpc/grpc-js';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import { lackOfRoom } from '../../base/util/files.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { fromGrpcError } from '../../etcd/client/grpc-errors.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import { Reader } from '../../etcd/wire/cursor.ts';
+import { RECEIVING } from '../../storage/snapshot/pending-snapshots.ts';
+import type { DatabaseSizes } from './database-sizes.ts';
+import { judgeTransfer, type TransferSample } from './transfer-limit.ts';
+
+const LOOK_MS = 1_000;
+/** Parts come 32 KB at a time; up to so many bytes of them go to the disk together. */
+const WRITE_BYTES = 4 * 1024 * 1024;
+
+export interface SaveOptions {
+  /** A client of the source. */
+  readonly client: EtcdClient;
+  readonly sizes: Pick<DatabaseSizes, 'read'>;
+  /** The folder for snapshots; unfinished files there are removed at the next start. */
+  readonly dir: string;
+  /** Called with the bytes received so far, and the total. */
+  readonly onProgress: (bytes: number, ofBytes: number) => void;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Saves what a member of the source holds, as `etcdctl snapshot save` does, and returns the file. It is broken off before the
+ * member's database comes near its quota, for while it is sent no page that is freed there is used again.
+ *
+ * Errors: SOURCE_SPACE, SNAPSHOT_WRITE, those of the client, the signal's reason.
+ */
+export async function saveSnapshot(options: SaveOptions): Promise<string> {
+  const { client, dir, signal } = options;
+  const file = join(dir, `${RECEIVING}${randomUUID()}.db`);
+  const noRoom = new AbortController();
+  const either = AbortSignal.any([signal, noRoom.signal]);
+  const received = { bytes: 0 };
+  const { header, dbSize } = await client.status();
+  const memberId = toId(header?.member_id);
+  const watching = watchRoom(options, memberId, received, either)
+    .then(reason => noRoom.abort(reason))
+    // Ended by the signal.
+    .catch(() => undefined);
+  try {
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    const lack = await lackOfRoom(dir, Number(dbSize ?? 0));
+    if (lack !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${lack}`);
+    const out = createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BYTES });
+    await pipeline(partsOf(options, received, either), out);
+    // A stream that is cancelled may end as if it were whole.
+    either.throwIfAborted();
+    return file;
+  } catch (error) {
+    await rm(file, { force: true });
+    either.throwIfAborted();
+    if (error instanceof SyncerError) throw error;
+    const text = `${file}: ${errorText(error)}`;
+    throw new SyncerError('SNAPSHOT_WRITE', text, { file }, { cause: error });
+  } finally {
+    noRoom.abort();
+    await watching;
+  }
+}
+
+/** The bytes of the database as they come, its hash behind them. */
+async function* partsOf(
+  { client, onProgress }: SaveOptions,
+  received: { bytes: number },
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const stream = await client.snapshot();
+  const cancel = (): void => stream.cancel();
+  signal.addEventListener('abort', cancel);
+  if (signal.aborted) cancel();
+  try {
+    for await (const answer of stream) {
+      const { blob, left } = decodePart(answer as Buffer);
+      received.bytes += blob.length;
+      onProgress(received.bytes, received.bytes + left);
+      yield blob;
+    }
+  } catch (error) {
+    throw fromGrpcError(error as ServiceError, 'Maintenance/Snapshot', client.endpoint, 'source');
+  } finally {
+    signal.removeEventListener('abort', cancel);
+    cancel();
+  }
+}
+
+/** Watches the member's quota, and resolves with the reason to end the transfer. Rejects when the signal is aborted. */
+async function watchRoom(
+  { sizes }: SaveOptions,
+  memberId: bigint,
+  received: { readonly bytes: number },
+  signal: AbortSignal,
+): Promise<SyncerError> {
+  const samples: TransferSample[] = [];
+  for (;;) {
+    const [size] = await sizes.read([{ id: memberId, clientUrls: [] }]);
+    const atMs = performance.now();
+    if (size !== undefined) samples.push({ atMs, receivedBytes: received.bytes, size });
+    const reason = judgeTransfer(samples, atMs);
+    if (reason !== undefined) {
+      const text = `broke off the snapshot of member ${memberId.toString(16)}: ${reason}`;
+      return new SyncerError('SOURCE_SPACE', text);
+    }
+    await pause(LOOK_MS, signal);
+  }
+}
+
+/** etcdserverpb.SnapshotResponse: 2 remaining_bytes, 3 blob. */
+function decodePart(answer: Buffer): { readonly blob: Uint8Array; readonly left: number } {
+  const reader = new Reader(answer);
+  let [blob, left] = [EMPTY_BYTES, 0];
+  while (!reader.done) {
+    const tag = reader.tag();
+    if (tag === 0x10) left = reader.uint();
+    else if (tag === 0x1a) blob = reader.slice();
+    else reader.skip(tag);
+  }
+  return { blob, left };
+}

@@ -1,0 +1,343 @@
+import { randomBytes } from 'node:crypto';
+import { ROOT } from '../../../base/model/auth.ts';
+import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
+import type { AuthMutation, AuthState, User } from '../../../base/model/changes.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
+import { AuthRequests, type AuthRequestsOptions } from './auth-requests.ts';
+import {
+  AUTH_SUBJECT,
+  isText,
+  nameText,
+  roleSubject,
+  subjectOf,
+  userSubject,
+} from './auth-subject.ts';
+import type { HeldSince } from './held-auth.ts';
+import { RolePermissions } from './role-permissions.ts';
+
+/*
+ * Room `auth`: users and roles at the destination. Read this file, then held-auth.ts for what can't be carried over. No password
+ * in clear comes here.
+ */
+
+const THROW_AWAY_BYTES = 32;
+
+interface AuthWriterOptions extends AuthRequestsOptions {
+  readonly client: EtcdClient;
+  /** Users that stay as the destination has them, beside the one we log in as. */
+  readonly keepUsers: readonly string[];
+}
+
+/**
+ * Makes the changes of users and roles at the destination. Each can be made again: what is there already
+ * counts as done. A user never exists with an empty or known password: it is added with a random one that
+ * nobody keeps, and then given the source's hash, which etcd 3.5 and later store as it is
+ * (auth store UserChangePassword).
+ */
+export class AuthWriter {
+  readonly #client: EtcdClient;
+  readonly #requests: AuthRequests;
+  readonly #permissions: RolePermissions;
+  /** Subjects of the users that stay as they are. */
+  readonly #kept: ReadonlySet<string>;
+
+  constructor(options: AuthWriterOptions) {
+    const { client, keepUsers } = options;
+    this.#client = client;
+    this.#requests = new AuthRequests(options);
+    this.#permissions = new RolePermissions(client, this.#requests);
+    const kept = client.user === undefined ? keepUsers : [...keepUsers, client.user];
+    this.#kept = new Set(kept.map(userSubject));
+  }
+
+  /** The changes that were not carried over and are not settled. Errors: DATA_DIR. */
+  get held(): readonly HeldSince[] {
+    return this.#requests.held;
+  }
+
+  /**
+   * @param after the source's users and roles after the mutation; undefined when more mutations follow on the way to
+   *   that state, and `check` is called at the end
+   *
+   * Errors: those of the client, DATA_DIR.
+   */
+  async apply(mutation: AuthMutation, after?: AuthState): Promise<void> {
+    if (!namesOf(mutation).every(isText)) {
+      const what = `${mutation.kind}: the name is not valid UTF-8`;
+      this.#requests.hold('AUTH_HELD', what, subjectOf(mutation));
+      return;
+    }
+    switch (mutation.kind) {
+      case 'enable':
+        await this.#enable();
+        return;
+      case 'disable':
+        await this.#requests.send('AuthDisable', pb.AuthDisableRequest, {}, AUTH_SUBJECT);
+        this.#requests.settle(AUTH_SUBJECT);
+        return;
+      case 'user-add':
+        await this.#addUser(mutation.user, after);
+        return;
+      case 'user-change-password':
+        if (!this.#isKept(mutation.user.name)) await this.#setPassword(mutation.user);
+        return;
+      case 'user-delete':
+        await this.#deleteUser(mutation.name);
+        return;
+      case 'user-grant-role':
+        await this.#grantRole(mutation.user, mutation.role);
+        return;
+      case 'user-revoke-role':
+        if (!this.#isKept(mutation.user)) await this.#revokeRole(mutation.user, mutation.role);
+        return;
+      case 'role-add':
+        await this.#addRole(mutation.name);
+        return;
+      case 'role-delete':
+        await this.#deleteRole(mutation.name);
+        return;
+      case 'role-grant-permission': {
+        const { name, permission } = mutation;
+        await this.#permissions.grant(name, permission, after?.roles.get(name));
+        return;
+      }
+      case 'role-revoke-permission': {
+        const { name, key, rangeEnd } = mutation;
+        await this.#permissions.revoke(name, key, rangeEnd, after?.roles.get(name));
+        return;
+      }
+    }
+  }
+
+  /**
+   * Checks the roles' permissions after mutations that were applied without `after`. Errors: those of the client,
+   * DATA_DIR.
+   */
+  async check(wanted: AuthState): Promise<void> {
+    await this.#permissions.check(wanted);
+  }
+
+  /**
+   * Leaves out changes to a password that can't be carried over: somebody may have set one by hand. Errors: those of the
+   * client.
+   */
+  async withoutUnknown(mutations: readonly AuthMutation[]): Promise<readonly AuthMutation[]> {
+    const setsHashes = !(await this.#dropsHashes());
+    return mutations.filter(
+      mutation =>
+        mutation.kind !== 'user-change-password' ||
+        (setsHashes && mutation.user.password !== 'unknown'),
+    );
+  }
+
+  /**
+   * Repeats changes that were held, or may have been undone, and settles the subject unless one is refused again. An
+   * unknown password stays as it is.
+   *
+   * @param mutations what is left to do for the subject
+   * @param wanted the source's users and roles
+   *
+   * Errors: those of the client, DATA_DIR.
+   */
+  async tryAgain(
+    subject: string,
+    mutations: readonly AuthMutation[],
+    wanted: AuthState,
+  ): Promise<void> {
+    const isKept = this.#kept.has(subject);
+    if (isKept && mutations.some(({ kind }) => kind !== 'user-delete')) return;
+    const wasRefused = await this.#requests.wasRefusedDuring(async () => {
+      for (const mutation of await this.withoutUnknown(mutations)) {
+        await this.apply(mutation, wanted);
+      }
+      const role = [...wanted.roles.values()].find(({ name }) => roleSubject(name) === subject);
+      if (role !== undefined) {
+        await this.#permissions.check({ ...wanted, roles: new Map([[role.name, role]]) });
+      }
+    });
+    if (!wasRefused) this.#requests.settle(subject, 'AUTH_HELD');
+  }
+
+  /**
+   * Switches auth on only where we stay root: with a user and a password, the user having the role. While
+   * auth is off nothing tells whether the password is right, so it is set.
+   */
+  async #enable(): Promise<void> {
+    const user = this.#client.loginUser;
+    if (user === undefined) {
+      const what = 'auth enable: --dest-user and its password are needed to stay root';
+      this.#requests.hold('AUTH_HELD', what, AUTH_SUBJECT);
+      return;
+    }
+    const roles = await this.#client.userRoles(utf8ToByteString(user));
+    if (roles?.includes(ROOT) !== true) {
+      const what = `auth enable: our user ${user} has no root role at the destination`;
+      this.#requests.hold('AUTH_HELD', what, AUTH_SUBJECT);
+      return;
+    }
+    if (!(await this.#client.authIsOn())) await this.#client.setOwnPassword();
+    const codec = pb.AuthEnableRequest;
+    const outcome = await this.#requests.send('AuthEnable', codec, {}, AUTH_SUBJECT);
+    if (outcome !== 'refused') this.#requests.settle(AUTH_SUBJECT);
+  }
+
+  async #addUser(user: User, after: AuthState | undefined): Promise<void> {
+    const name = nameText(user.name);
+    if (name === this.#client.loginUser) await this.#addOwn(name);
+    if (this.#isKept(user.name)) return;
+    if (user.noPassword === true) {
+      const subject = userSubject(name);
+      const done = 'user name not found';
+      // An existing user may have a password, and etcd does not tell: delete the user first.
+      await this.#requests.send('UserDelete', pb.AuthUserDeleteRequest, { name }, subject, done);
+      const request = { name, options: { no_password: true } };
+      await this.#requests.send('UserAdd', pb.AuthUserAddRequest, request, subject);
+      return;
+    }
+    const isNew = await this.#addWith(name, randomPassword());
+    await this.#setPassword(user);
+    if (!isNew) await this.#takeExtraRoles(user.name, after);
+  }
+
+  /** Adds our own user, where the destination lacks it, with the password that we log in with. */
+  async #addOwn(name: string): Promise<void> {
+    const password = this.#client.password ?? randomPassword();
+    await this.#addWith(name, password);
+  }
+
+  /** Adds a user; false when a user of that name exists already. */
+  async #addWith(name: string, password: string): Promise<boolean> {
+    const request = { name, password };
+    const there = 'user name already exists';
+    const codec = pb.AuthUserAddRequest;
+    const outcome = await this.#requests.send('UserAdd', codec, request, userSubject(name), there);
+    return outcome !== 'done-before';
+  }
+
+  /** A user that was there before the source added it may have rights of its own. */
+  async #takeExtraRoles(name: ByteString, after: AuthState | undefined): Promise<void> {
+    const wanted = after?.users.get(name)?.roles;
+    if (wanted === undefined) return;
+    for (const role of (await this.#client.userRoles(name)) ?? []) {
+      if (!wanted.includes(role)) await this.apply({ kind: 'user-revoke-role', user: name, role });
+    }
+  }
+
+  async #setPassword(user: User): Promise<void> {
+    const name = nameText(user.name);
+    const subject = userSubject(name);
+    if (user.noPassword === true) return;
+    const { password: hash } = user;
+    const isKnown = hash !== 'unknown' && !(hash.length > 0 && (await this.#dropsHashes()));
+    // Held durably before the password is changed: afterwards nothing at the destination shows that it is wrong.
+    if (!isKnown) this.#requests.hold('AUTH_PASSWORD_UNKNOWN', passwordOf(name), subject);
+    // With no hash nobody can log in at the source, with a random password nobody here; never the empty
+    // hash, which some servers take for an empty password. The old password must not stay valid either.
+    const change =
+      isKnown && hash.length > 0
+        ? { name, hashedPassword: Buffer.from(hash).toString('base64') }
+        : { name, password: randomPassword() };
+    const codec = pb.AuthUserChangePasswordRequest;
+    const outcome = await this.#requests.send('UserChangePassword', codec, change, subject);
+    if (outcome !== 'refused' && isKnown) this.#requests.settle(subject, 'AUTH_PASSWORD_UNKNOWN');
+  }
+
+  /** A 3.4 server ignores the hash and would set an empty password. */
+  async #dropsHashes(): Promise<boolean> {
+    const { version } = await this.#client.status();
+    return version === null || version === undefined || version.startsWith('3.4.');
+  }
+
+  async #deleteUser(name: ByteString): Promise<void> {
+    const text = nameText(name);
+    const subject = userSubject(text);
+    // The source has no user of that name any more: nothing is held back.
+    if (this.#kept.has(subject)) {
+      this.#requests.settle(subject);
+      return;
+    }
+    const done = 'user name not found';
+    const codec = pb.AuthUserDeleteRequest;
+    const outcome = await this.#requests.send('UserDelete', codec, { name: text }, subject, done);
+    if (outcome !== 'refused') this.#requests.settle(subject);
+  }
+
+  async #grantRole(user: ByteString, role: ByteString): Promise<void> {
+    const name = nameText(user);
+    // Our own user needs the root role before auth is switched on.
+    const isOwnRoot = name === this.#client.loginUser && role === ROOT;
+    if (!isOwnRoot && this.#isKept(user)) return;
+    const request = { user: name, role: nameText(role) };
+    const codec = pb.AuthUserGrantRoleRequest;
+    await this.#requests.send('UserGrantRole', codec, request, userSubject(name));
+  }
+
+  async #revokeRole(user: ByteString, role: ByteString): Promise<void> {
+    const name = nameText(user);
+    const request = { name, role: nameText(role) };
+    const done = 'role is not granted';
+    const codec = pb.AuthUserRevokeRoleRequest;
+    await this.#requests.send('UserRevokeRole', codec, request, userSubject(name), done);
+  }
+
+  /** Adds a role. An existing role is cleared, since it may grant rights that the source's does not. */
+  async #addRole(name: ByteString): Promise<void> {
+    const request = { name: nameText(name) };
+    const there = 'role name already exists';
+    const codec = pb.AuthRoleAddRequest;
+    const outcome = await this.#requests.send('RoleAdd', codec, request, roleSubject(name), there);
+    if (outcome === 'done-before') await this.#permissions.clear(name);
+  }
+
+  async #deleteRole(name: ByteString): Promise<void> {
+    const request = { role: nameText(name) };
+    const subject = roleSubject(name);
+    const done = 'role name not found';
+    const codec = pb.AuthRoleDeleteRequest;
+    const outcome = await this.#requests.send('RoleDelete', codec, request, subject, done);
+    if (outcome !== 'refused') this.#requests.settle(subject);
+  }
+
+  /**
+   * Returns true for a user that stays as the destination has it, and then holds a note that the source's is not
+   * replicated.
+   */
+  #isKept(name: ByteString): boolean {
+    const text = nameText(name);
+    const subject = userSubject(text);
+    if (!this.#kept.has(subject)) return false;
+    const what = `user ${text} is kept: the source's is not replicated`;
+    this.#requests.hold('AUTH_HELD', what, subject);
+    return true;
+  }
+}
+
+function passwordOf(name: string): string {
+  return `password of user ${name}`;
+}
+
+function randomPassword(): string {
+  return randomBytes(THROW_AWAY_BYTES).toString('base64');
+}
+
+/** The names of the users and roles in a mutation. */
+function namesOf(mutation: AuthMutation): ByteString[] {
+  switch (mutation.kind) {
+    case 'enable':
+    case 'disable':
+      return [];
+    case 'user-add':
+    case 'user-change-password':
+      return [mutation.user.name];
+    case 'user-grant-role':
+    case 'user-revoke-role':
+      return [mutation.user, mutation.role];
+    case 'user-delete':
+    case 'role-add':
+    case 'role-delete':
+    case 'role-grant-permission':
+    case 'role-revoke-permission':
+      return [mutation.name];
+  }
+}

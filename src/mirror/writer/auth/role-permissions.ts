@@ -1,0 +1,221 @@
+import { ROOT } from '../../../base/model/auth.ts';
+import type { ByteString } from '../../../base/model/bytes.ts';
+import type { AuthState, Permission, Role } from '../../../base/model/changes.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { toPermissions } from '../../../etcd/client/read-auth.ts';
+import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
+import type { AuthRequests } from './auth-requests.ts';
+import { nameText, roleSubject } from './auth-subject.ts';
+
+/**
+ * How a role's permissions at the destination compare with the source's. `long`: equal to what we compute, but the
+ * list is so long that the source's Go may have sorted equal keys differently.
+ */
+type ListState = 'equal' | 'long' | 'order' | 'different';
+
+/** Texts for a role whose permissions differ, or may differ, from the source's. */
+const DOUBTS = {
+  order: 'has the same rights in another order than at the source',
+  different: 'has other rights than at the source',
+  unsure:
+    'has more than 12 permissions and several on one key, whose order depends on the Go that the source was built with: compare it',
+} as const;
+
+/** Up to so many entries sort.Sort is stable, whatever the version of Go. */
+const STABLE_ENTRIES = 12;
+
+/**
+ * Writes the permissions of roles. Where a role has several permissions on one key, the effect of a grant depends on
+ * the list's order, and repeating it may add it twice: for such roles the destination's list is read and compared
+ * before and after.
+ */
+export class RolePermissions {
+  readonly #client: Pick<EtcdClient, 'rolePermissions'>;
+  readonly #requests: AuthRequests;
+
+  constructor(client: Pick<EtcdClient, 'rolePermissions'>, requests: AuthRequests) {
+    this.#client = client;
+    this.#requests = requests;
+  }
+
+  /** @param wanted the role after the grant, where that is known */
+  async grant(name: ByteString, permission: Permission, wanted: Role | undefined): Promise<void> {
+    if (wanted === undefined || !dependsOnOrder(wanted)) {
+      await this.#grant(name, permission);
+      await this.#lookAgain(name, wanted);
+      return;
+    }
+    // The grant may be there already: made by a process that died, or its answer was lost.
+    const isThere = areEqual((await this.#read(name)) ?? [], wanted.permissions);
+    if (!isThere) await this.#grant(name, permission);
+    await this.#arrange(wanted);
+    if (wanted.permissions.length > STABLE_ENTRIES) this.#hold(name, 'unsure');
+  }
+
+  /** @param wanted the role after the revoke, where that is known */
+  async revoke(
+    name: ByteString,
+    key: ByteString,
+    rangeEnd: ByteString,
+    wanted: Role | undefined,
+  ): Promise<void> {
+    await this.#revoke(name, key, rangeEnd);
+    if (wanted !== undefined && dependsOnOrder(wanted)) await this.#arrange(wanted);
+    else await this.#lookAgain(name, wanted);
+  }
+
+  /** Revokes all permissions of a role that existed at the destination before the source added it. */
+  async clear(name: ByteString): Promise<void> {
+    if (name === ROOT) return;
+    for (const { key, rangeEnd } of (await this.#read(name)) ?? []) {
+      await this.#revoke(name, key, rangeEnd);
+    }
+  }
+
+  /** Compares and corrects the roles whose permissions depend on the order of their grants. */
+  async check({ roles }: AuthState): Promise<void> {
+    for (const role of roles.values()) {
+      if (dependsOnOrder(role)) await this.#arrange(role);
+    }
+  }
+
+  /** Compares a held role again: once the order of its permissions no longer matters, it may be right. */
+  async #lookAgain(name: ByteString, wanted: Role | undefined): Promise<void> {
+    if (wanted === undefined || name === ROOT) return;
+    if (this.#requests.isHeld(roleSubject(name))) await this.#arrange(wanted);
+  }
+
+  async #arrange({ name, permissions }: Role): Promise<void> {
+    const found = await this.#read(name);
+    if (found === undefined) return;
+    const { revokes, grants } = permissionChanges(found, permissions);
+    for (const { key, rangeEnd } of revokes) await this.#revoke(name, key, rangeEnd);
+    for (const permission of grants) await this.#grant(name, permission);
+    const after = revokes.length + grants.length === 0 ? found : await this.#read(name);
+    if (after === undefined) return;
+    this.#compared(name, stateOf(after, permissions));
+  }
+
+  #compared(role: ByteString, state: ListState): void {
+    const subject = roleSubject(role);
+    if (state === 'equal') {
+      this.#requests.settle(subject);
+      return;
+    }
+    if (state !== 'long') this.#hold(role, state);
+    // The findings of earlier comparisons are not true any more.
+    for (const other of ['order', 'different'] as const) {
+      if (other !== state) this.#requests.settle(subject, 'AUTH_HELD', doubtOf(role, other));
+    }
+  }
+
+  #hold(role: ByteString, doubt: keyof typeof DOUBTS): void {
+    this.#requests.hold('AUTH_HELD', doubtOf(role, doubt), roleSubject(role));
+  }
+
+  /** undefined for a role that is not there. */
+  async #read(name: ByteString): Promise<readonly Permission[] | undefined> {
+    const permissions = await this.#client.rolePermissions(name);
+    return permissions && toPermissions(permissions);
+  }
+
+  async #grant(name: ByteString, { permType, key, rangeEnd }: Permission): Promise<void> {
+    const perm = {
+      permType,
+      key: Buffer.from(key, 'latin1'),
+      range_end: Buffer.from(rangeEnd, 'latin1'),
+    };
+    const request = { name: nameText(name), perm };
+    const codec = pb.AuthRoleGrantPermissionRequest;
+    await this.#requests.send('RoleGrantPermission', codec, request, roleSubject(name));
+  }
+
+  async #revoke(name: ByteString, key: ByteString, rangeEnd: ByteString): Promise<void> {
+    const request = {
+      role: nameText(name),
+      key: Buffer.from(key, 'latin1'),
+      range_end: Buffer.from(rangeEnd, 'latin1'),
+    };
+    await this.#requests.send(
+      'RoleRevokePermission',
+      pb.AuthRoleRevokePermissionRequest,
+      request,
+      roleSubject(name),
+      'permission is not granted',
+    );
+  }
+}
+
+function doubtOf(role: ByteString, doubt: keyof typeof DOUBTS): string {
+  return `${roleSubject(role)} ${DOUBTS[doubt]}`;
+}
+
+function stateOf(found: readonly Permission[], wanted: readonly Permission[]): ListState {
+  if (!grantTheSame(found, wanted)) return 'different';
+  if (!areEqual(found, wanted)) return 'order';
+  return wanted.length > STABLE_ENTRIES && hasRepeatedKeys(wanted) ? 'long' : 'equal';
+}
+
+/** Never true for the role root, which may do everything; 3.6 and later answer its RoleGet with rights never granted. */
+function dependsOnOrder({ name, permissions }: Role): boolean {
+  return name !== ROOT && hasRepeatedKeys(permissions);
+}
+
+/**
+ * Returns true when a role has several permissions on one key. They then depend on the order of their grants (auth
+ * store RoleGrantPermission looks at the first one only): to grant one again can add it twice.
+ *
+ * @param permissions ascending by key, as etcd keeps them
+ */
+export function hasRepeatedKeys(permissions: readonly Permission[]): boolean {
+  return permissions.some(({ key }, i) => permissions[i - 1]?.key === key);
+}
+
+/** Entry by entry, in order. */
+export function areEqual(a: readonly Permission[], b: readonly Permission[]): boolean {
+  return a.length === b.length && a.every((entry, i) => entryId(entry) === entryId(b[i]));
+}
+
+/** Returns true when two lists grant equal rights, ignoring order and duplicates. */
+export function grantTheSame(a: readonly Permission[], b: readonly Permission[]): boolean {
+  const [here, there] = [new Set(a.map(entryId)), new Set(b.map(entryId))];
+  return here.size === there.size && [...here].every(id => there.has(id));
+}
+
+/**
+ * Returns the permissions to revoke and then to grant so that a role that has `found` grants the rights of `wanted`.
+ * Ranges that already match are left alone.
+ */
+export function permissionChanges(
+  found: readonly Permission[],
+  wanted: readonly Permission[],
+): { readonly revokes: readonly Permission[]; readonly grants: readonly Permission[] } {
+  const [foundByRange, wantedByRange] = [byRange(found), byRange(wanted)];
+  const revokes: Permission[] = [];
+  const grants: Permission[] = [];
+  for (const [range, entries] of foundByRange) {
+    const [first] = entries;
+    const fits = grantTheSame(entries, wantedByRange.get(range) ?? []);
+    // A revoke takes all entries of the range.
+    if (!fits && first !== undefined) revokes.push(first);
+  }
+  for (const [range, entries] of wantedByRange) {
+    if (!grantTheSame(entries, foundByRange.get(range) ?? [])) grants.push(...entries);
+  }
+  return { revokes, grants };
+}
+
+function byRange(permissions: readonly Permission[]): Map<string, Permission[]> {
+  const ranges = new Map<string, Permission[]>();
+  for (const entry of permissions) {
+    const id = JSON.stringify([entry.key, entry.rangeEnd]);
+    const entries = ranges.get(id);
+    if (entries === undefined) ranges.set(id, [entry]);
+    else entries.push(entry);
+  }
+  return ranges;
+}
+
+function entryId(entry: Permission | undefined): string {
+  return JSON.stringify([entry?.permType, entry?.key, entry?.rangeEnd]);
+}

@@ -1,0 +1,97 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { authBytes } from '../../base/model/auth.ts';
+import type { Position } from '../../base/model/position.ts';
+import type { EntryEffects } from './types.ts';
+
+/** Most entries that wait to be sent, a little over two batches: the rest wait in the log on disk and cost no memory. */
+const MAX_WAITING_ENTRIES = 4_500;
+const MAX_BYTES = 16 * 1024 * 1024;
+
+/** Entries that are not confirmed, in order: first those in batches under way, then those that wait to be sent. */
+export class EntryQueue {
+  readonly #entries: EntryEffects[] = [];
+  readonly #roomWaiters: (() => void)[] = [];
+  #bytes = 0;
+  #sent = 0;
+
+  get entries(): readonly EntryEffects[] {
+    return this.#entries;
+  }
+
+  /** How many at the head are under way. */
+  get sent(): number {
+    return this.#sent;
+  }
+
+  get waiting(): number {
+    return this.#entries.length - this.#sent;
+  }
+
+  push(entry: EntryEffects): void {
+    this.#entries.push(entry);
+    this.#bytes += effectBytes(entry);
+  }
+
+  /** Marks the next `count` entries as under way; each has to be confirmed later. */
+  markSent(count: number): void {
+    this.#sent += count;
+    this.#wakeRoomWaiters();
+  }
+
+  /** None is under way any more: all that is not confirmed waits to be sent. */
+  sendAgain(): void {
+    this.#sent = 0;
+  }
+
+  /** Removes the first `count` entries as confirmed. Errors: INTERNAL when the last of them is not at `position`. */
+  confirm(count: number, position: Position): void {
+    const last = this.#entries[count - 1]?.position.index;
+    if (last !== position.index) {
+      const text = `entry ${position.index} is confirmed where ${last} is next`;
+      throw new SyncerError('INTERNAL', text);
+    }
+    for (const entry of this.#entries.splice(0, count)) this.#bytes -= effectBytes(entry);
+    this.#sent = Math.max(0, this.#sent - count);
+    this.#wakeRoomWaiters();
+  }
+
+  /** Resolves when there is room for more. Rejects when the signal is aborted; call `stopped` after aborting it. */
+  async room(signal: AbortSignal): Promise<void> {
+    while (this.waiting >= MAX_WAITING_ENTRIES || this.#bytes >= MAX_BYTES) {
+      signal.throwIfAborted();
+      await new Promise<void>(resolve => this.#roomWaiters.push(resolve));
+    }
+  }
+
+  stopped(): void {
+    this.#wakeRoomWaiters();
+  }
+
+  /** TTL in seconds of a lease whose grant is in this queue. */
+  leaseTtl(id: bigint): number | undefined {
+    for (const { effects } of this.#entries) {
+      for (const effect of effects) {
+        if (effect.kind === 'lease-grant' && effect.id === id) return effect.ttl;
+      }
+    }
+    return undefined;
+  }
+
+  #wakeRoomWaiters(): void {
+    for (const resolve of this.#roomWaiters.splice(0)) resolve();
+  }
+}
+
+function effectBytes({ effects }: EntryEffects): number {
+  let bytes = 64;
+  for (const effect of effects) {
+    bytes += 64;
+    if (effect.kind === 'put') bytes += effect.key.length + effect.value.length;
+    else if (effect.kind === 'delete') bytes += effect.key.length;
+    else if (effect.kind === 'delete-keys') for (const key of effect.keys) bytes += key.length;
+    else if (effect.kind === 'auth' && effect.after !== undefined) {
+      bytes += authBytes(effect.after);
+    }
+  }
+  return bytes;
+}

@@ -1,0 +1,117 @@
+import { type ByteString, EMPTY_BYTES, prefixEnd, toByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toBigInt, toLong, toNumber } from '../../etcd/client/int64.ts';
+import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import { PageWindow } from './page-window.ts';
+import type { KeyPage } from './planner/page-cursor.ts';
+
+const MAX_PAGE_KEYS = 2_000;
+/** A page is asked for by count; the count follows the size of the last answer, to about this many bytes unless told. */
+const PAGE_BYTES = 1024 * 1024;
+const FIRST_PAGE_KEYS = 64;
+
+/** A page that is asked for: the keys from `key` to `range_end`, `limit` of them at most. */
+interface PageRequest {
+  readonly key: Buffer;
+  readonly range_end: Buffer;
+  readonly limit: number;
+  readonly keys_only: boolean;
+}
+
+/** Options of any paged read of a cluster's keys. */
+interface KeyPagesOptions {
+  /** Ascending, none within another; '' = all keys. */
+  readonly prefixes: readonly ByteString[];
+  /** Pages begin behind this key; '' = with the first. */
+  readonly after: ByteString;
+  readonly keysOnly: boolean;
+  readonly pageBytes?: number | undefined;
+  /** Requests a page, without retries. It may ask for fewer keys than `limit`. */
+  readonly range: (request: PageRequest) => Promise<pb.RangeResponse>;
+  /** Repeats an attempt while the server is away. */
+  readonly retry: (attempt: () => Promise<pb.RangeResponse>) => Promise<pb.RangeResponse>;
+  /** Returns the name that a key has in its page; undefined = the key is left out. */
+  readonly nameOf: (key: ByteString, found: pb.IKeyValue) => ByteString | undefined;
+}
+
+/**
+ * A cluster's keys, ascending, in pages of bounded size.
+ *
+ * Errors: those of `retry`.
+ */
+export async function* keyPages(options: KeyPagesOptions): AsyncGenerator<KeyPage> {
+  for (const prefix of options.prefixes) yield* pagesUnder(prefix, options);
+}
+
+async function* pagesUnder(prefix: ByteString, options: KeyPagesOptions): AsyncGenerator<KeyPage> {
+  const { after, keysOnly, range, retry, nameOf, pageBytes = PAGE_BYTES } = options;
+  const end = prefixEnd(prefix);
+  let start = prefix === '' ? '\0' : (prefix as string);
+  if (after >= start) start = `${after}\0`;
+  if (end !== undefined && start >= end) return;
+  const window = new PageWindow(prefix);
+  let limit = FIRST_PAGE_KEYS;
+  for (;;) {
+    const windowEnd = window.endOf(start);
+    const keys = {
+      key: Buffer.from(start, 'latin1'),
+      range_end: Buffer.from(windowEnd ?? '\0', 'latin1'),
+      keys_only: keysOnly,
+    };
+    let asked = limit;
+    let attempts = 0;
+    const { kvs, more, count } = await retry(() => {
+      attempts += 1;
+      // Large values may follow small ones: the answer may have been too large for us, or for its deadline.
+      if (attempts > 1) asked = Math.ceil(asked / 2);
+      return range({ ...keys, limit: asked });
+    });
+    const page: KeyPage[number][] = [];
+    let bytes = 0;
+    let [first, last]: string[] = [];
+    for (const kv of kvs ?? []) {
+      const key = toByteString(kv.key ?? EMPTY_BYTES);
+      const value = kv.value ?? EMPTY_BYTES;
+      first ??= key;
+      last = key;
+      bytes += key.length + value.length;
+      const name = nameOf(key, kv);
+      if (name !== undefined) page.push([name, { value, lease: toBigInt(kv.lease) }]);
+    }
+    if (page.length > 0) yield page;
+    window.seen(toNumber(count), first, last);
+    if (more === true && last !== undefined) start = `${last}\0`;
+    else if (windowEnd === undefined || windowEnd === end) return;
+    else start = windowEnd;
+    const perKey = Math.max(1, bytes / Math.max(1, kvs?.length ?? 0));
+    limit = Math.min(MAX_PAGE_KEYS, 2 * asked, Math.max(1, Math.floor(pageBytes / perKey)));
+  }
+}
+
+interface TargetPagesOptions {
+  readonly client: Pick<EtcdClient, 'range'>;
+  readonly filter: KeyFilter;
+  /** Pages begin behind this key; '' = with the first. */
+  readonly after: ByteString;
+  readonly keysOnly: boolean;
+  /** Repeats a request while the destination is away. */
+  readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
+}
+
+/**
+ * The destination's keys where ours land, ascending, in pages of bounded size. Other keys are left out.
+ *
+ * Errors: those of the client.
+ */
+export function targetPages(options: TargetPagesOptions): AsyncGenerator<KeyPage> {
+  const { client, filter, after, keysOnly, retry } = options;
+  return keyPages({
+    prefixes: filter.destinationPrefixes,
+    after,
+    keysOnly,
+    range: ({ limit, ...request }) => client.range({ ...request, limit: toLong(BigInt(limit)) }),
+    retry: attempt => retry('read keys', attempt),
+    nameOf: key => (filter.isTarget(key) ? key : undefined),
+  });
+}

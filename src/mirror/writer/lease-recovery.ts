@@ -1,0 +1,196 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { KeyRecord, LeaseRecord, StateReader } from '../../base/model/changes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
+import type { TxnLimits } from '../../config/txn-limits.ts';
+import { leaseTimes, visibleLeaseIds } from '../../etcd/client/leases.ts';
+import type { WritingParts } from './guarded-commits.ts';
+import { LeaseScope } from './lease-scope.ts';
+import { type KeyOp, OpBuffer, splitOps, type TxnOp } from './planner/key-op.ts';
+import type { Checkpoint } from './types.ts';
+
+const LOOKUPS_IN_FLIGHT = 64;
+/** Leases named in a log line. */
+const NAMED_LEASES = 5;
+
+/** The state at the destination's checkpoint. */
+export type ConfirmedState = StateReader & {
+  leases(): Iterable<readonly [bigint, LeaseRecord]>;
+};
+
+interface LeaseRecoveryOptions extends WritingParts {
+  /** TTL in seconds of a lease whose grant is not confirmed yet. */
+  readonly queuedTtl: (id: bigint) => number | undefined;
+  /** Resolves when the confirmed state has taken note of all that was confirmed. */
+  readonly stateNoted: () => Promise<void>;
+}
+
+/**
+ * Brings back leases that the destination lost, with their keys as they are at its checkpoint: granted
+ * under their IDs, and their keys put again in guarded transactions that leave the position as it is.
+ */
+export class LeaseRecovery {
+  readonly #options: LeaseRecoveryOptions;
+  #state: ConfirmedState | undefined;
+  #count = 0;
+
+  constructor(options: LeaseRecoveryOptions) {
+    this.#options = options;
+  }
+
+  /** The state that the destination is to hold; undefined until its leases were compared. */
+  get state(): ConfirmedState | undefined {
+    return this.#state;
+  }
+
+  /** How often leases were granted again. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Sets the state from which lost leases and their keys are restored from now on. */
+  use(state: ConfirmedState): void {
+    this.#state = state;
+  }
+
+  /** Takes over those of the state's leases that the destination has. */
+  async adopt(state: ConfirmedState): Promise<void> {
+    const scope = this.#scope;
+    for (const id of await this.#leasesThere(() => leaseIdsOf(state))) {
+      const lease = state.getLease(id);
+      if (lease !== undefined) this.#adoptOne(id, lease.ttl, state, scope);
+    }
+  }
+
+  /**
+   * Brings the destination's leases in line with the state: what is missing is granted again and its
+   * keys put again.
+   *
+   * @param state the state that the destination holds; read again in later recoveries
+   */
+  async reconcile(state: ConfirmedState): Promise<void> {
+    const { leases } = this.#options;
+    const scope = this.#scope;
+    this.use(state);
+    const there = await this.#leasesThere(() => leaseIdsOf(state));
+    const missing: bigint[] = [];
+    for (const [id, { ttl }] of [...state.leases()]) {
+      if (there.has(id)) this.#adoptOne(id, ttl, state, scope);
+      else missing.push(id);
+      there.delete(id);
+    }
+    // The remaining leases are at the destination but not in the state.
+    leases.noteUnclaimed(there);
+    await this.recover(missing);
+  }
+
+  /** Revokes those of the leases that are at the destination, with no keys any more. */
+  async revokeLeftOver(ids: readonly bigint[]): Promise<void> {
+    if (ids.length === 0) return;
+    const { leases, commits } = this.#options;
+    await commits.retry('revoke left over leases', async () => {
+      const there = await visibleLeaseIds(this.#options.client, () => ids);
+      await leases.revoke(new Set(ids.filter(id => there.has(id))));
+    });
+  }
+
+  /** Finds the leases named by the operations that are gone at the destination, and recovers them. */
+  async recoverOf(ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
+    const { client } = this.#options;
+    const ids = new Set<bigint>();
+    for (const op of ops.values()) if (op.kind !== 'delete' && op.lease !== 0n) ids.add(op.lease);
+    const lost: bigint[] = [];
+    await inParallel([...ids], LOOKUPS_IN_FLIGHT, async id => {
+      if ((await leaseTimes(client, id)).left <= 0) lost.push(id);
+    });
+    await this.#restore(lost, () => true);
+  }
+
+  /**
+   * Grants leases again and puts their keys again. Skips those that have left the state, and those that this pair does not
+   * need: they may have ended for the clients of a promoted prefix, who must not find them alive again.
+   */
+  async recover(ids: readonly bigint[]): Promise<void> {
+    const scope = this.#scope;
+    await this.#restore(ids, id => this.#state === undefined || scope.needs(id, this.#state));
+  }
+
+  get #scope(): LeaseScope {
+    return new LeaseScope(this.#options.filter, this.#options.commits.checkpoint);
+  }
+
+  #leasesThere(candidates: () => Iterable<bigint>): Promise<Set<bigint>> {
+    const { client, commits } = this.#options;
+    return commits.retry('list leases', () => visibleLeaseIds(client, candidates));
+  }
+
+  #adoptOne(id: bigint, ttl: number, state: ConfirmedState, scope: LeaseScope): void {
+    const { leases } = this.#options;
+    leases.adopt(id, ttl);
+    if (scope.needs(id, state)) leases.markInUse(id);
+  }
+
+  /** Retries each step separately: a retry of the whole would find the leases present, and never put their keys. */
+  async #restore(ids: readonly bigint[], isNeeded: (id: bigint) => boolean): Promise<void> {
+    const { leases, logger, queuedTtl, stateNoted } = this.#options;
+    await stateNoted();
+    const grants = new Map<bigint, number>();
+    for (const id of ids) {
+      // A lease that is not confirmed yet has no keys there.
+      const ttl = this.#state?.getLease(id)?.ttl ?? queuedTtl(id);
+      if (ttl === undefined || !isNeeded(id)) continue;
+      leases.forget(id);
+      grants.set(id, ttl);
+    }
+    if (grants.size === 0) return;
+    this.#count += 1;
+    const { commits } = this.#options;
+    // Once they are granted again nothing tells that their keys are missing.
+    const keys = await commits.whileIncomplete(async () => {
+      await commits.retry('grant lost leases again', () => leases.grant(grants));
+      return await this.#putKeys(grants.keys());
+    });
+    const named = [...grants.keys()].slice(0, NAMED_LEASES).map(id => id.toString(16));
+    logger.warn(
+      { code: 'DEST_LEASE_LOST', leases: grants.size, keys, named },
+      'granted lost leases again',
+    );
+  }
+
+  async #putKeys(ids: Iterable<bigint>): Promise<number> {
+    const { commits, filter, limits } = this.#options;
+    if (this.#state === undefined) return 0;
+    let keys = 0;
+    for (const ops of leasedKeys(ids, this.#state, filter, limits)) {
+      await commits.commit(commits.checkpoint as Checkpoint, ops);
+      keys += ops.size;
+    }
+    return keys;
+  }
+}
+
+export function leaseIdsOf(state: ConfirmedState | undefined): bigint[] {
+  return Array.from(state?.leases() ?? [], ([id]) => id);
+}
+
+/** Puts the keys of leases as the state has them, in batches that fit: they may be more than memory takes at once. */
+export function* leasedKeys(
+  ids: Iterable<bigint>,
+  state: ConfirmedState,
+  filter: KeyFilter,
+  limits: TxnLimits,
+): Generator<ReadonlyMap<ByteString, KeyOp>> {
+  const gathered = new OpBuffer(limits);
+  for (const id of ids) {
+    // Collected first: a cursor of the store must not stay open over a request.
+    for (const key of [...state.scanAttachments(id)]) {
+      const mapped = filter.map(key);
+      const record: KeyRecord | undefined = state.getKey(key);
+      if (mapped === undefined || record === undefined) continue;
+      const put = { kind: 'put', value: record.value, lease: id } as const;
+      gathered.add(mapped, filter.sharesKeys ? { ...put, was: id } : put);
+      if (gathered.isFull) yield* splitOps(gathered.take().ops, limits);
+    }
+  }
+  yield* splitOps(gathered.take().ops, limits);
+}

@@ -1,0 +1,70 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { StateReader } from '../../base/model/changes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { filterMark } from './checkpoint.ts';
+import { ownershipOf } from './ownership.ts';
+import type { Checkpoint } from './types.ts';
+
+type ScopeCheckpoint = Pick<Checkpoint, 'keepsForeign' | 'filter'>;
+
+/**
+ * Decides which leases at the destination this pair may recreate, shorten or revoke.
+ *
+ * Lease IDs have no prefix. Every pair of one source sees the same IDs, and so do the pairs of its clones, so a lease is
+ * attributed by the keys that it carries. A pair that has the destination to itself owns every lease of its source.
+ */
+export class LeaseScope {
+  /** True when other pairs, or the clients of a promoted pair, may use the same lease IDs at the destination. */
+  readonly isShared: boolean;
+  /** True when other pairs may replicate other keys of the same leases. An unfiltered pair needs every lease of its source. */
+  readonly isFiltered: boolean;
+  readonly #filter: KeyFilter;
+  readonly #ownsAllTargets: boolean;
+  /** False when a promotion is resumed with other prefixes than were replicated: no key can be attributed then. */
+  readonly #isFilterRight: boolean;
+
+  constructor(filter: KeyFilter, checkpoint: ScopeCheckpoint | undefined) {
+    this.#filter = filter;
+    this.#ownsAllTargets = ownershipOf(filter, checkpoint).keys;
+    this.#isFilterRight =
+      checkpoint?.filter === undefined || checkpoint.filter === filterMark(filter);
+    this.isFiltered = !filter.isIdentity || !this.#isFilterRight;
+    this.isShared = this.isFiltered || !this.#ownsAllTargets;
+  }
+
+  /** True when this pair needs the lease: with a filter, only while replicated keys are bound to it. */
+  needs(id: bigint, state: Pick<StateReader, 'scanAttachments'>): boolean {
+    return !this.isFiltered || this.hasReplicatedKeys(id, state);
+  }
+
+  hasReplicatedKeys(id: bigint, state: Pick<StateReader, 'scanAttachments'>): boolean {
+    for (const key of state.scanAttachments(id)) if (this.replicates(key)) return true;
+    return false;
+  }
+
+  /** The source's leases that this pair needs, with their records. */
+  neededLeases<Lease>(
+    state: Pick<StateReader, 'scanAttachments'> & { leases(): Iterable<readonly [bigint, Lease]> },
+  ): (readonly [bigint, Lease])[] {
+    return [...state.leases()].filter(([id]) => this.needs(id, state));
+  }
+
+  /** True when this key of the source is replicated. */
+  replicates(sourceKey: ByteString): boolean {
+    return this.#isFilterRight && this.#filter.map(sourceKey) !== undefined;
+  }
+
+  /** True when this key of the destination lies where replicated keys land. */
+  covers(key: ByteString): boolean {
+    return this.#isFilterRight && this.#filter.isTarget(key);
+  }
+
+  /** True when every one of these destination keys was written by this pair. */
+  ownsKeys(keys: readonly ByteString[], state: Pick<StateReader, 'getKeyHead'>): boolean {
+    return keys.every(
+      key =>
+        this.covers(key) &&
+        (this.#ownsAllTargets || state.getKeyHead(this.#filter.unmap(key)) !== undefined),
+    );
+  }
+}

@@ -1,0 +1,152 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { SyncerError } from '../../base/errors/errors.ts';
+import {
+  type ByteString,
+  EMPTY_BYTES,
+  fromByteString,
+  utf8ToByteString,
+} from '../../base/model/bytes.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { toBigInt, toLong } from '../../etcd/client/int64.ts';
+import { revokeLease } from '../../etcd/client/leases.ts';
+import type { GuardedCommits } from './guarded-commits.ts';
+import type { KeyOp, TxnOp } from './planner/key-op.ts';
+import type { Checkpoint } from './types.ts';
+
+/** IDs of one byte, so that the request stays as small as can be. */
+const MAX_SMALL_ID = 127;
+/** TTL of the fence, a year: nobody keeps it alive, and the destination may be away meanwhile. */
+const TTL_SECONDS = 31_536_000;
+const AGAIN_MS = 100;
+/** How long an unanswered request may still be applied: a member gives up a client's request after seven seconds. */
+const LATE_MS = 15_000;
+/** Value of the fence's key when a put went out that does not name the fence. */
+const UNFENCED = Buffer.from('unfenced');
+const NOTHING: ReadonlyMap<ByteString, TxnOp> = new Map();
+
+interface LonePutOptions {
+  readonly client: Pick<EtcdClient, 'put' | 'range' | 'leaseGrant' | 'leaseRevoke'>;
+  readonly commits: Pick<GuardedCommits, 'checkpoint' | 'commit' | 'retry'>;
+  readonly checkpointKey: ByteString;
+}
+
+type Put = Extract<KeyOp, { readonly kind: 'put' }>;
+
+/**
+ * Writes a value that fits into a request of the destination, but not beside guard and checkpoint: as a put of its own,
+ * between two transactions. In place of the guard the put names a lease of ours, the fence. Once the fence is revoked,
+ * no late copy of the put can be applied: etcd refuses a put whose lease is gone. Where even the fence's two bytes are
+ * too many the put goes without it, and nothing else is written as long as a late copy may arrive.
+ *
+ * Meanwhile the checkpoint says that an entry is only partly written. After a crash, the next process revokes the fence
+ * and sends the entry again.
+ */
+export class LonePut {
+  readonly #options: LonePutOptions;
+  /** A key bound to the fence, by which the next process finds a fence that was left behind. */
+  readonly #fenceKey: ByteString;
+
+  constructor(options: LonePutOptions) {
+    this.#options = options;
+    this.#fenceKey = (options.checkpointKey + utf8ToByteString('/fence')) as ByteString;
+  }
+
+  /**
+   * Resolves when the key has this value and this lease, and the checkpoint is written. Errors: that of the put when it is too
+   * large even so, the checkpoint being as before; those of GuardedCommits.commit.
+   */
+  async write(checkpoint: Checkpoint, key: ByteString, op: Put): Promise<void> {
+    const { commits } = this.#options;
+    const before = commits.checkpoint as Checkpoint;
+    const isWhole = before.partsDone === 0 && before.seeding === undefined;
+    const partly = isWhole ? { ...before, partsDone: 1 } : before;
+    do {
+      const fence = await commits.retry('grant a lease', () => this.#grant());
+      const note = (value: Uint8Array): Promise<void> =>
+        commits.commit(partly, new Map([[this.#fenceKey, { kind: 'put', value, lease: fence }]]));
+      await note(EMPTY_BYTES);
+      try {
+        if (!(await this.#isPut(key, op.value, fence))) {
+          await note(UNFENCED);
+          const attempts = await this.#put(key, op.value, 0n);
+          // The only attempt was answered, so no late copy can arrive.
+          if (attempts === 1) await note(EMPTY_BYTES);
+        }
+      } catch (error) {
+        // A put that is too large is never applied.
+        if (isTooLarge(error)) await note(EMPTY_BYTES);
+        await this.end();
+        await commits.commit(before, NOTHING);
+        throw error;
+      }
+      await commits.commit(partly, new Map([[key, { kind: 'bind', lease: op.lease }]]));
+      await this.end();
+      // A late copy may have arrived before the fence ended, or a lease recovery may have restored the old value.
+    } while (!(await commits.retry('read a value', () => this.#isThere(key, op))));
+    await commits.commit(checkpoint, NOTHING);
+  }
+
+  /** Revokes the fence, if there is one, and with it the keys that an unfinished put left bound to it. */
+  async end(): Promise<void> {
+    const { client, commits } = this.#options;
+    await commits.retry('end a fence', async () => {
+      const { kvs } = await client.range({ key: fromByteString(this.#fenceKey) });
+      const lease = toBigInt(kvs?.[0]?.lease);
+      if (lease === 0n) return;
+      if (kvs?.[0]?.value?.length) await sleep(LATE_MS);
+      await revokeLease(client, lease);
+    });
+  }
+
+  /** Grants the fence under the smallest free lease ID. */
+  async #grant(): Promise<bigint> {
+    for (let id = 1n; ; id += 1n) {
+      try {
+        await this.#options.client.leaseGrant(toLong(id), TTL_SECONDS);
+        return id;
+      } catch (error) {
+        if (id === BigInt(MAX_SMALL_ID) || !isEtcdError(error, 'lease already exists')) throw error;
+      }
+    }
+  }
+
+  /** Returns how many attempts it took. */
+  async #put(key: ByteString, value: Uint8Array, fence: bigint): Promise<number> {
+    const { client, commits } = this.#options;
+    const lease = fence === 0n ? {} : { lease: toLong(fence) };
+    const request = { key: fromByteString(key), value, ...lease };
+    let attempts = 0;
+    await commits.retry('write a large value', () => {
+      attempts += 1;
+      return client.put(request);
+    });
+    return attempts;
+  }
+
+  /** Puts the value under the fence; false when the request is too large with the fence in it. */
+  async #isPut(key: ByteString, value: Uint8Array, fence: bigint): Promise<boolean> {
+    try {
+      await this.#put(key, value, fence);
+      return true;
+    } catch (error) {
+      if (isTooLarge(error)) return false;
+      throw error;
+    }
+  }
+
+  async #isThere(key: ByteString, op: Put): Promise<boolean> {
+    const { kvs } = await this.#options.client.range({ key: fromByteString(key) });
+    const found = kvs?.[0];
+    const isSame =
+      found !== undefined &&
+      toBigInt(found.lease) === op.lease &&
+      Buffer.compare(found.value ?? EMPTY_BYTES, op.value) === 0;
+    if (!isSame) await sleep(AGAIN_MS);
+    return isSame;
+  }
+}
+
+function isTooLarge(error: unknown): boolean {
+  return error instanceof SyncerError && error.code === 'DEST_LIMITS';
+}

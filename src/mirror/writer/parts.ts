@@ -1,0 +1,22 @@
+import type { Logger } from '../../base/logger.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import type { TxnLimits } from '../../config/txn-limits.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { AuthWriter } from './auth/auth-writer.ts';
+import type { LeaseKeeper } from './lease-keeper.ts';
+
+/** The client, helpers and settings shared by all code that writes to a destination. */
+export interface DestinationParts {
+  readonly client: EtcdClient;
+  readonly leases: LeaseKeeper;
+  /** undefined = changes of users and roles are not replicated. */
+  readonly auth: AuthWriter | undefined;
+  readonly filter: KeyFilter;
+  readonly limits: TxnLimits;
+  readonly clusterId: bigint;
+  readonly checkpointKey: ByteString;
+  /** Names this process in the checkpoint. */
+  readonly writerName: string;
+  readonly logger: Logger;
+}

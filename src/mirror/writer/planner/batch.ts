@@ -1,0 +1,185 @@
+import type { ByteString } from '../../../base/model/bytes.ts';
+import type { Position, Step } from '../../../base/model/position.ts';
+import type { TxnLimits } from '../../../config/txn-limits.ts';
+import type { AuthEffect, EntryEffects } from '../types.ts';
+import { deleteOf, fitsRequest, inPlaceOf, type KeyOp, opBytes } from './key-op.ts';
+
+/** Effects of consecutive entries that go in one destination transaction. */
+export interface Batch {
+  /** The last entry. */
+  readonly position: Position;
+  /** The last entry as the source's log has it; undefined = not known. */
+  readonly last: Step | undefined;
+  /** Source revision after it. */
+  readonly revision: number;
+  readonly entries: number;
+  /** In no particular order: each key is there once. */
+  readonly ops: ReadonlyMap<ByteString, KeyOp>;
+  readonly opBytes: number;
+  /** Leases to be granted before; id to the source's TTL in seconds. */
+  readonly grants: ReadonlyMap<bigint, number>;
+  /** Leases to be revoked after. */
+  readonly revokes: ReadonlySet<bigint>;
+  /** Leases granted and revoked within this batch. We never create them, but a process that crashed may have. */
+  readonly brief: ReadonlySet<bigint>;
+  /** An auth change to be made before; such an entry is a batch of its own. */
+  readonly auth: readonly AuthEffect[];
+  /** Highest source revision that was compacted. */
+  readonly compactRevision: number | undefined;
+}
+
+/** One entry that does not fit into a transaction, and the batch that it would be without limits. */
+export interface OversizeEntry {
+  readonly entry: EntryEffects;
+  readonly batch: Batch;
+}
+
+/** The next thing to send: a batch, or one entry that is too large for a transaction. */
+export type Planned = { readonly batch: Batch } | { readonly oversize: OversizeEntry };
+
+/** Returns true when the batch changes keys, leases, users or roles at the destination. */
+export function hasEffects(batch: Batch): boolean {
+  return (
+    batch.ops.size > 0 || batch.grants.size > 0 || batch.revokes.size > 0 || batch.auth.length > 0
+  );
+}
+
+/**
+ * Returns true when the batch may be sent before earlier ones are confirmed: it only writes keys, and needs no lease or
+ * auth request before or after it.
+ */
+export function isPlain(batch: Batch): boolean {
+  const { ops, grants, revokes, brief, auth } = batch;
+  return ops.size > 0 && grants.size + revokes.size + brief.size + auth.length === 0;
+}
+
+/**
+ * Takes as many entries of `queue` from `from` on as fit into one transaction, at least one. An entry is
+ * never split here: one that is too large alone comes back as `oversize`, with nothing taken before it.
+ */
+export function planBatch(
+  queue: readonly EntryEffects[],
+  limits: TxnLimits,
+  from = 0,
+): Planned | undefined {
+  const builder = new BatchBuilder();
+  for (let at = from; at < queue.length; at += 1) {
+    const entry = queue[at] as EntryEffects;
+    if (builder.entries > 0 && (builder.isClosed || builder.mustPrecede(entry))) break;
+    const mark = builder.entries;
+    if (mark > 0 && builder.wouldExceed(entry, limits)) break;
+    builder.add(entry);
+    if (mark === 0 && builder.exceedsRequest(limits))
+      return { oversize: { entry, batch: builder.build() } };
+    if (builder.isFull(limits)) break;
+  }
+  return builder.entries === 0 ? undefined : { batch: builder.build() };
+}
+
+class BatchBuilder {
+  readonly ops = new Map<ByteString, KeyOp>();
+  readonly #grants = new Map<bigint, number>();
+  readonly #revokes = new Set<bigint>();
+  readonly #brief = new Set<bigint>();
+  #auth: AuthEffect[] = [];
+  #opBytes = 0;
+  #compactRevision: number | undefined;
+  #last: EntryEffects | undefined;
+  entries = 0;
+
+  /** After an auth change nothing else may join the batch. */
+  get isClosed(): boolean {
+    return this.#auth.length > 0;
+  }
+
+  /** True when what was gathered has to be at the destination before `entry` begins. */
+  mustPrecede({ effects }: EntryEffects): boolean {
+    return effects.some(
+      effect =>
+        (effect.kind === 'auth' &&
+          (this.ops.size > 0 || this.#grants.size > 0 || this.#revokes.size > 0)) ||
+        (effect.kind === 'lease-grant' && this.#revokes.has(effect.id)),
+    );
+  }
+
+  /** Rough and on the safe side: overwritten operations are counted twice. */
+  wouldExceed({ effects }: EntryEffects, limits: TxnLimits): boolean {
+    let bytes = this.#opBytes;
+    let ops = this.ops.size;
+    for (const effect of effects) {
+      if (effect.kind === 'put') bytes += opBytes(effect.key, effect);
+      else if (effect.kind === 'delete') bytes += opBytes(effect.key, deleteOf(effect.was));
+      else if (effect.kind === 'delete-keys') return true;
+      else continue;
+      ops += 1;
+      if (bytes > limits.batchBytes || ops > limits.batchOps) return true;
+    }
+    return false;
+  }
+
+  exceedsRequest(limits: TxnLimits): boolean {
+    return !fitsRequest(this.ops.size, this.#opBytes, limits);
+  }
+
+  isFull(limits: TxnLimits): boolean {
+    return this.ops.size >= limits.batchOps || this.#opBytes >= limits.batchBytes;
+  }
+
+  add(entry: EntryEffects): void {
+    for (const effect of entry.effects) {
+      switch (effect.kind) {
+        case 'put':
+          this.#set(effect.key, effect);
+          break;
+        case 'delete':
+          this.#set(effect.key, deleteOf(effect.was));
+          break;
+        case 'delete-keys':
+          for (const key of effect.keys) this.#set(key, deleteOf(effect.was));
+          break;
+        case 'lease-grant':
+          this.#grants.set(effect.id, effect.ttl);
+          this.#brief.delete(effect.id);
+          break;
+        case 'lease-revoke':
+          // Granted and revoked within one batch: the destination never needs it.
+          if (this.#grants.delete(effect.id)) this.#brief.add(effect.id);
+          else this.#revokes.add(effect.id);
+          break;
+        case 'compact':
+          this.#compactRevision = effect.revision;
+          break;
+        case 'auth':
+          this.#auth.push(effect);
+          break;
+      }
+    }
+    this.#last = entry;
+    this.entries += 1;
+  }
+
+  build(): Batch {
+    const last = this.#last as EntryEffects;
+    return {
+      position: last.position,
+      last: last.entry,
+      revision: last.revision,
+      entries: this.entries,
+      ops: this.ops,
+      opBytes: this.#opBytes,
+      grants: this.#grants,
+      revokes: this.#revokes,
+      brief: this.#brief,
+      auth: this.#auth,
+      compactRevision: this.#compactRevision,
+    };
+  }
+
+  #set(key: ByteString, op: KeyOp): void {
+    const before = this.ops.get(key);
+    const merged = before === undefined ? op : inPlaceOf(before, op);
+    if (before !== undefined) this.#opBytes -= opBytes(key, before);
+    this.ops.set(key, merged);
+    this.#opBytes += opBytes(key, merged);
+  }
+}

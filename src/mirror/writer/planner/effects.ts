@@ -1,0 +1,92 @@
+import type { Applied, Change, StateReader } from '../../../base/model/changes.ts';
+import type { KeyFilter } from '../../../base/model/key-filter.ts';
+import type { Position, Step } from '../../../base/model/position.ts';
+import type { Effect, EntryEffects } from '../types.ts';
+import { renamedAuth, renamedMutation } from './renamed-auth.ts';
+
+/**
+ * Returns an entry's effects at the destination. Changes of the key space go through the filter;
+ * leases are all granted there, whatever the filter says: a key may be bound to any of them later.
+ *
+ * @param state the source's state before the entry
+ * @param entry the entry as it is in the source's log
+ */
+export function effectsOf(
+  position: Position,
+  applied: Applied,
+  filter: KeyFilter,
+  state: Pick<StateReader, 'getLease' | 'revision'>,
+  entry?: Step,
+): EntryEffects {
+  let { revision } = state;
+  const effects: Effect[] = [];
+  // Leases granted by this same entry: some sources report a lease together with the first key bound to it.
+  let granted: bigint[] | undefined;
+  for (const change of applied.changes) {
+    if (change.kind === 'lease-grant') granted = [...(granted ?? []), change.id];
+    if (change.kind === 'revision') ({ revision } = change);
+    const effect = effectOf(change, filter, state, granted);
+    if (effect !== undefined) effects.push(effect);
+  }
+  const all = { position, revision, effects, entry };
+  return applied.range === undefined || !filter.isIdentity ? all : { ...all, range: applied.range };
+}
+
+/** A record may name a lease that is gone. The destination would refuse that lease forever, so the key has none there. */
+function liveLease(
+  id: bigint,
+  state: Pick<StateReader, 'getLease'>,
+  granted: readonly bigint[] | undefined,
+): bigint {
+  return id !== 0n && (state.getLease(id) !== undefined || granted?.includes(id) === true)
+    ? id
+    : 0n;
+}
+
+function effectOf(
+  change: Change,
+  filter: KeyFilter,
+  state: Pick<StateReader, 'getLease'>,
+  granted: readonly bigint[] | undefined,
+): Effect | undefined {
+  switch (change.kind) {
+    case 'put': {
+      const key = filter.map(change.key);
+      if (key === undefined) return undefined;
+      const { value, lease } = change.record;
+      const put = { kind: 'put', key, value, lease: liveLease(lease, state, granted) } as const;
+      return filter.sharesKeys ? { ...put, was: change.previousLease } : put;
+    }
+    case 'delete': {
+      const key = filter.map(change.key);
+      if (key === undefined) return undefined;
+      return filter.sharesKeys
+        ? { kind: 'delete', key, was: liveLease(change.previousLease, state, granted) }
+        : { kind: 'delete', key };
+    }
+    case 'delete-keys': {
+      const keys = change.keys.map(key => filter.map(key)).filter(key => key !== undefined);
+      if (keys.length === 0) return undefined;
+      return filter.sharesKeys
+        ? { kind: 'delete-keys', keys, was: liveLease(change.previousLease ?? 0n, state, granted) }
+        : { kind: 'delete-keys', keys };
+    }
+    case 'lease-grant':
+      return { kind: 'lease-grant', id: change.id, ttl: change.ttl };
+    case 'lease-revoke':
+      return { kind: 'lease-revoke', id: change.id };
+    case 'compact':
+      return { kind: 'compact', revision: change.revision };
+    case 'auth': {
+      const after = renamedAuth(change.auth, filter);
+      const mutation = renamedMutation(change.mutation, after, filter);
+      return mutation === undefined ? undefined : { kind: 'auth', mutation, after };
+    }
+    case 'revision':
+    case 'lease-checkpoint':
+    case 'lease-ttl':
+    case 'alarms':
+    case 'membership':
+      return undefined;
+  }
+}

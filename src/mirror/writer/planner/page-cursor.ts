@@ -1,0 +1,62 @@
+import { SyncerError } from '../../../base/errors/errors.ts';
+import type { ByteString } from '../../../base/model/bytes.ts';
+
+/** The value and lease of a key, which is all that is replicated of it. `lease` 0n = bound to none. */
+export interface HeldKey {
+  readonly value: Uint8Array;
+  readonly lease: bigint;
+}
+
+/** Keys of the destination ascending, with what they hold. */
+export type KeyPage = readonly (readonly [ByteString, HeldKey])[];
+
+/** Walks through pages, one in memory. */
+export class PageCursor {
+  readonly #pages: AsyncIterator<KeyPage>;
+  #page: KeyPage = [];
+  #at = 0;
+  #ended = false;
+  #last = '' as ByteString;
+
+  constructor(pages: AsyncIterable<KeyPage>) {
+    this.#pages = pages[Symbol.asyncIterator]();
+  }
+
+  /** The key at the cursor; undefined after the last page, or when `fill` is needed. */
+  get current(): KeyPage[number] | undefined {
+    return this.#page[this.#at];
+  }
+
+  /** False where the page is used up and there may be another. */
+  get isFilled(): boolean {
+    return this.#ended || this.#at < this.#page.length;
+  }
+
+  get done(): boolean {
+    return this.#ended && this.#at >= this.#page.length;
+  }
+
+  advance(): void {
+    this.#at += 1;
+  }
+
+  /** Errors: INTERNAL when the keys do not ascend: what is missing and what is left over could not be told then. */
+  async fill(): Promise<void> {
+    while (!this.isFilled) {
+      const { done, value } = await this.#pages.next();
+      if (done === true) this.#ended = true;
+      else {
+        this.#requireOrder(value);
+        this.#page = value;
+        this.#at = 0;
+      }
+    }
+  }
+
+  #requireOrder(page: KeyPage): void {
+    for (const [key] of page) {
+      if (key <= this.#last) throw new SyncerError('INTERNAL', 'keys to compare do not ascend');
+      this.#last = key;
+    }
+  }
+}

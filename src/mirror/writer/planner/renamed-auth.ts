@@ -1,0 +1,58 @@
+import type { ByteString } from '../../../base/model/bytes.ts';
+import type { AuthMutation, AuthState, Permission, Role } from '../../../base/model/changes.ts';
+import type { KeyFilter } from '../../../base/model/key-filter.ts';
+
+const READWRITE = 2;
+
+/** Users and roles as the destination is to have them: permissions name keys as they are called there. */
+export function renamedAuth(auth: AuthState, filter: KeyFilter): AuthState {
+  if (!filter.renames) return auth;
+  const roles = new Map<ByteString, Role>();
+  for (const [name, role] of auth.roles) {
+    roles.set(name, { name, permissions: renamedPermissions(role.permissions, filter) });
+  }
+  return { ...auth, roles };
+}
+
+/**
+ * Translates an auth change of the source to the destination's key names. `after` is the state that it leads to,
+ * renamed already. undefined = the change is about keys that have no name at the destination.
+ */
+export function renamedMutation(
+  mutation: AuthMutation,
+  after: AuthState,
+  filter: KeyFilter,
+): AuthMutation | undefined {
+  const isGrant = mutation.kind === 'role-grant-permission';
+  if (!filter.renames || !(isGrant || mutation.kind === 'role-revoke-permission')) return mutation;
+  const { name } = mutation;
+  const { key, rangeEnd } = isGrant ? mutation.permission : mutation;
+  const range = filter.mapRange(key, rangeEnd);
+  if (range === undefined) return undefined;
+  // Several permissions of the source may map to one at the destination, which stays until the last of them goes.
+  const permission = after.roles.get(name)?.permissions.find(held => isSameRange(held, range));
+  return permission === undefined
+    ? { kind: 'role-revoke-permission', name, ...range }
+    : { kind: 'role-grant-permission', name, permission };
+}
+
+/** Renames permissions, and merges those that map to the same range into one with all their rights. */
+function renamedPermissions(permissions: readonly Permission[], filter: KeyFilter): Permission[] {
+  const renamed: Permission[] = [];
+  for (const { permType, key, rangeEnd } of permissions) {
+    const range = filter.mapRange(key, rangeEnd);
+    if (range === undefined) continue;
+    const at = renamed.findIndex(held => isSameRange(held, range));
+    const held = renamed[at];
+    if (held === undefined) renamed.push({ permType, ...range });
+    else if (held.permType !== permType) renamed[at] = { permType: READWRITE, ...range };
+  }
+  return renamed;
+}
+
+function isSameRange(
+  a: Pick<Permission, 'key' | 'rangeEnd'>,
+  b: Pick<Permission, 'key' | 'rangeEnd'>,
+): boolean {
+  return a.key === b.key && a.rangeEnd === b.rangeEnd;
+}

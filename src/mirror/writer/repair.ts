@@ -1,0 +1,301 @@
+import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
+import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
+import type { AuthState } from '../../base/model/changes.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
+import { toBigInt } from '../../etcd/client/int64.ts';
+import { leaseKeys, leaseTimes } from '../../etcd/client/leases.ts';
+import { readAuth } from '../../etcd/client/read-auth.ts';
+import { authDifference } from './auth/auth-difference.ts';
+import { isText } from './auth/auth-subject.ts';
+import type { WritingParts } from './guarded-commits.ts';
+import { type ConfirmedState, type LeaseRecovery, leasedKeys } from './lease-recovery.ts';
+import { LeaseScope } from './lease-scope.ts';
+import { foreignAuth, isOfSession, type Ownership, ownershipOf } from './ownership.ts';
+import { type KeyOp, OpBuffer, opOf, splitOps } from './planner/key-op.ts';
+import type { HeldKey } from './planner/page-cursor.ts';
+import { renamedAuth } from './planner/renamed-auth.ts';
+import { liveLeases } from './state-pages.ts';
+import type { Checkpoint } from './types.ts';
+
+/** Keys read at once: their values are in memory together. */
+const READS_IN_FLIGHT = 16;
+
+/**
+ * Names of keys (the destination's), leases, users and roles that may be wrong. The state, not the caller, decides
+ * their content.
+ */
+export interface RepairRequest {
+  readonly keys: readonly ByteString[];
+  readonly leases: readonly bigint[];
+  readonly users: readonly ByteString[];
+  readonly roles: readonly ByteString[];
+}
+
+/** Counts of the changes that a repair made. */
+export interface RepairReport {
+  puts: number;
+  deletes: number;
+  leasesGranted: number;
+  /** Revoked and granted with the TTL that they are to have. */
+  leasesRenewed: number;
+  leasesRevoked: number;
+  /** Changes of users and roles. */
+  auth: number;
+  /** Items that needed no change. */
+  right: number;
+  /** Items that are not ours to change. */
+  kept: number;
+}
+
+export interface RepairOptions extends WritingParts {
+  readonly recovery: LeaseRecovery;
+  /** The state at the destination's checkpoint, which the destination is to hold. */
+  readonly state: ConfirmedState;
+}
+
+/**
+ * Makes named keys, leases, users and roles of the destination what the state says, in guarded transactions
+ * that leave the position as it is. Only what differs is written, so a stale request does nothing. To be run
+ * while nothing else is written.
+ */
+export class Repair {
+  readonly #options: RepairOptions;
+  readonly #report: RepairReport = {
+    puts: 0,
+    deletes: 0,
+    leasesGranted: 0,
+    leasesRenewed: 0,
+    leasesRevoked: 0,
+    auth: 0,
+    right: 0,
+    kept: 0,
+  };
+  readonly #gathered: OpBuffer;
+
+  constructor(options: RepairOptions) {
+    this.#options = options;
+    this.#gathered = new OpBuffer(options.limits);
+  }
+
+  /** Errors: those of GuardedCommits and the client, DATA_DIR. */
+  async run({ keys, leases, users, roles }: RepairRequest): Promise<RepairReport> {
+    if (keys.length + leases.length + users.length + roles.length === 0) return this.#report;
+    // Lease and auth requests have no guard: this empty commit proves first that no other writer has taken over.
+    await this.#commit(new Map());
+    // Leases are granted before the keys that may need them, and revoked last, since they take their keys along.
+    for (const id of leases) await this.#repairLease(id);
+    await this.#repairKeys(keys);
+    for (const id of leases) await this.#revokeUnwanted(id);
+    await this.#repairAuth(users, roles);
+    this.#options.logger.warn({ ...this.#report }, 'repaired the destination');
+    return this.#report;
+  }
+
+  async #repairLease(id: bigint): Promise<void> {
+    const { state, recovery, leases } = this.#options;
+    const ttl = state.getLease(id)?.ttl;
+    if (ttl === undefined) return;
+    const there = await this.#ttlThere(id);
+    if (there !== undefined && leases.isLongEnough(there, ttl)) this.#report.right += 1;
+    else if (!this.#leaseScope.needs(id, state)) this.#report.kept += 1;
+    else if (there === undefined) {
+      await recovery.recover([id]);
+      this.#report.leasesGranted += 1;
+    } else await this.#renew(id, ttl);
+  }
+
+  /** A lease can't change its TTL, and takes its keys along when it goes: they are unbound before. */
+  async #renew(id: bigint, ttl: number): Promise<void> {
+    const { commits, leases, state, filter, limits } = this.#options;
+    const keys = await this.#keysOf(id);
+    if (keys === undefined) {
+      this.#report.kept += 1;
+      return;
+    }
+    await commits.whileIncomplete(async () => {
+      await this.#unbind(keys, id);
+      await commits.retry('make a lease anew', async () => {
+        await leases.revoke(new Set([id]));
+        await leases.grant(new Map([[id, ttl]]));
+      });
+      for (const ops of leasedKeys([id], state, filter, limits)) await this.#commit(ops);
+    });
+    this.#report.leasesRenewed += 1;
+  }
+
+  async #revokeUnwanted(id: bigint): Promise<void> {
+    const { state, leases, commits } = this.#options;
+    if (state.getLease(id) !== undefined) return;
+    if ((await this.#ttlThere(id)) === undefined) {
+      this.#report.right += 1;
+      return;
+    }
+    const keys = this.#ownership.leases ? await this.#keysOf(id) : undefined;
+    if (keys === undefined) {
+      this.#report.kept += 1;
+      return;
+    }
+    await this.#unbind(keys, id);
+    await commits.retry('revoke leases', () => leases.revoke(new Set([id])));
+    this.#report.leasesRevoked += 1;
+  }
+
+  /**
+   * The keys of a lease, which are to outlive it. Undefined when some are not ours, or they cannot be listed: the
+   * lease must stay then.
+   */
+  async #keysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
+    const { client, commits, logger, state } = this.#options;
+    const keys = await commits.retry('list the keys of a lease', () => leaseKeys(client, id));
+    if (keys === undefined) {
+      logger.warn({ lease: id.toString(16) }, 'kept a lease whose keys cannot be listed');
+      return undefined;
+    }
+    return this.#leaseScope.ownsKeys(keys, state) ? keys : undefined;
+  }
+
+  /** Values are read on the way: those of all keys of a lease may be more than fits into memory. */
+  async #unbind(keys: readonly ByteString[], id: bigint): Promise<void> {
+    for (const key of keys) {
+      const op = this.#opOf(key);
+      await this.#add(key, op.kind === 'put' && op.lease === id ? { ...op, lease: 0n } : op);
+    }
+    await this.#flush();
+  }
+
+  async #repairKeys(keys: readonly ByteString[]): Promise<void> {
+    const ours = keys.filter(key => this.#mayWrite(key));
+    this.#report.kept += keys.length - ours.length;
+    for (let at = 0; at < ours.length; at += READS_IN_FLIGHT) {
+      const held = await this.#held(ours.slice(at, at + READS_IN_FLIGHT));
+      for (const [key, there] of held) await this.#repairKey(key, there);
+    }
+    await this.#flush();
+  }
+
+  async #repairKey(key: ByteString, there: HeldKey | undefined): Promise<void> {
+    const { filter, state } = this.#options;
+    const was = there?.lease ?? 0n;
+    const isOurs = isOfSession(was, filter, state);
+    const op = isOurs ? { ...this.#opOf(key), was } : this.#opOf(key);
+    if (isAsWanted(op, there)) this.#report.right += 1;
+    else if (op.kind === 'delete' && !isOurs && !this.#ownership.keys) this.#report.kept += 1;
+    else {
+      if (op.kind === 'put') this.#report.puts += 1;
+      else this.#report.deletes += 1;
+      await this.#add(key, op);
+    }
+  }
+
+  async #held(
+    keys: readonly ByteString[],
+  ): Promise<readonly (readonly [ByteString, HeldKey | undefined])[]> {
+    const { commits, client } = this.#options;
+    const held = new Map<ByteString, HeldKey | undefined>();
+    await inParallel(keys, READS_IN_FLIGHT, async key => {
+      const request = { key: Buffer.from(key, 'latin1') };
+      const { kvs } = await commits.retry('read a key', () => client.range(request));
+      const [kv] = kvs ?? [];
+      held.set(key, kv && { value: kv.value ?? EMPTY_BYTES, lease: toBigInt(kv.lease) });
+    });
+    return [...held];
+  }
+
+  async #repairAuth(users: readonly ByteString[], roles: readonly ByteString[]): Promise<void> {
+    const { auth, client, commits, filter, state } = this.#options;
+    if (users.length + roles.length === 0) return;
+    if (auth === undefined) {
+      this.#report.kept += users.length + roles.length;
+      return;
+    }
+    // Only the named ones are read: each takes a request. Members from 3.7 on refuse names that are not text.
+    const listed = {
+      userNames: async () => users.filter(isText),
+      userRoles: (name: ByteString) => client.userRoles(name),
+      roleNames: async () => roles.filter(isText),
+      rolePermissions: (name: ByteString) => client.rolePermissions(name),
+    };
+    const named = await commits.retry('read users and roles', () => readAuth(listed));
+    const wanted = picked(renamedAuth(state.auth, filter), users, roles);
+    const foreign = foreignAuth(named, wanted);
+    this.#report.kept += foreign.users.length + foreign.roles.length;
+    const needed = authDifference(named, wanted, NEW_AUTH_STATE);
+    const changes = await commits.retry('ask for the version', () => auth.withoutUnknown(needed));
+    for (const change of changes) {
+      await commits.retry('change users and roles', () => auth.apply(change));
+    }
+    await commits.retry('compare users and roles', () => auth.check(wanted));
+    this.#report.auth += changes.length;
+  }
+
+  /** The granted TTL of a lease at the destination in seconds; undefined when the lease is not there. */
+  async #ttlThere(id: bigint): Promise<number | undefined> {
+    const { client, commits } = this.#options;
+    const { granted, left } = await commits.retry('look for a lease', () => leaseTimes(client, id));
+    return left <= 0 ? undefined : granted;
+  }
+
+  #mayWrite(key: ByteString): boolean {
+    return this.#options.filter.isTarget(key);
+  }
+
+  get #leaseScope(): LeaseScope {
+    return new LeaseScope(this.#options.filter, this.#options.commits.checkpoint);
+  }
+
+  get #ownership(): Ownership {
+    const { filter, commits } = this.#options;
+    return ownershipOf(filter, commits.checkpoint);
+  }
+
+  /** Returns the operation that gives a key of the destination the value and lease that the state has for it. */
+  #opOf(key: ByteString): KeyOp {
+    const { state, filter } = this.#options;
+    const op = opOf(state.getKey(filter.unmap(key)), liveLeases(state));
+    return filter.sharesKeys ? { ...op, was: op.kind === 'put' ? op.lease : 0n } : op;
+  }
+
+  async #add(key: ByteString, op: KeyOp): Promise<void> {
+    this.#gathered.add(key, op);
+    if (this.#gathered.isFull) await this.#flush();
+  }
+
+  async #flush(): Promise<void> {
+    const { ops } = this.#gathered.take();
+    for (const part of splitOps(ops, this.#options.limits)) await this.#commit(part);
+  }
+
+  async #commit(ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {
+    const { commits } = this.#options;
+    await commits.commit(commits.checkpoint as Checkpoint, ops);
+  }
+}
+
+function isAsWanted(op: KeyOp, there: HeldKey | undefined): boolean {
+  if (there === undefined || op.kind === 'delete') return there === undefined && op.kind !== 'put';
+  return op.lease === there.lease && Buffer.compare(op.value, there.value) === 0;
+}
+
+/** Returns the auth state with only these users and roles; whether auth is on does not matter here. */
+function picked(
+  auth: AuthState,
+  users: readonly ByteString[],
+  roles: readonly ByteString[],
+): AuthState {
+  const pick = <T>(
+    from: ReadonlyMap<ByteString, T>,
+    names: readonly ByteString[],
+  ): Map<ByteString, T> =>
+    new Map(
+      names.flatMap(name => {
+        const found = from.get(name);
+        return found === undefined ? [] : [[name, found] as const];
+      }),
+    );
+  return {
+    ...auth,
+    enabled: false,
+    users: pick(auth.users, users),
+    roles: pick(auth.roles, roles),
+  };
+}

@@ -1,0 +1,70 @@
+import { type ByteString, prefixEnd } from '../../base/model/bytes.ts';
+import type { StateReader } from '../../base/model/changes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import type { HeldKey, KeyPage } from './planner/page-cursor.ts';
+
+const PAGE_KEYS = 2_000;
+const PAGE_BYTES = 1024 * 1024;
+
+/**
+ * Yields the keys that the destination holds when it is at `state`, ascending, in pages of bounded size. A key whose
+ * lease is gone is bound to none.
+ *
+ * @param after a key of the destination behind which the pages begin; '' = with the first
+ * @param prefixes of the source, ascending
+ */
+export async function* statePages(
+  state: StateReader,
+  filter: KeyFilter,
+  after: ByteString,
+  prefixes = filter.sourcePrefixes,
+): AsyncGenerator<KeyPage> {
+  const first = after === '' ? after : (`${filter.unmap(after)}\0` as ByteString);
+  const liveLease = liveLeases(state);
+  for (const prefix of prefixes) {
+    let start: ByteString | undefined = first > prefix ? first : prefix;
+    while (start !== undefined) {
+      const { page, next } = onePage(state, filter, start, prefixEnd(prefix), liveLease);
+      if (page.length > 0) yield page;
+      start = next;
+    }
+  }
+}
+
+/** Collected in one go: a cursor of the store must not stay open while others write. */
+function onePage(
+  state: StateReader,
+  filter: KeyFilter,
+  start: ByteString,
+  end: ByteString | undefined,
+  liveLease: (id: bigint) => bigint,
+): { page: KeyPage; next: ByteString | undefined } {
+  const page: (readonly [ByteString, HeldKey])[] = [];
+  let bytes = 0;
+  let seen = 0;
+  if (end !== undefined && start >= end) return { page, next: undefined };
+  for (const [key, { value, lease }] of state.scanKeys(start, end)) {
+    seen += 1;
+    const mapped = filter.map(key);
+    if (mapped !== undefined) {
+      page.push([mapped, { value, lease: liveLease(lease) }]);
+      bytes += mapped.length + value.length;
+    }
+    if (seen >= PAGE_KEYS || bytes >= PAGE_BYTES) return { page, next: `${key}\0` as ByteString };
+  }
+  return { page, next: undefined };
+}
+
+/** Returns a function that maps a lease ID to itself, or to 0n when the lease is gone. It caches the state's answers. */
+export function liveLeases(state: StateReader): (id: bigint) => bigint {
+  const known = new Map<bigint, bigint>();
+  return id => {
+    if (id === 0n) return id;
+    let live = known.get(id);
+    if (live === undefined) {
+      live = state.getLease(id) === undefined ? 0n : id;
+      known.set(id, live);
+    }
+    return live;
+  };
+}

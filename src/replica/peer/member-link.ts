@@ -1,0 +1,101 @@
+import type { ServerResponse } from 'node:http';
+import type { Logger } from '../../base/logger.ts';
+import { encodeAppendFrame } from '../../etcd/wire/append-frame.ts';
+import { type Message, MessageType } from '../../etcd/wire/types.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
+import { ServedStream } from '../../transport/served-stream.ts';
+import { StreamReader } from '../../transport/stream-reader.ts';
+import type {
+  PeerMember,
+  StreamKind,
+  TransportIdentity,
+  TransportStats,
+} from '../../transport/types.ts';
+
+export interface MemberLinkOptions {
+  readonly member: PeerMember;
+  /** Our member that speaks. */
+  readonly identity: TransportIdentity;
+  readonly http: PeerHttp;
+  readonly version: () => string;
+  readonly stats: TransportStats;
+  readonly logger: Logger;
+  readonly onMessage: (message: Message) => void;
+  /** Called when the member has dialed both streams, or one of them anew. */
+  readonly onConnected: () => void;
+  readonly onDisconnected: () => void;
+  /** Called when the member says that our member was removed from the cluster. */
+  readonly onRemoved: () => void;
+}
+
+/**
+ * The streams between a real member of the standby and our member that leads. We send only on the streams that the
+ * member has dialed: they reach the process that listens at the address in the list of members, so only one process can
+ * lead.
+ */
+export class MemberLink {
+  readonly #options: MemberLinkOptions;
+  readonly #reader: StreamReader;
+  readonly #served: Partial<Record<StreamKind, ServedStream>> = {};
+
+  constructor(options: MemberLinkOptions) {
+    this.#options = options;
+    this.#reader = new StreamReader({
+      ...options,
+      kind: 'message',
+      isCongested: () => false,
+      onVersion: () => undefined,
+      onArriving: () => undefined,
+      onTimeout: () => this.#drop(),
+      onOpened: () => undefined,
+      onLost: () => undefined,
+    });
+  }
+
+  get isConnected(): boolean {
+    return this.#served.msgapp !== undefined && this.#served.message !== undefined;
+  }
+
+  get lastError(): string | undefined {
+    return this.#reader.lastError;
+  }
+
+  start(): void {
+    // The reader ends when stopped, and handles all its errors.
+    void this.#reader.run();
+  }
+
+  stop(): void {
+    this.#reader.stop();
+    this.#drop();
+  }
+
+  /** Takes a stream that the member has dialed; the newest replaces the older one. */
+  attach(kind: StreamKind, response: ServerResponse): void {
+    const older = this.#served[kind];
+    this.#served[kind] = new ServedStream(kind, response, closed => {
+      if (this.#served[kind] !== closed) return;
+      delete this.#served[kind];
+      this.#options.onDisconnected();
+    });
+    older?.destroy();
+    if (this.isConnected) this.#options.onConnected();
+  }
+
+  send(message: Message): void {
+    if (message.type === MessageType.App) this.append(message, 0, []);
+    else if (this.#served.message?.send(message) === true) this.#options.stats.sentMessages += 1;
+  }
+
+  /** @param term the term of all entries, which follow `head.index`; `type` is that of all entries, too */
+  append(head: Message, term: number, entries: readonly Uint8Array[], type?: number): void {
+    if (this.#served.msgapp === undefined) return;
+    this.#options.stats.sentMessages += 1;
+    this.#served.msgapp.write(encodeAppendFrame(head, term, entries, type));
+  }
+
+  #drop(): void {
+    this.#served.msgapp?.destroy();
+    this.#served.message?.destroy();
+  }
+}

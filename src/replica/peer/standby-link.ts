@@ -1,0 +1,130 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { Member } from '../../base/model/changes.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import type { Message } from '../../etcd/wire/types.ts';
+import type { AllowedPeers } from '../../transport/allowed-peers.ts';
+import { Connections } from '../../transport/connections.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
+import { ServedStream } from '../../transport/served-stream.ts';
+import { PeerServer, REQUEST_HEAD_MS } from '../../transport/server.ts';
+import { DEFAULT_LIMITS, type TransportStats } from '../../transport/types.ts';
+import { VersionCache } from '../../transport/version-cache.ts';
+import type { StandbyCluster } from '../cluster.ts';
+import { MemberLink } from './member-link.ts';
+import { OwnRoutes, type OwnRoutesOptions } from './routes.ts';
+
+/** Time that members are given to reach us: they dial ten times a second. */
+const DIALED_MS = 10_000;
+
+export interface StandbyLinkEvents {
+  onMessage(message: Message): void;
+  onConnected(member: bigint): void;
+  onDisconnected(member: bigint): void;
+  /** The standby does not know our member any more. */
+  onRemoved(): void;
+  /** No member has reached us. */
+  onNotDialed(): void;
+  onStranger(error: SyncerError): void;
+}
+
+export interface StandbyLinkOptions {
+  readonly cluster: StandbyCluster;
+  readonly listenUrls: readonly string[];
+  readonly http: PeerHttp;
+  readonly tls: TlsSource;
+  readonly allowed: AllowedPeers;
+  readonly logger: Logger;
+  readonly askLeases: OwnRoutesOptions['askLeases'];
+  readonly events: StandbyLinkEvents;
+}
+
+/** The peer ports of our members of the standby, and the streams to the real ones. */
+export class StandbyLink {
+  readonly stats: TransportStats = {
+    receivedBytes: 0,
+    receivedMessages: 0,
+    sentMessages: 0,
+    droppedMessages: 0,
+    dials: 0,
+    lostStreams: 0,
+    refusedRequests: 0,
+  };
+  readonly links: ReadonlyMap<bigint, MemberLink>;
+  readonly versions: VersionCache;
+  readonly #options: StandbyLinkOptions;
+  readonly #server: PeerServer;
+  #isDialed = false;
+  #dialing: NodeJS.Timeout | undefined;
+
+  constructor(options: StandbyLinkOptions) {
+    const { cluster, http, tls, allowed, logger, events } = options;
+    const { clusterId, real, own } = cluster;
+    this.#options = options;
+    this.versions = new VersionCache(http, () => real, { onVersions: () => undefined });
+    this.links = new Map(real.map(member => [member.id, this.#link(member)]));
+    const connections = new Connections(DEFAULT_LIMITS.maxConnections, REQUEST_HEAD_MS);
+    const [speaker] = own;
+    const routes = new OwnRoutes({
+      clusterId,
+      own: new Set(own.map(({ id }) => id)),
+      isMember: id => this.links.has(id),
+      version: () => {
+        const { serverVersion: server, body } = this.versions;
+        return server === undefined || body === undefined ? undefined : { server, body };
+      },
+      askLeases: options.askLeases,
+      logger,
+      serveMember: socket => connections.serveMember(socket),
+      onStream: (from, to, kind, response) => {
+        this.#isDialed = true;
+        if (to === speaker.id) this.links.get(from)?.attach(kind, response);
+        // Our other members only make the majority. Their streams say no more than that they are alive.
+        else new ServedStream(kind, response, () => undefined);
+      },
+    });
+    this.#server = new PeerServer(
+      { tls, logger, connections, allowed, onStranger: error => events.onStranger(error) },
+      (request, response) => routes.handle(request, response),
+    );
+  }
+
+  /** Learns what the members run, then listens and dials. Errors: STANDBY_UNREACHABLE, LISTEN_FAILED. */
+  async start(): Promise<void> {
+    if (!(await this.versions.poll())) {
+      const text = `no member of the standby tells its version: ${this.versions.failure}`;
+      throw new SyncerError('STANDBY_UNREACHABLE', text);
+    }
+    await this.#server.listen(this.#options.listenUrls);
+    // The polling of versions ends when stopped.
+    void this.versions.run();
+    for (const link of this.links.values()) link.start();
+    this.#dialing = setTimeout(() => {
+      if (!this.#isDialed) this.#options.events.onNotDialed();
+    }, DIALED_MS);
+  }
+
+  async stop(): Promise<void> {
+    clearTimeout(this.#dialing);
+    this.versions.stop();
+    for (const link of this.links.values()) link.stop();
+    await this.#server.close();
+  }
+
+  #link(member: Member): MemberLink {
+    const { cluster, http, logger, events } = this.#options;
+    const [{ id: memberId, peerUrls }] = cluster.own;
+    return new MemberLink({
+      member,
+      identity: { clusterId: cluster.clusterId, memberId, peerUrls },
+      http,
+      version: () => this.versions.serverVersion ?? '3.5.0',
+      stats: this.stats,
+      logger,
+      onMessage: message => events.onMessage(message),
+      onConnected: () => events.onConnected(member.id),
+      onDisconnected: () => events.onDisconnected(member.id),
+      onRemoved: () => events.onRemoved(),
+    });
+  }
+}

@@ -1,0 +1,133 @@
+import { type Finding, look, ok, unknown, warning } from '../base/errors/finding.ts';
+import type { Member } from '../base/model/changes.ts';
+import { TlsSource } from '../base/tls/tls.ts';
+import { formatBytes } from '../base/util/units.ts';
+import { standbyFilesOf } from '../config/load.ts';
+import type { Config } from '../config/options.ts';
+import { lookAtServerEnds } from '../mirror/preflight/certificate-expiry.ts';
+import { lookAtMembers } from '../mirror/preflight/members.ts';
+import type { LookAtSourceOptions } from '../mirror/source/source.ts';
+import { assumedQuota } from '../mirror/source/transfer-limit.ts';
+import type { SourceIdentity } from '../mirror/writer/refuse-source.ts';
+import { serversOfStandby } from '../server/status/certificate-watch.ts';
+import { lookAtInbound } from '../sources/raft/preflight/inbound.ts';
+import { askSource } from '../sources/raft/preflight/source.ts';
+import { openSource, type SourceAccess } from '../sources/raft/source-access.ts';
+import { PeerHttp } from '../transport/peer-http.ts';
+import { VersionCache } from '../transport/version-cache.ts';
+import {
+  isFilled,
+  meetStandby,
+  refuseEqualIds,
+  requireMajority,
+  type StandbyCluster,
+} from './cluster.ts';
+import { mayDiffer, refuseVersions } from './versions.ts';
+
+/** Checks the standby for --mode=replica. Errors: those of openSource; all others are findings. */
+export async function* lookAtStandby(
+  options: LookAtSourceOptions,
+  identity: SourceIdentity | undefined,
+): AsyncGenerator<Finding> {
+  const { config, environment, logger, signal, withInbound } = options;
+  using source = await openSource(config, environment, logger);
+  const tls = await TlsSource.open(standbyFilesOf(config), logger);
+  const http = new PeerHttp(tls);
+  const close = (): void => {
+    for (const part of [source, http, tls]) part.close();
+  };
+  // Closing the source makes requests under way fail at once.
+  signal.addEventListener('abort', close);
+  try {
+    const { standbyPeers: urls } = config;
+    yield* await look('standby members', () => lookAtMembers('standby', urls, tls, signal));
+    yield* await look('standby certificates', () =>
+      lookAtServerEnds('standby', serversOfStandby(config)),
+    );
+    let cluster: StandbyCluster | undefined;
+    yield* await look('standby', async () => {
+      cluster = await meetStandby(http, urls, identity?.clusterId);
+      requireMajority(cluster);
+      return describe(cluster);
+    });
+    if (cluster === undefined || signal.aborted) return;
+    const met = cluster;
+    yield* await look('standby releases', async () => {
+      const { members } = await askSource(config, source);
+      const voters = members.filter(({ isLearner }) => !isLearner);
+      return [
+        await lookAtReleases(config, source, http, met, voters),
+        await lookAtQuota(source, met, voters),
+      ];
+    });
+    if (withInbound) {
+      const dialed = met.own.flatMap(({ peerUrls }) => peerUrls).join(', ');
+      const about = { check: 'standby reaches us', code: 'STANDBY_NOT_DIALED' } as const;
+      yield* await look(about.check, () =>
+        lookAtInbound(config.standbyListenPeerUrls, dialed, true, signal, about),
+      );
+    }
+  } finally {
+    signal.removeEventListener('abort', close);
+    close();
+  }
+}
+
+function describe(cluster: StandbyCluster): Finding {
+  const { real, own } = cluster;
+  const members = `${real.length} real and ${own.length} of ours`;
+  const contents = isFilled(cluster) ? 'it follows this source' : 'it is new, and will be filled';
+  return ok('standby', `${members}; ${contents}`);
+}
+
+/** Errors: STANDBY_VERSION, STANDBY_MEMBERS. */
+async function lookAtReleases(
+  config: Config,
+  source: SourceAccess,
+  http: PeerHttp,
+  cluster: StandbyCluster,
+  members: readonly Member[],
+): Promise<Finding> {
+  const check = 'standby releases';
+  if (config.forwardWrites) refuseEqualIds(cluster, members);
+  const [theirs, ours] = [
+    await versionsOf(source.http, members),
+    await versionsOf(http, cluster.real),
+  ];
+  if (theirs.length === 0 || ours.length === 0) return unknown(check, 'not all members tell them');
+  refuseVersions(theirs, ours);
+  const text = `the source runs ${theirs.join(', ')}, the standby ${ours.join(', ')}`;
+  if (mayDiffer(theirs, ours)) return warning(check, 'STANDBY_RELEASE_DIFFERS', text);
+  return ok(check, text);
+}
+
+/** Returns the distinct versions that the members run. */
+async function versionsOf(http: PeerHttp, members: readonly Member[]): Promise<readonly string[]> {
+  const cache = new VersionCache(http, () => members, { onVersions: () => undefined });
+  await cache.poll();
+  return [...new Set(members.flatMap(({ id }) => cache.versionOf(id) ?? []))];
+}
+
+/**
+ * Compares the standby's quota with the source's. Members above their quota still follow, but refuse writes once
+ * promoted.
+ */
+async function lookAtQuota(
+  { sizes }: SourceAccess,
+  { real }: StandbyCluster,
+  members: readonly Member[],
+): Promise<Finding> {
+  const check = 'standby quota';
+  const [theirs, ours] = [await sizes.read(members), await sizes.read(real)];
+  const [first] = ours;
+  if (theirs.length === 0 || first === undefined) {
+    return unknown(
+      check,
+      'members tell it when they are led: give them the --quota-backend-bytes of the source',
+    );
+  }
+  const needed = Math.max(...theirs.map(assumedQuota));
+  const least = Math.min(...ours.map(assumedQuota));
+  const text = `${formatBytes(least)}, that of the source ${formatBytes(needed)}`;
+  return least < needed ? warning(check, 'STANDBY_SPACE', text) : ok(check, text);
+}

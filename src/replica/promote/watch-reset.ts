@@ -1,0 +1,144 @@
+import { open, rename, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import type { Position } from '../../base/model/position.ts';
+import { syncDirectory } from '../../base/util/files.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { requireRoom, type SnapshotSender } from '../seeding/snapshot-sender.ts';
+import {
+  atAnyPort,
+  type ClientPort,
+  ClientPorts,
+  type ClientPortsOptions,
+  hasCorruptAlarm,
+} from './client-ports.ts';
+import { MOST_SKIPPED } from './raise-revision.ts';
+
+const POLL_MS = 50;
+/** A member that applies nothing for this long is not waited for. */
+const STALLED_MS = 3_000;
+
+export interface WatchResetOptions extends ClientPortsOptions {
+  /** Where the standby's snapshot is kept until the promotion is complete. */
+  readonly file: string;
+  /** The folder for downloads, on the same file system. */
+  readonly dir: string;
+  readonly sender: SnapshotSender;
+  readonly clusterVersion: () => string;
+}
+
+/**
+ * Cancels the watches that are open at the standby when writes of the source were lost. Their clients may have seen
+ * those writes, and have to list again.
+ *
+ * A compaction cancels only watches that lag. But a member that installs a snapshot checks all its watches against the
+ * snapshot's compacted revision (etcd mvcc, watchableStore.Restore). So the members get their own database back, marked as
+ * compacted at a higher revision.
+ */
+export class WatchReset {
+  readonly #options: WatchResetOptions;
+  #failure: string | undefined;
+
+  constructor(options: WatchResetOptions) {
+    this.#options = options;
+  }
+
+  /** Why open watches could not be cancelled; undefined = they were, or there were none. */
+  get failure(): string | undefined {
+    return this.#failure;
+  }
+
+  /**
+   * Saves a snapshot of the standby, unless no member has a watch. Returns true when it is on disk. A failure must not stop a
+   * failover, so it is only kept for the report.
+   *
+   * @param index the standby's last entry, which compacts it. No write may follow until the snapshot is installed.
+   */
+  async prepare(index: number, signal: AbortSignal): Promise<boolean> {
+    const { logger } = this.#options;
+    try {
+      using ports = new ClientPorts(this.#options);
+      const byMember = await ports.find();
+      const watchers = await Promise.all(
+        byMember.map(([port]) => watchersAt(port, index, signal).catch(() => undefined)),
+      );
+      // Under a CORRUPT alarm members have refused the entries that raise the revision. The snapshot raises it regardless.
+      const isIdle = watchers.every(count => count === 0);
+      if (isIdle && !(await hasCorruptAlarm(byMember.flat()).catch(() => false))) return false;
+      logger.info({ watchers }, 'saving a snapshot of the standby, to cancel its open watches');
+      const current = byMember.filter((_, i) => watchers[i] !== undefined).flat();
+      await atAnyPort(current, client => this.#save(client, index, signal));
+      return true;
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#failure = errorText(error);
+      logger.warn({ reason: this.#failure }, 'could not cancel the open watches of the standby');
+      return false;
+    }
+  }
+
+  /** Sends a member the saved snapshot. Throws PROMOTE_INCONSISTENT when that is gone or damaged. */
+  async send(to: Member, position: Position, term: number): Promise<void> {
+    const { file, sender, clusterVersion } = this.#options;
+    await using snapshot = await SnapshotFile.open(file, 'known').catch((cause: unknown) => {
+      throw new SyncerError('PROMOTE_INCONSISTENT', errorText(cause), {}, { cause });
+    });
+    const { membership, revision } = snapshot.meta;
+    const identity = {
+      members: [...membership.members.values()],
+      clusterVersion: clusterVersion(),
+      position,
+      compactedAt: revision + MOST_SKIPPED,
+    };
+    await sender.send(file, identity, to, term);
+  }
+
+  async clear(): Promise<void> {
+    await rm(this.#options.file, { force: true });
+    await this.#options.sender.clear();
+  }
+
+  async #save(client: EtcdClient, index: number, signal: AbortSignal): Promise<void> {
+    const { file, dir } = this.#options;
+    await requireRoom(dir, 2 * Number((await client.status()).dbSize ?? 0));
+    // The member takes no writes meanwhile, so its quota needs no watching.
+    const sizes = { read: async () => [] };
+    const saved = await saveSnapshot({ client, sizes, dir, onProgress: () => undefined, signal });
+    try {
+      await using snapshot = await SnapshotFile.open(saved);
+      const { hasHash, index: applied } = snapshot.meta;
+      if (!hasHash || applied < index) {
+        const text = `the snapshot of ${client.endpoint} is incomplete, or older than entry ${index}`;
+        throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
+      }
+      const handle = await open(saved, 'r+');
+      await handle.sync().finally(() => handle.close());
+      await rename(saved, file);
+      await syncDirectory(dirname(file));
+    } finally {
+      await rm(saved, { force: true });
+    }
+  }
+}
+
+/** Counts a member's watches once it has applied entry `index`; undefined = not known. */
+async function watchersAt(
+  port: ClientPort | undefined,
+  index: number,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  if (port === undefined) return undefined;
+  let [applied, advancedMs] = [0, performance.now()];
+  while (performance.now() - advancedMs < STALLED_MS) {
+    const now = (await port.metrics()).value('etcd_server_proposals_applied_total') ?? 0;
+    // One page is not a consistent view: the count has to be read after the index.
+    if (now >= index) return (await port.metrics()).value('etcd_debugging_mvcc_watcher_total');
+    if (now > applied) [applied, advancedMs] = [now, performance.now()];
+    await pause(POLL_MS, signal);
+  }
+  return undefined;
+}

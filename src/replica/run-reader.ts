@@ -1,0 +1,80 @@
+import { SyncerError } from '../base/errors/errors.ts';
+import { EMPTY_BYTES } from '../base/model/bytes.ts';
+import { Reader, WireError } from '../etcd/wire/cursor.ts';
+import { decodeCompaction } from '../etcd/wire/requests/kv.ts';
+import { type Entry, EntryType } from '../etcd/wire/types.ts';
+import type { SegmentedLog } from '../storage/log/segmented-log.ts';
+import type { Run } from './core/log-map.ts';
+import { publishedBy } from './core/proposal.ts';
+import { type GuardTarget, rewritten } from './core/rewrite.ts';
+
+/** Bytes read for one append: as many as etcd's own leaders send at once. */
+const BATCH_BYTES = 1024 * 1024;
+const COMPACTION_TAG = 0x3a;
+
+export interface RunReaderOptions {
+  /** Our copy of the source's log. */
+  readonly log: SegmentedLog;
+  /** All members of the standby, real ones and ours. */
+  readonly memberIds: readonly bigint[];
+  /** Returns what the guards of an entry have to allow for. */
+  readonly guardsOf: () => GuardTarget;
+  /** Called when a compaction of the source is read for a member. */
+  readonly onCompaction: (index: number, revision: number) => void;
+}
+
+/** Reads entries of the standby's log as its members are to get them. */
+export class RunReader {
+  readonly #options: RunReaderOptions;
+
+  constructor(options: RunReaderOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * The data of the first entries of a run; undefined = our log no longer has them. Errors: LOG_DAMAGED, STANDBY_ENTRY.
+   */
+  async read(run: Run): Promise<readonly Uint8Array[] | undefined> {
+    if (run.kind === 'own') {
+      if (run.type !== EntryType.Normal) return run.data;
+      return run.data.map(data => (this.#isOfMember(data) ? data : EMPTY_BYTES));
+    }
+    const { log } = this.#options;
+    if (run.from <= log.base.index) return undefined;
+    let entries: readonly Entry[];
+    try {
+      entries = await log.read(run.from, run.from + run.count - 1, BATCH_BYTES);
+    } catch (error) {
+      // The log was trimmed meanwhile, or begins anew after a snapshot of the source.
+      if (run.from <= log.base.index) return undefined;
+      throw error;
+    }
+    const target = this.#options.guardsOf();
+    return entries.map(entry => {
+      try {
+        this.#lookForCompaction(entry);
+        return rewritten(entry, target);
+      } catch (error) {
+        if (!(error instanceof WireError)) throw error;
+        const text = `entry ${entry.index} of the source: ${error.message}`;
+        throw new SyncerError('STANDBY_ENTRY', text, {}, { cause: error });
+      }
+    });
+  }
+
+  /**
+   * Returns false for an entry that publishes the name of a member that was removed since. A member that got a database
+   * after the removal does not know that member, and would crash; for all others the entry no longer matters.
+   */
+  #isOfMember(data: Uint8Array): boolean {
+    const named = publishedBy(data);
+    return named === undefined || this.#options.memberIds.includes(named);
+  }
+
+  /** InternalRaftRequest: 7 compaction { 1 revision }. Members write the request first. */
+  #lookForCompaction({ index, data }: Entry): void {
+    if (data[0] !== COMPACTION_TAG) return;
+    const request = decodeCompaction(new Reader(data, 1).nested());
+    if (request.kind === 'compaction') this.#options.onCompaction(index, Number(request.revision));
+  }
+}

@@ -1,0 +1,79 @@
+import { createReadStream } from 'node:fs';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Position } from '../../base/model/position.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import { MessageType } from '../../etcd/wire/types.ts';
+import { type PeerHttp, peerUrl, refusalCode } from '../../transport/peer-http.ts';
+import type { PeerMember } from '../../transport/types.ts';
+
+export interface SnapshotToSend {
+  readonly to: PeerMember;
+  readonly from: bigint;
+  /** The leader's term, not the entry's. */
+  readonly term: number;
+  readonly position: Position;
+  readonly voters: readonly bigint[];
+  /** The v2 store, as JSON. */
+  readonly store: string;
+  /** The database, without a hash behind it. */
+  readonly file: string;
+  readonly bytes: number;
+  /** Called with the bytes of the database that have been sent. */
+  readonly onProgress: (bytes: number) => void;
+}
+
+/**
+ * Sends a member a MsgSnap with its database (etcd rafthttp/snapshot_sender.go): u64 length, message, database.
+ * Resolves when the member has the file and has told its raft. Errors: PEER_UNREACHABLE and others of a connection, the
+ * signal's reason.
+ */
+export async function sendSnapshot(
+  http: PeerHttp,
+  headers: Record<string, string>,
+  snapshot: SnapshotToSend,
+  signal: AbortSignal,
+): Promise<void> {
+  const { to, file, bytes, onProgress } = snapshot;
+  const message = encodeSnapshotMessage(snapshot);
+  const front = Buffer.alloc(8);
+  front.writeUInt32BE(message.length, 4);
+  const url = peerUrl(to.peerUrls[0] ?? '', '/raft/snapshot');
+  const body = async function* (): AsyncGenerator<Uint8Array> {
+    yield front;
+    yield message;
+    if (bytes === 0) return;
+    let sent = 0;
+    for await (const chunk of createReadStream(file, { end: bytes - 1 })) {
+      yield chunk as Buffer;
+      sent += (chunk as Buffer).length;
+      onProgress(sent);
+    }
+  };
+  const length = front.length + message.length + bytes;
+  const { status, body: said } = await http.upload(url, headers, body(), length, signal);
+  if (status === 204) return;
+  const text = said.toString('utf8').trim().slice(0, 200);
+  throw new SyncerError(refusalCode(status, text), `${url} answers with status ${status}: ${text}`);
+}
+
+/** Encodes the MsgSnap. Every release accepts it without the fields that are zero. */
+function encodeSnapshotMessage(snapshot: SnapshotToSend): Uint8Array {
+  const { from, to, term, position, voters, store } = snapshot;
+  const confState = new Writer();
+  for (const id of voters) confState.int64Field(1, id);
+  confState.boolField(5, false);
+  const metadata = new Writer()
+    .bytesField(1, confState.finish())
+    .uintField(2, position.index)
+    .uintField(3, position.term)
+    .finish();
+  const data = Buffer.from(store);
+  const inner = new Writer(data.length + 256).bytesField(1, data).bytesField(2, metadata).finish();
+  return new Writer(inner.length + 64)
+    .uintField(1, MessageType.Snap)
+    .int64Field(2, to.id)
+    .int64Field(3, from)
+    .uintField(4, term)
+    .bytesField(9, inner)
+    .finish();
+}

@@ -1,0 +1,113 @@
+import { open, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { lackOfRoom } from '../../base/util/files.ts';
+import { RECEIVING } from '../../storage/snapshot/pending-snapshots.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
+import { sendSnapshot } from './send-snapshot.ts';
+import { type StandbyIdentity, writeStandbyDatabase } from './standby-database.ts';
+import { encodeV2Store } from './v2-store.ts';
+
+export interface SnapshotSenderOptions {
+  /** The folder for the rewritten database. */
+  readonly dir: string;
+  readonly http: PeerHttp;
+  /** The virtual member that acts as leader. */
+  readonly from: bigint;
+  readonly headers: () => Record<string, string>;
+  readonly signal: AbortSignal;
+}
+
+/** A snapshot that is being sent to a member. */
+export interface Transfer {
+  readonly sentBytes: number;
+  readonly totalBytes: number;
+  /** At the average rate so far. */
+  readonly secondsLeft: number;
+}
+
+/**
+ * Rewrites a snapshot for the standby's members and sends it to them. The rewritten database is kept for the next member.
+ * Transfers may overlap only if they are of the same snapshot and position.
+ */
+export class SnapshotSender {
+  readonly #options: SnapshotSenderOptions;
+  /** A leftover file with this prefix is removed at the next start. */
+  readonly #file: string;
+  #written: { readonly key: string; readonly bytes: Promise<number> } | undefined;
+  readonly #transfers = new Map<bigint, Transfer>();
+
+  constructor(options: SnapshotSenderOptions) {
+    this.#options = options;
+    this.#file = join(options.dir, `${RECEIVING}for-standby.db`);
+  }
+
+  transferTo(member: bigint): Transfer | undefined {
+    return this.#transfers.get(member);
+  }
+
+  /** @param term the leader's term */
+  async send(snapshot: string, identity: StandbyIdentity, to: Member, term: number): Promise<void> {
+    const { http, from, headers, signal } = this.#options;
+    const { members, position, clusterVersion } = identity;
+    const bytes = await this.#rewriteOnce(snapshot, identity);
+    const voters = members.map(({ id }) => id);
+    const store = encodeV2Store(members, clusterVersion);
+    const startedMs = performance.now();
+    const onProgress = (sentBytes: number): void => {
+      const seconds = (performance.now() - startedMs) / 1_000;
+      const secondsLeft = Math.ceil((seconds * (bytes - sentBytes)) / sentBytes);
+      this.#transfers.set(to.id, { sentBytes, totalBytes: bytes, secondsLeft });
+    };
+    const file = this.#file;
+    const message = { to, from, term, position, voters, store, file, bytes, onProgress };
+    try {
+      await sendSnapshot(http, headers(), message, signal);
+    } finally {
+      this.#transfers.delete(to.id);
+    }
+  }
+
+  /** Removes the rewritten database. */
+  async clear(): Promise<void> {
+    this.#written = undefined;
+    await rm(this.#file, { force: true });
+  }
+
+  async #rewriteOnce(snapshot: string, identity: StandbyIdentity): Promise<number> {
+    const key = `${snapshot} ${identity.position.index} ${identity.position.term}`;
+    if (this.#written?.key !== key) {
+      this.#written = { key, bytes: this.#rewrite(snapshot, identity) };
+    }
+    return await this.#written.bytes;
+  }
+
+  async #rewrite(path: string, identity: StandbyIdentity): Promise<number> {
+    const { dir, signal } = this.#options;
+    const file = this.#file;
+    try {
+      await rm(file, { force: true });
+      await requireRoom(dir, (await stat(path)).size);
+      await using snapshot = await SnapshotFile.open(path, 'known');
+      const handle = await open(file, 'w+', 0o600);
+      try {
+        return await writeStandbyDatabase(handle, snapshot, identity, signal);
+      } finally {
+        await handle.close();
+      }
+    } catch (error) {
+      await this.clear();
+      signal.throwIfAborted();
+      if (error instanceof SyncerError) throw error;
+      throw new SyncerError('SNAPSHOT_WRITE', `${file}: ${errorText(error)}`, {}, { cause: error });
+    }
+  }
+}
+
+/** Requires free space. The log is on the same disk, and replication stops when that is full. */
+export async function requireRoom(dir: string, bytes: number): Promise<void> {
+  const lack = await lackOfRoom(dir, bytes);
+  if (lack !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${lack}`);
+}

@@ -1,0 +1,119 @@
+import type { FileHandle } from 'node:fs/promises';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { Member } from '../../base/model/changes.ts';
+import type { Position } from '../../base/model/position.ts';
+import { DatabaseWriter, type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';
+import type { Page } from '../../etcd/bbolt/page.ts';
+import { BucketName, encodeRevision } from '../../storage/snapshot/schema.ts';
+import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+
+/** The facts about the standby that replace those of the source in a database. */
+export interface StandbyIdentity {
+  readonly members: readonly Member[];
+  /** N.N.0 */
+  readonly clusterVersion: string;
+  /** The position of the database in the standby's log. */
+  readonly position: Position;
+  /** Raises the revision to this one, and marks all earlier ones as compacted. The next compaction removes their rows. */
+  readonly compactedAt?: number;
+}
+
+/**
+ * Writes a database with all that a snapshot of the source holds, row by row as it is, for members of the standby: with their list of
+ * members, and their place in the log. Memory: a page for each level of a tree. Returns the bytes of the database.
+ *
+ * Errors: those of SnapshotFile and the file system, the signal's reason.
+ */
+export async function writeStandbyDatabase(
+  handle: FileHandle,
+  snapshot: SnapshotFile,
+  identity: StandbyIdentity,
+  signal: AbortSignal,
+): Promise<number> {
+  const database = new DatabaseWriter(handle);
+  const changed = new Map<ByteString, readonly Element[]>([
+    [BucketName.Members, memberElements(identity.members)],
+    [BucketName.MembersRemoved, []],
+    [BucketName.Cluster, [textElement('clusterVersion', identity.clusterVersion)]],
+    [BucketName.Meta, await metaElements(snapshot, identity)],
+  ]);
+  for (const name of Object.values(BucketName)) {
+    const own = changed.get(name);
+    await database.bucket(name, own === undefined ? rowsOf(snapshot, name, signal) : [own]);
+  }
+  return await database.end();
+}
+
+async function* rowsOf(
+  snapshot: SnapshotFile,
+  name: ByteString,
+  signal: AbortSignal,
+): AsyncGenerator<readonly Element[]> {
+  for await (const leaf of snapshot.leaves(name)) {
+    signal.throwIfAborted();
+    yield Array.from({ length: leaf.count }, (_, i) => elementAt(leaf, i));
+  }
+}
+
+function elementAt(leaf: Page, index: number): Element {
+  const start = leaf.keyStart(index);
+  return {
+    bytes: leaf.bytes,
+    start,
+    keySize: leaf.keySize(index),
+    valueSize: leaf.valueSize(index),
+  };
+}
+
+async function metaElements(
+  snapshot: SnapshotFile,
+  { members, position, compactedAt }: StandbyIdentity,
+): Promise<readonly Element[]> {
+  const voters = members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
+  const replaced = new Map<string, Uint8Array>([
+    ['confState', Buffer.from(`{"voters":[${voters.join(',')}],"auto_leave":false}`)],
+    ['consistent_index', uint64(position.index)],
+    ['term', uint64(position.term)],
+  ]);
+  if (compactedAt !== undefined) {
+    replaced.set('scheduledCompactRev', encodeRevision(compactedAt));
+    replaced.set('finishedCompactRev', encodeRevision(compactedAt));
+  }
+  const elements = [...replaced].map(([key, value]) => elementOf(Buffer.from(key), value));
+  for await (const leaf of snapshot.leaves(BucketName.Meta)) {
+    for (let i = 0; i < leaf.count; i += 1) {
+      if (!replaced.has(leaf.key(i).toString())) elements.push(elementAt(leaf, i));
+    }
+  }
+  return sorted(elements);
+}
+
+/** Encodes members as etcd does (membership.Member); their IDs are too large for JSON.stringify. */
+function memberElements(members: readonly Member[]): readonly Element[] {
+  const elements = members.map(({ id, name, peerUrls, clientUrls, isLearner }) => {
+    const rest = JSON.stringify({
+      peerURLs: peerUrls,
+      ...(isLearner ? { isLearner } : {}),
+      ...(name === '' ? {} : { name }),
+      ...(clientUrls.length === 0 ? {} : { clientURLs: clientUrls }),
+    });
+    return textElement(id.toString(16), `{"id":${id},${rest.slice(1)}`);
+  });
+  return sorted(elements);
+}
+
+function sorted(elements: readonly Element[]): readonly Element[] {
+  const keyOf = ({ bytes, start, keySize }: Element): Uint8Array =>
+    bytes.subarray(start, start + keySize);
+  return [...elements].sort((a, b) => Buffer.compare(keyOf(a), keyOf(b)));
+}
+
+function textElement(key: string, value: string): Element {
+  return elementOf(Buffer.from(key), Buffer.from(value));
+}
+
+function uint64(value: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigUInt64BE(BigInt(value));
+  return bytes;
+}

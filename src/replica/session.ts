@@ -1,0 +1,611 @@
+import type { ErrorLog } from '../base/errors/error-log.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import type { Metrics } from '../base/metrics.ts';
+import { utf8ToByteString } from '../base/model/bytes.ts';
+import type { TlsSource } from '../base/tls/tls.ts';
+import { pause } from '../base/util/pause.ts';
+import { retry } from '../base/util/retry.ts';
+import type { Config } from '../config/options.ts';
+import { readHeader } from '../etcd/client/header.ts';
+import { toNumber } from '../etcd/client/int64.ts';
+import type { ClientStreams } from '../mirror/source/database-sizes.ts';
+import { CatchUp } from '../server/status/catch-up.ts';
+import { LagClock } from '../server/status/lag.ts';
+import { countWrites } from '../sources/raft/late-writes.ts';
+import type { Seat } from '../sources/raft/learner-member.ts';
+import { removeSeat } from '../sources/raft/remove-learner.ts';
+import { isRequestOf, requestId } from '../sources/raft/request-id.ts';
+import type { SourceAccess } from '../sources/raft/source-access.ts';
+import { SourceLink } from '../sources/raft/source-link.ts';
+import type { Storage } from '../storage/data-dir/storage.ts';
+import type { SegmentedLog } from '../storage/log/segmented-log.ts';
+import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
+import { listOf, refuseEqualIds, requireMajority, type StandbyCluster } from './cluster.ts';
+import { withReadsGuarded } from './core/rewrite.ts';
+import type { LeaderRecord } from './core/types.ts';
+import { noteDiverged, notePromoted } from './end-notes.ts';
+import { HashWatch } from './hash-watch.ts';
+import { MembersWatch } from './members-watch.ts';
+import type { LeaseResponse } from './peer/routes.ts';
+import { StandbyLink } from './peer/standby-link.ts';
+import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from './promote/client-ports.ts';
+import { CLIENT_WRITES, type DirectWrite, DirectWrites } from './promote/direct-writes.ts';
+import type { LedStandby } from './promote/promotion.ts';
+import {
+  clearNoSpace,
+  type LostRevisions,
+  lostRevisions,
+  type SourceAlarms,
+  skipRevisions,
+} from './promote/raise-revision.ts';
+import { WatchReset } from './promote/watch-reset.ts';
+import { readRecord, writeRecord } from './record-file.ts';
+import { ReleaseWatch } from './release-watch.ts';
+import { Seeder } from './seeding/seeder.ts';
+import { SnapshotSender } from './seeding/snapshot-sender.ts';
+import { StandbyNode } from './standby-node.ts';
+import { allCheckNested, clusterVersionRequest } from './versions.ts';
+
+/** Interval of comparing the releases of both sides: members may be replaced by others of another minor release. */
+const VERSIONS_MS = 5_000;
+/** Intervals of reading the standby's list of members: normally, and while a change of members is under way. */
+const MEMBERS_MS = 10_000;
+const CHANGED_MS = 500;
+const LOOK_MS = 5;
+const SCAN_MS = 1_000;
+/** The source counts as lost after this many of its election timeouts without a message: an election takes one or two. */
+const LOST_ELECTION_TIMEOUTS = 5;
+/** Where members ask their leader for the TTL of a lease. It changes nothing, unlike a keepalive at /leases. */
+const TIME_TO_LIVE_PATH = '/leases/internal';
+
+export interface FedStandbyOptions {
+  readonly config: Config;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  readonly errors: ErrorLog;
+  readonly source: SourceAccess;
+  /** Our identity towards the standby, which usually has another CA than the source. */
+  readonly standbyTls: TlsSource;
+  readonly storage: Storage;
+  readonly seat: Seat;
+  readonly cluster: StandbyCluster;
+  /** True when we run without contact to the source: all that we have of it is our log, which does not change. */
+  readonly isAlone: boolean;
+  /** Aborted when we are told to stop. */
+  readonly signal: AbortSignal;
+}
+
+/** A standby that is given the log of a source: our seat there, our members here, and the leader between. */
+export class FedStandby implements LedStandby {
+  readonly link: SourceLink;
+  readonly standby: StandbyLink;
+  readonly node: StandbyNode;
+  readonly hashes: HashWatch;
+  readonly sender: SnapshotSender;
+  readonly directWrites: DirectWrites;
+  readonly #options: FedStandbyOptions;
+  readonly #lag = new LagClock();
+  readonly #catchUp: CatchUp;
+  readonly #end = new AbortController();
+  /** Aborted when the standby has removed our last member. */
+  readonly #removed = new AbortController();
+  /** HTTP client for the peer ports of the standby. */
+  readonly #http: PeerHttp;
+  readonly #members: MembersWatch;
+  readonly #watchReset: WatchReset;
+  readonly #releases: ReleaseWatch;
+  #lookedMs = performance.now();
+  #isLooking = false;
+  #revisionAtEnd: number | undefined;
+  #successor: StandbyCluster | undefined;
+  /** True when our seat has no connection to the source, so nothing can be sent on it. */
+  #isCutOff: boolean;
+  /** The error that ended the feeding; undefined = we were told to stop. */
+  #failure: SyncerError | undefined;
+
+  private constructor(options: FedStandbyOptions, record: LeaderRecord | undefined) {
+    const { config, logger, errors, source, storage, seat, cluster, signal } = options;
+    const { client } = source;
+    if (client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
+    this.#options = options;
+    this.#isCutOff = options.isAlone;
+    const until = AbortSignal.any([signal, this.#end.signal]);
+    const fail = (error: SyncerError): void => this.#fail(error);
+    this.#catchUp = new CatchUp(logger, () => undefined);
+    this.link = new SourceLink({
+      ...options,
+      signal: until,
+      snapshotOut: undefined,
+      isCaughtUp: () => true,
+      onCommitted: commit => {
+        this.#lag.committed(commit, performance.now());
+        this.#pass();
+      },
+      onDurable: () => this.#pass(),
+      onLeaderCommit: () => {
+        const { index, isMissing } = this.link.leaderCommit;
+        this.#lag.committed(index, performance.now());
+        this.#catchUp.told(index, isMissing);
+        this.directWrites.startAfter(index);
+      },
+      checkpoint: () => undefined,
+      onSnapshot: () => undefined,
+      onV2Keys: () => undefined,
+      onLogFull: () => undefined,
+      onFailed: fail,
+    });
+    this.directWrites = new DirectWrites(storage.log, this.#forwarders);
+    const http = new PeerHttp(options.standbyTls);
+    this.#http = http;
+    this.standby = new StandbyLink({
+      cluster,
+      listenUrls: config.standbyListenPeerUrls,
+      http,
+      tls: options.standbyTls,
+      allowed: {
+        commonNames: config.peerCertAllowedCn,
+        hostnames: config.peerCertAllowedHostname,
+      },
+      logger,
+      askLeases: (path, question) => this.#askLeases(path, question),
+      events: {
+        onMessage: message => this.node.received(message),
+        onConnected: member => this.node.connected(member),
+        onDisconnected: member => this.node.disconnected(member),
+        onRemoved: () => this.#wasRemoved(),
+        onNotDialed: () => errors.report(notDialed(cluster)),
+        onStranger: error => void errors.note(error),
+      },
+    });
+    this.hashes = new HashWatch({
+      source: {
+        clusterId: seat.clusterId,
+        http: source.http,
+        members: () => this.link.dialedMembers,
+      },
+      standby: { clusterId: cluster.clusterId, http, members: () => cluster.real },
+      intervalSeconds: config.checkInterval,
+      logger,
+      report: error => errors.report(error),
+      onDiverged: error => {
+        if (!this.hasEnded) void noteDiverged(config.dataDir, error).then(fail);
+      },
+      signal: until,
+    });
+    this.#members = new MembersWatch({
+      http,
+      cluster,
+      peers: config.standbyPeers,
+      source: seat.clusterId,
+      isFollowing: member => this.node.leader.isFollowing(member),
+      logger,
+    });
+    const [{ id, peerUrls }, ...others] = cluster.own;
+    this.#releases = new ReleaseWatch({
+      source: () => this.link.versions,
+      standby: this.standby.versions,
+      members: cluster.real,
+      raiseTo: version => this.node.add(clusterVersionRequest(version, requestId(id))),
+      report: error => errors.report(error),
+      onFailed: fail,
+    });
+    const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
+    const of = { source: seat.clusterId, standby: cluster.clusterId, seat: seat.memberId };
+    const { dir } = storage.snapshots;
+    const headers = (): Record<string, string> => peerHeaders(identity, this.#version);
+    const sender = new SnapshotSender({ dir, http, from: id, headers, signal: until });
+    const clusterVersion = (): string => this.#releases.clusterVersion;
+    this.sender = sender;
+    const seeder = new Seeder({
+      client,
+      sizes: source.sizes,
+      snapshots: storage.snapshots,
+      sender,
+      members: listOf(cluster, seat.clusterId),
+      clusterVersion,
+      logger,
+      signal: until,
+    });
+    const file = config.dataDir.standbySnapshot;
+    this.#watchReset = new WatchReset({ ...this.#portOptions, file, dir, sender, clusterVersion });
+    this.node = new StandbyNode({
+      id,
+      others: others.map(other => other.id),
+      members: cluster.real,
+      record,
+      write: next => {
+        const members = this.link.members.map(member => member.id);
+        return writeRecord(config.dataDir.standby, { ...of, members }, next);
+      },
+      forward: config.forwardWrites ? data => this.#propose(data) : undefined,
+      requestId: () => requestId(id),
+      onCompaction: (index, revision) => this.hashes.compacted(index, revision),
+      log: storage.log,
+      maxLogBytes: config.logMaxSize,
+      source: this.link,
+      paths: this.standby.links,
+      seeder,
+      watchReset: this.#watchReset,
+      guardsOf: () => ({
+        checksNested: this.#releases.standbyChecksNested,
+        isAwaited: request => this.#forwarders.some(member => isRequestOf(request, member)),
+      }),
+      isSourceLost: () => this.isSourceLost,
+      highestRevision: () => this.hashes.highestRevision(),
+      logger,
+      note: error => void errors.note(error),
+      report: error => errors.report(error),
+      onFailed: fail,
+      signal: until,
+    });
+  }
+
+  /** Errors: DATA_DIR, STANDBY_MEMBERS. */
+  static async open(options: FedStandbyOptions): Promise<FedStandby> {
+    const { config, seat, cluster } = options;
+    const of = { source: seat.clusterId, standby: cluster.clusterId };
+    const record = await readRecord(config.dataDir.standby, of);
+    // Our members may be removed already when the standby is being given away.
+    if (record?.ended === undefined) requireMajority(cluster);
+    if (config.forwardWrites) refuseEqualIds(cluster, seat.others);
+    return new FedStandby(options, record);
+  }
+
+  /** The standby with its new members, when they have changed: it is to be fed anew. */
+  get successor(): StandbyCluster | undefined {
+    return this.#successor;
+  }
+
+  get seat(): Seat {
+    return this.#options.seat;
+  }
+
+  get cluster(): StandbyCluster {
+    return this.#options.cluster;
+  }
+
+  get log(): SegmentedLog {
+    return this.#options.storage.log;
+  }
+
+  get clusterId(): bigint {
+    return this.seat.clusterId;
+  }
+
+  get members(): readonly string[] {
+    return this.cluster.real.flatMap(({ peerUrls }) => peerUrls);
+  }
+
+  get silentMs(): number | undefined {
+    return this.link.silentMs;
+  }
+
+  get received(): number {
+    return this.link.node.received;
+  }
+
+  get committed(): number {
+    return this.link.node.commit;
+  }
+
+  get confirmed(): number {
+    return this.node.leader.confirmed;
+  }
+
+  /** True once the standby has what the source had committed at our start, and while the source's entries keep coming. */
+  get isCaughtUp(): boolean {
+    this.#catchUp.confirmed(this.confirmed);
+    return this.#catchUp.isDone;
+  }
+
+  get endedAt(): number | undefined {
+    return this.node.leader.endedAt;
+  }
+
+  get confirmedByAll(): number {
+    return this.node.leader.confirmedByAll;
+  }
+
+  get isSourceLost(): boolean {
+    const timeoutMs = this.#options.config.sourceElectionTimeout * 1_000;
+    return this.link.waitingMs > LOST_ELECTION_TIMEOUTS * timeoutMs;
+  }
+
+  get forwardsWrites(): boolean {
+    return this.#options.config.forwardWrites;
+  }
+
+  get revisionAtEnd(): number | undefined {
+    return this.#revisionAtEnd;
+  }
+
+  get isLeading(): boolean {
+    return this.node.leader.isLeading;
+  }
+
+  get isWhole(): boolean {
+    const { newestSource } = this.node.leader;
+    return newestSource !== undefined && newestSource <= this.log.lastIndex;
+  }
+
+  get isSafe(): boolean {
+    return this.node.leader.isSafe;
+  }
+
+  get isLevel(): boolean {
+    return this.node.leader.isEven;
+  }
+
+  get hasEnded(): boolean {
+    return this.node.leader.hasEnded;
+  }
+
+  async readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
+    return await this.link.readIndex(timeoutMs, signal);
+  }
+
+  async writesAfter(index: number): Promise<number | undefined> {
+    // Before the end a revoke may be an expiry. After it, the standby lacks the revoke, whatever its cause.
+    const kinds = this.hasEnded
+      ? new Set([...CLIENT_WRITES, 'lease-revoke' as const])
+      : CLIENT_WRITES;
+    return await countWrites(this.log, index, this.#forwarders, kinds);
+  }
+
+  async lastDirectWrite(): Promise<DirectWrite | undefined> {
+    await this.directWrites.scan();
+    return this.directWrites.last;
+  }
+
+  async clientStreams(): Promise<ClientStreams> {
+    return await this.#options.source.sizes.clientStreams(this.link.members);
+  }
+
+  async sourceRevision(): Promise<number> {
+    const { config, source } = this.#options;
+    if (source.client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
+    const readable = utf8ToByteString(config.checkpointPrefix);
+    return toNumber((await readHeader(source.client, readable)).revision);
+  }
+
+  async standbyRevision(): Promise<number> {
+    return await this.hashes.highestRevision();
+  }
+
+  get watchResetFailure(): string | undefined {
+    return this.#watchReset.failure;
+  }
+
+  async hasCorruptAlarm(): Promise<boolean> {
+    using ports = new ClientPorts(this.#portOptions);
+    return await hasCorruptAlarm((await ports.find()).flat());
+  }
+
+  get #portOptions(): ClientPortsOptions {
+    const { config, environment, cluster, standbyTls: peerTls, logger } = this.#options;
+    return { config, environment, members: cluster.real, http: this.#http, peerTls, logger };
+  }
+
+  holdWrites(): void {
+    this.node.holdWrites();
+  }
+
+  releaseWrites(): void {
+    this.node.releaseWrites();
+  }
+
+  async end(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined> {
+    if (isSourceLost && !this.isLeading) await this.#cutOff();
+    const lost = isSourceLost ? await this.#lostRevisions() : undefined;
+    await this.node.end(lost?.skipped ?? 0, AbortSignal.any([signal, this.#end.signal]));
+    return lost;
+  }
+
+  /**
+   * Takes nothing more from the source. A former process of ours may have died before it wrote down how far the source
+   * had committed: members may have been sent all that our log holds, so all of it counts as committed.
+   */
+  async #cutOff(): Promise<void> {
+    const { isAlone, storage } = this.#options;
+    this.#isCutOff = true;
+    if (!isAlone) {
+      await this.link.transport.stop();
+      await this.link.node.stop();
+    }
+    this.node.committed(storage.log.lastIndex);
+  }
+
+  /** Estimates by the source's last rate; if this process has not heard the source, by what a former one noted. */
+  async #lostRevisions(): Promise<LostRevisions> {
+    const { rate, sinceLevelMs } = this.link.leaderCommit;
+    if (sinceLevelMs !== undefined) return lostRevisions(rate, sinceLevelMs / 1_000);
+    const { sourceLevel } = this.#options.config.dataDir;
+    const sinceMs = (await sourceLevel.sinceMs()) ?? 0;
+    return lostRevisions(await sourceLevel.rate(), sinceMs / 1_000);
+  }
+
+  async #skipRevisions(count: number): Promise<readonly Uint8Array[]> {
+    const revision = await this.hashes.highestRevision();
+    this.#revisionAtEnd = revision;
+    this.#options.logger.info(
+      { revision, count },
+      'leaves out revisions that the source may have given out',
+    );
+    return skipRevisions({
+      count,
+      revision,
+      key: Buffer.from(`${this.#options.config.checkpointPrefix}revision`),
+      ...this.#alarms,
+    });
+  }
+
+  get #alarms(): SourceAlarms {
+    const sourceMembers = this.link.members.map(({ id }) => id);
+    return { sourceMembers, requestId: () => requestId(this.#speaker) };
+  }
+
+  /** The members whose clients' writes reach the source through us. */
+  get #forwarders(): readonly bigint[] {
+    return this.forwardsWrites ? this.cluster.real.map(({ id }) => id) : [];
+  }
+
+  async giveAway(signal: AbortSignal): Promise<void> {
+    const removed = this.#removed.signal;
+    // After a failure nothing is sent any more: the next process goes on from the record.
+    const running = AbortSignal.any([signal, this.#end.signal]);
+    const until = AbortSignal.any([running, removed]);
+    try {
+      const { logger } = this.#options;
+      const what = 'leave out revisions';
+      const skip = (count: number): Promise<readonly Uint8Array[]> =>
+        retry(() => this.#skipRevisions(count), { logger, signal: until, what });
+      await this.node.leaveOut(skip, until);
+      await this.node.resetWatches(until);
+      await this.node.giveAway(() => clearNoSpace(this.#alarms), until);
+      while (!removed.aborted) await pause(LOOK_MS, running);
+    } catch (error) {
+      // Our members were removed already by a former process, and no member that we asked knew it yet.
+      if (!removed.aborted || signal.aborted) throw error;
+    }
+  }
+
+  async leave(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    const { config, environment, logger } = this.#options;
+    const isGone = this.#isCutOff
+      ? await removeSeat(config, environment, logger, this.seat).then(
+          () => true,
+          () => false,
+        )
+      : await this.link.leave(timeoutMs, signal);
+    await this.#watchReset.clear();
+    // This comes last: a restart before it repeats every step that is not done.
+    await notePromoted(config.dataDir);
+    return isGone;
+  }
+
+  get lagSeconds(): number {
+    this.#lag.confirmed(this.node.leader.confirmed);
+    return this.#lag.lagMs(performance.now()) / 1_000;
+  }
+
+  /** Feeds the standby until told to stop. Errors: any failure that ends the feeding earlier. */
+  async run(): Promise<void> {
+    const { signal, logger, isAlone } = this.#options;
+    let comparing: Promise<void> | undefined;
+    const watching = setInterval(() => this.#releases.compare(), VERSIONS_MS);
+    const looking = setInterval(() => void this.#lookAtMembers(), CHANGED_MS);
+    const scanning = setInterval(() => void this.#scanForWrites(), SCAN_MS);
+    try {
+      const what = 'learn what the standby runs';
+      await retry(() => this.standby.start(), { logger, signal, what });
+      if (!isAlone) await this.link.start(signal);
+      this.#releases.compare();
+      this.#pass();
+      if (!signal.aborted && this.#failure === undefined) this.node.start();
+      comparing = this.hashes.run();
+      await this.#ended;
+    } finally {
+      clearInterval(watching);
+      clearInterval(looking);
+      clearInterval(scanning);
+      this.#end.abort();
+      this.node.stop();
+      await comparing;
+      await this.standby.stop();
+      if (!isAlone) await this.link.stop();
+      this.#http.close();
+    }
+    if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  get #speaker(): bigint {
+    return this.cluster.own[0].id;
+  }
+
+  get #version(): string {
+    return this.standby.versions.serverVersion ?? '3.5.0';
+  }
+
+  get #ended(): Promise<void> {
+    const signal = AbortSignal.any([this.#options.signal, this.#end.signal]);
+    if (signal.aborted) return Promise.resolve();
+    return new Promise(resolve =>
+      signal.addEventListener('abort', () => resolve(), { once: true }),
+    );
+  }
+
+  /**
+   * Lets members have the committed entries that are on our disk. With more than that, they would not vote for us after a
+   * crash, and no revisions could be left out at a promotion.
+   */
+  #pass(): void {
+    this.node.committed(Math.min(this.link.node.commit, this.log.durableIndex));
+  }
+
+  async #lookAtMembers(): Promise<void> {
+    const sinceMs = performance.now() - this.#lookedMs;
+    if (this.#isLooking || this.hasEnded || (sinceMs < MEMBERS_MS && !this.node.isChanging)) return;
+    this.#isLooking = true;
+    const found = await this.#members.look();
+    this.#isLooking = false;
+    this.#lookedMs = performance.now();
+    if (found === undefined || this.hasEnded || this.#end.signal.aborted) return;
+    this.#successor = found;
+    this.#end.abort();
+  }
+
+  async #scanForWrites(): Promise<void> {
+    try {
+      await this.directWrites.scan();
+    } catch (error) {
+      // The log was trimmed or replaced during the scan. The next one covers what is left of it.
+      this.#options.logger.debug({ reason: errorText(error) }, 'could not scan for direct writes');
+    }
+  }
+
+  #wasRemoved(): void {
+    if (this.hasEnded) this.#removed.abort();
+    else this.#fail(new SyncerError('STANDBY_REMOVED', 'the standby has removed our members'));
+  }
+
+  #propose(data: Uint8Array): boolean {
+    const { node, learner, isLeaderHeard } = this.link;
+    if (!isLeaderHeard || learner.leader === 0n) return false;
+    // Nobody waits for it at the source, whose members would drop its reads.
+    const voters = this.link.members.filter(({ isLearner }) => !isLearner).length;
+    const target = {
+      checksNested: allCheckNested(this.link.versions, voters),
+      isAwaited: () => true,
+    };
+    node.propose(learner.proposals.propose(withReadsGuarded(data, target)));
+    return true;
+  }
+
+  /** The leases of the standby are those of the source, whose leader keeps them. */
+  async #askLeases(path: string, question: Uint8Array): Promise<LeaseResponse> {
+    const { learner, dialedMembers } = this.link;
+    const leader = dialedMembers.find(({ id }) => id === learner.leader);
+    const mayAsk = (this.forwardsWrites || path === TIME_TO_LIVE_PATH) && !this.hasEnded;
+    if (leader === undefined || !mayAsk) return undefined;
+    const url = peerUrl(leader.peerUrls[0] ?? '', path);
+    const { status, body } = await this.#options.source.http.post(url, {}, question);
+    if (status === 200) return body;
+    // A proxy or another server may answer 404 too.
+    return status === 404 && body.includes('lease not found') ? 'not found' : undefined;
+  }
+
+  #fail(error: SyncerError): void {
+    // The standby leads itself: failures are expected now, first of all the end of our seat.
+    if (this.#removed.signal.aborted) return;
+    this.#failure ??= error;
+    this.#end.abort();
+  }
+}
+
+function notDialed({ own }: StandbyCluster): SyncerError {
+  const urls = own.flatMap(({ peerUrls }) => peerUrls).join(', ');
+  const text = `no member of the standby reaches us at ${urls}, the peer URLs of our members there`;
+  return new SyncerError('STANDBY_NOT_DIALED', text);
+}

@@ -1,0 +1,79 @@
+import type { IncomingMessage } from 'node:http';
+import { z } from 'zod';
+import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
+import type { CutOverQueue } from '../../mirror/promote/promotion-queue.ts';
+import type { Route } from '../http/routes.ts';
+import { bumpLimitOf, LEASE_LIMIT_SECONDS, type PromotionRequest } from './types.ts';
+
+const count = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
+
+/** The body of POST /v1/promote. */
+const body = z.strictObject({
+  dry_run: z.boolean().default(false),
+  accept_loss: z.boolean().default(false),
+  check: z.boolean().default(false),
+  /** Absent: the revision is raised where that is quick. */
+  bump_margin: count.optional(),
+  bump_limit: count.optional(),
+  lease_grace: count.default(0),
+  lease_limit: count.default(LEASE_LIMIT_SECONDS),
+});
+
+export const PROMOTE_PATH = '/v1/promote';
+export const CALL_OFF_PATH = '/v1/promote/call-off';
+
+/**
+ * POST /v1/promote begins a promotion, or joins the one under way; /status shows its progress. With the same body
+ * /v1/promote/call-off calls it off, and answers with its status.
+ */
+export function promotionRoutes(
+  promotions: Pick<CutOverQueue, 'begin' | 'callOff'>,
+): readonly Route[] {
+  return [
+    {
+      method: 'POST',
+      path: PROMOTE_PATH,
+      access: 'operator',
+      handle: async (request, response) =>
+        replyJson(response, promotions.begin(await requestOf(request)) ?? {}, 202),
+    },
+    {
+      method: 'POST',
+      path: CALL_OFF_PATH,
+      access: 'operator',
+      handle: async (request, response) =>
+        replyJson(response, (await promotions.callOff(await requestOf(request))) ?? {}),
+    },
+  ];
+}
+
+/** Errors: HTTP_REQUEST. */
+async function requestOf(request: IncomingMessage): Promise<PromotionRequest> {
+  const parsed = body.safeParse(await readJson(request));
+  if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
+  const { dry_run, accept_loss, check, bump_margin, bump_limit, lease_grace, lease_limit } =
+    parsed.data;
+  return {
+    dryRun: dry_run,
+    acceptLoss: accept_loss,
+    check,
+    bumpMargin: bump_margin,
+    bumpLimit: bump_limit ?? bumpLimitOf(bump_margin),
+    leaseGrace: lease_grace,
+    leaseLimit: lease_limit,
+  };
+}
+
+/** Builds the request body for the promotion routes. */
+export function promotionBody(request: PromotionRequest): z.input<typeof body> {
+  return {
+    dry_run: request.dryRun,
+    accept_loss: request.acceptLoss,
+    check: request.check,
+    ...(request.bumpMargin === undefined ? {} : { bump_margin: request.bumpMargin }),
+    bump_limit: request.bumpLimit,
+    lease_grace: request.leaseGrace,
+    // An etcd-syncer of an earlier release refuses a field that it does not know.
+    ...(request.leaseLimit === LEASE_LIMIT_SECONDS ? {} : { lease_limit: request.leaseLimit }),
+  };
+}

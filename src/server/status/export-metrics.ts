@@ -1,0 +1,117 @@
+import type { Metrics } from '../../base/metrics.ts';
+import type { Outcome } from '../../base/model/changes.ts';
+import { VERSION } from '../../base/version.ts';
+import type { Pipeline } from '../../mirror/pipeline/pipeline.ts';
+import type { HaStatus } from './ha-status.ts';
+import { ROLES } from './ha-status.ts';
+import { PHASES } from './phase.ts';
+import type { Status } from './status.ts';
+
+const OUTCOMES: readonly Outcome['kind'][] = ['applied', 'refused', 'none', 'ambiguous'];
+
+/** Has the metrics filled in from the status and the pipeline's own counters whenever they are scraped. */
+export function exportMetrics(
+  metrics: Metrics,
+  status: () => Status,
+  pipeline: () => Pipeline | undefined,
+): void {
+  metrics.set('etcd_syncer_build_info', 1, { version: VERSION });
+  // Prometheus sees no increase in a series that begins with its first event.
+  for (const granted of ['true', 'false']) metrics.add('etcd_syncer_votes_total', 0, { granted });
+  for (const outcome of OUTCOMES) metrics.add('etcd_syncer_entries_total', 0, { outcome });
+  metrics.collect(() => {
+    exportStatus(metrics, status());
+    const current = pipeline();
+    if (current !== undefined) exportCounters(metrics, current);
+  });
+}
+
+function exportStatus(metrics: Metrics, now: Status): void {
+  for (const phase of PHASES)
+    metrics.set('etcd_syncer_phase', now.phase === phase ? 1 : 0, { phase });
+  const { source_revision, ...positions } = now.positions;
+  for (const [position, index] of Object.entries(positions))
+    metrics.set('etcd_syncer_index', index, { position });
+  metrics.set('etcd_syncer_source_revision', source_revision);
+  metrics.set('etcd_syncer_destination_revision', now.destination.revision);
+  metrics.set('etcd_syncer_lag_entries', now.lag.entries);
+  metrics.set('etcd_syncer_lag_bytes', now.lag.bytes);
+  metrics.set('etcd_syncer_lag_seconds', now.lag.seconds);
+  metrics.set('etcd_syncer_consistent', now.destination.consistent ? 1 : 0);
+  metrics.set('etcd_syncer_auth_held', now.auth_held.length);
+  metrics.set('etcd_syncer_v2_keys', now.v2_keys === undefined ? 0 : 1);
+  metrics.set('etcd_syncer_log_bytes', now.log_bytes);
+  for (const step of ['reading', 'loading', 'comparing']) {
+    const progress = now.bootstrap?.step === step ? now.bootstrap : undefined;
+    metrics.set('etcd_syncer_bootstrap_done', progress?.done ?? 0, { step });
+    for (const name of ['etcd_syncer_bootstrap_expected', 'etcd_syncer_bootstrap_total'] as const)
+      metrics.set(name, progress?.total ?? 0, { step });
+  }
+  metrics.set('etcd_syncer_bootstrap_writes', now.bootstrap?.writes ?? 0);
+  if (now.ha !== undefined) exportHa(metrics, now.ha);
+  if (now.replica !== undefined) exportReplica(metrics, now.replica, now.lag);
+  const {
+    alive = 0,
+    revoked = 0,
+    gone = 0,
+    unknown = 0,
+    watched = 0,
+  } = now.promotion?.leases ?? {};
+  const waiting = watched - alive - revoked - gone - unknown;
+  const leases = { waiting, alive, revoked, gone, unknown };
+  for (const [outcome, count] of Object.entries(leases))
+    metrics.set('etcd_syncer_promotion_leases', count, { outcome });
+  const { peers, silent_seconds } = now.source;
+  metrics.set('etcd_syncer_source_silent_seconds', silent_seconds);
+  metrics.set('etcd_syncer_peer_streams', peers.filter(peer => peer.msgappStream).length, {
+    stream: 'msgapp',
+  });
+  metrics.set('etcd_syncer_peer_streams', peers.filter(peer => peer.messageStream).length, {
+    stream: 'message',
+  });
+}
+
+function exportHa(metrics: Metrics, { role, takeovers, standby, standbys }: HaStatus): void {
+  for (const one of ROLES) metrics.set('etcd_syncer_role', role === one ? 1 : 0, { role: one });
+  metrics.total('etcd_syncer_takeovers_total', takeovers);
+  metrics.set('etcd_syncer_standby_warm', standby?.warm === true ? 1 : 0);
+  metrics.set('etcd_syncer_standby_lag_entries', standby?.lag_entries ?? 0);
+  metrics.set('etcd_syncer_standbys', standbys ?? 0);
+}
+
+function exportReplica(
+  metrics: Metrics,
+  { members, compared_at, last_direct_write_at }: NonNullable<Status['replica']>,
+  lag: Status['lag'],
+): void {
+  const absent = members.filter(({ state }) => state !== 'following');
+  metrics.set('etcd_syncer_replica_members_absent', absent.length);
+  // Members confirm no batches: they have had all that is older than the oldest entry that waits.
+  metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', Date.now() / 1_000 - lag.seconds);
+  if (last_direct_write_at !== undefined) {
+    metrics.set(
+      'etcd_syncer_source_direct_write_timestamp_seconds',
+      Date.parse(last_direct_write_at) / 1_000,
+    );
+  }
+  if (compared_at === undefined) return;
+  metrics.set('etcd_syncer_check_last_success_timestamp_seconds', Date.parse(compared_at) / 1_000);
+}
+
+function exportCounters(metrics: Metrics, pipeline: Pipeline): void {
+  const { destination, storage, outcomes, source } = pipeline;
+  const { writer, leases } = destination;
+  for (const [outcome, count] of outcomes.take())
+    metrics.add('etcd_syncer_entries_total', count, { outcome });
+  metrics.total('etcd_syncer_batches_total', writer.stats.batches);
+  metrics.total('etcd_syncer_batch_operations_total', writer.stats.operations);
+  metrics.total('etcd_syncer_batch_bytes_total', writer.stats.bytes);
+  metrics.total('etcd_syncer_guard_failures_total', writer.stats.guardFailures);
+  metrics.total('etcd_syncer_destination_retries_total', writer.stats.retries);
+  metrics.total('etcd_syncer_split_entries_total', writer.stats.splitEntries);
+  metrics.set('etcd_syncer_leases', leases.size);
+  metrics.total('etcd_syncer_lease_keepalives_total', leases.stats.keepalives);
+  metrics.total('etcd_syncer_leases_lost_total', leases.stats.lost);
+  metrics.set('etcd_syncer_overlay_bytes', storage.state.overlayBytes);
+  for (const [name, total] of source.totals) metrics.total(name, total);
+}

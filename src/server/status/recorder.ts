@@ -1,0 +1,114 @@
+import { replyJson } from '../../base/http/reply.ts';
+import type { Logger } from '../../base/logger.ts';
+import { formatSeconds } from '../../base/util/units.ts';
+import type { Pipeline } from '../../mirror/pipeline/pipeline.ts';
+import type { Route } from '../http/routes.ts';
+import { History, type Throughput } from './history.ts';
+import type { Status, Verdict } from './status.ts';
+
+const EVERY_MS = 1_000;
+
+/** Samples the replicator once a second, keeps the last hour for /v1/history, and logs trouble. */
+export class Recorder {
+  readonly #history = new History();
+  readonly #log: VerdictLog;
+  readonly #status: () => Status;
+  readonly #pipeline: () => Pipeline | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(status: () => Status, pipeline: () => Pipeline | undefined, logger: Logger) {
+    this.#log = new VerdictLog(logger);
+    this.#status = status;
+    this.#pipeline = pipeline;
+  }
+
+  get throughput(): Throughput {
+    return this.#history.throughput;
+  }
+
+  get route(): Route {
+    return {
+      method: 'GET',
+      path: '/v1/history',
+      access: 'open',
+      handle: (request, response) => {
+        const { searchParams } = new URL(request.url ?? '', 'http://localhost');
+        replyJson(response, this.#history.since(Number(searchParams.get('since')) || 0));
+      },
+    };
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => this.#note(), EVERY_MS);
+    this.#timer.unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  #note(): void {
+    const status = this.#status();
+    const { lag } = status;
+    this.#log.note(status, Date.now());
+    const pipeline = this.#pipeline();
+    this.#history.note(
+      {
+        lagEntries: lag.entries,
+        lagBytes: lag.bytes,
+        lagSeconds: lag.seconds,
+        entries: pipeline?.confirmedEntries ?? 0,
+        bytes: pipeline?.destination.writer.stats.bytes ?? 0,
+        receivedBytes: pipeline?.source.receivedBytes ?? 0,
+      },
+      performance.now(),
+      Date.now() / 1_000,
+    );
+  }
+}
+
+/** Trouble that ends sooner is not worth a line: a member of the source is restarted, say. */
+const SHORT_MS = 5_000;
+/** How often a line says that the process lives. */
+const ALIVE_MS = 3_600_000;
+
+/** Logs when trouble begins and ends, and once an hour that the process lives. Call `note` with every sample. */
+export class VerdictLog {
+  readonly #logger: Logger;
+  /** Start time of the trouble that was logged last; undefined while all is well. */
+  #told: string | undefined;
+  /** Start time of the first trouble since the state was last good. */
+  #beganMs = 0;
+  /** Time and confirmed index at the last "still here" line. */
+  #alive: { readonly ms: number; readonly confirmed: number } | undefined;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  note({ verdict, lag, positions: { confirmed } }: Status, nowMs: number): void {
+    if (verdict === undefined) return;
+    if (verdict.state === 'bad') this.#trouble(verdict, nowMs);
+    else if (verdict.state === 'good') this.#calm(verdict, nowMs);
+    this.#alive ??= { ms: nowMs, confirmed };
+    if (nowMs - this.#alive.ms < ALIVE_MS) return;
+    const entries = confirmed - this.#alive.confirmed;
+    this.#logger.info({ entries, lag_seconds: lag.seconds }, `still here: ${verdict.text}`);
+    this.#alive = { ms: nowMs, confirmed };
+  }
+
+  #trouble({ text, since = '', code }: Verdict, nowMs: number): void {
+    const sinceMs = Date.parse(since);
+    if (since === this.#told || nowMs - sinceMs < SHORT_MS) return;
+    if (this.#told === undefined) this.#beganMs = sinceMs;
+    this.#told = since;
+    this.#logger.warn({ since, ...(code === undefined ? {} : { code }) }, text);
+  }
+
+  #calm({ text }: Verdict, nowMs: number): void {
+    if (this.#told === undefined) return;
+    const seconds = Math.round((nowMs - this.#beganMs) / 1_000);
+    this.#logger.info({ seconds }, `all is well again, after ${formatSeconds(seconds)}: ${text}`);
+    this.#told = undefined;
+  }
+}

@@ -1,0 +1,67 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { SeatConfig } from '../../config/options/learner.ts';
+import type { ProgramConfig } from '../../config/options/program.ts';
+import type { SourceConfig } from '../../config/options/source.ts';
+import { advertiseUrls } from '../../config/own-urls.ts';
+import { identityOf } from '../../storage/data-dir/identity.ts';
+import { refuseLeft } from '../../storage/data-dir/learner-notes.ts';
+import { findSeat, type Seat } from './learner-member.ts';
+import { promotedSeat } from './learner-promoted.ts';
+import type { SourceAccess } from './source-access.ts';
+
+interface TakeSeatOptions {
+  readonly signal: AbortSignal;
+  readonly onRetry: (error: SyncerError) => void;
+  /** Called with the cluster ID before a learner is added to the source. Rejects when a seat would be of no use. */
+  readonly ready: (clusterId: bigint) => Promise<void>;
+}
+
+/**
+ * Takes the seat, or resumes it: the data directory remembers which one it belongs to. A new seat of
+ * the same source (removed and added again) is taken with the log that is there.
+ *
+ * Errors: those of findSeat, SEAT_REMOVED; with --join SEAT_LEFT and SEAT_PROMOTED. Unreachable is retried.
+ */
+export async function takeSeat(
+  config: SourceConfig & SeatConfig & ProgramConfig,
+  source: SourceAccess,
+  logger: Logger,
+  { signal, onRetry, ready }: TakeSeatOptions,
+): Promise<Seat> {
+  const before = await config.dataDir.identity.read();
+  if (config.join && before !== undefined) await refuseLeft(config.dataDir, before.memberId);
+  const options = {
+    http: source.http,
+    source: source.client,
+    sourcePeers: config.sourcePeers,
+    knownPeers: before?.sourcePeers,
+    advertiseUrls: advertiseUrls(config),
+    name: config.name,
+    join: config.join,
+    beforeAdding: async (clusterId: bigint) => {
+      if (before !== undefined && (await config.dataDir.seatsPromoted.has(before.memberId)))
+        throw await promotedSeat(config, source.client, before.memberId);
+      await ready(clusterId);
+    },
+    clusterId: before?.clusterId,
+    signal,
+    logger,
+  };
+  const seat = await retry(() => findSeat(options), {
+    logger,
+    signal,
+    what: 'find our seat',
+    maxDelayMs: 2_000,
+    onRetry,
+  });
+  if (before !== undefined && before.memberId !== seat.memberId) {
+    logger.warn(
+      { before: before.memberId.toString(16), now: seat.memberId.toString(16) },
+      'the seat is a new one',
+    );
+  }
+  await config.dataDir.identity.write(identityOf(seat));
+  return seat;
+}

@@ -1,0 +1,62 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Observed } from '../../../apply/settle.ts';
+import { SyncerError } from '../../../base/errors/errors.ts';
+import { type ByteString, EMPTY_BYTES } from '../../../base/model/bytes.ts';
+import type { KeyRecord } from '../../../base/model/changes.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
+import { toBigInt, toLong, toNumber } from '../../../etcd/client/int64.ts';
+
+const POLL_MS = 20;
+/** How long to wait for a member that has not applied the entry yet. */
+const BEHIND_MS = 5_000;
+
+/** The member of the source whose word counts for ambiguous entries, asked through its client URL. */
+export class ReferenceMember {
+  readonly #client: Pick<EtcdClient, 'range' | 'status'>;
+
+  constructor(client: Pick<EtcdClient, 'range' | 'status'>) {
+    this.#client = client;
+  }
+
+  /** Waits until the member has applied the entry. Errors: those of the client, SOURCE_REFUSED on timeout. */
+  async hasApplied(index: number): Promise<void> {
+    const deadline = performance.now() + BEHIND_MS;
+    for (;;) {
+      const applied = toNumber((await this.#client.status()).raftAppliedIndex);
+      if (applied >= index) return;
+      if (performance.now() > deadline) {
+        throw new SyncerError('SOURCE_REFUSED', `it has applied entries up to ${applied} only`);
+      }
+      await sleep(POLL_MS);
+    }
+  }
+
+  /** Reads the keys at a revision from this member alone, without the quorum. Errors: those of the client. */
+  async at(revision: number, keys: readonly ByteString[]): Promise<Observed> {
+    try {
+      const records = await Promise.all(keys.map(key => this.#record(key, revision)));
+      return new Map(keys.map((key, i) => [key, records[i]]));
+    } catch (error) {
+      if (isEtcdError(error, 'required revision is a future revision')) return 'future';
+      throw error;
+    }
+  }
+
+  async #record(key: ByteString, revision: number): Promise<KeyRecord | undefined> {
+    const { kvs } = await this.#client.range({
+      key: Buffer.from(key, 'latin1'),
+      revision: toLong(BigInt(revision)),
+      serializable: true,
+    });
+    const [kv] = kvs ?? [];
+    if (kv === undefined) return undefined;
+    return {
+      createRevision: toNumber(kv.create_revision),
+      modRevision: toNumber(kv.mod_revision),
+      version: toNumber(kv.version),
+      lease: toBigInt(kv.lease),
+      value: kv.value ?? EMPTY_BYTES,
+    };
+  }
+}

@@ -1,0 +1,62 @@
+import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
+import { EntryType, type Request } from '../../etcd/wire/types.ts';
+import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import { isRequestOf } from './request-id.ts';
+
+const READ_BYTES = 256 * 1024;
+/** The kinds of requests that count as writes. A transaction that only reads makes no entry. */
+export const WRITES: ReadonlySet<Request['kind']> = new Set([
+  'put',
+  'delete-range',
+  'txn',
+  'auth-enable',
+  'auth-disable',
+  'user-add',
+  'user-delete',
+  'user-change-password',
+  'user-grant-role',
+  'user-revoke-role',
+  'role-add',
+  'role-delete',
+  'role-grant-permission',
+  'role-revoke-permission',
+]);
+
+/**
+ * Counts the entries behind `index` with which clients wrote to the source; undefined when a snapshot has taken
+ * their place. Errors: WireError, those of the log's read.
+ *
+ * @param except members whose requests are left out
+ */
+export async function countWrites(
+  log: Pick<SegmentedLog, 'base' | 'lastIndex' | 'read'>,
+  index: number,
+  except: readonly bigint[] = [],
+  kinds = WRITES,
+): Promise<number | undefined> {
+  if (log.base.index > index) return undefined;
+  let writes = 0;
+  for await (const { kind } of requestsAfter(log, index, log.lastIndex, except)) {
+    if (kinds.has(kind)) writes += 1;
+  }
+  return writes;
+}
+
+/** Yields the requests of the entries after `index` up to `last`, without those that the members `except` proposed. */
+export async function* requestsAfter(
+  log: Pick<SegmentedLog, 'read'>,
+  index: number,
+  last: number,
+  except: readonly bigint[],
+): AsyncGenerator<Request> {
+  for (let next = index + 1; next <= last; ) {
+    const entries = await log.read(next, last, READ_BYTES);
+    for (const { type, data } of entries) {
+      if (type !== EntryType.Normal) continue;
+      const payload = decodePayload(data, { v2Requests: true });
+      if (payload.kind !== 'v3') continue;
+      if (!except.some(member => isRequestOf(payload.header.id, member))) yield payload.request;
+    }
+    next += entries.length;
+  }
+}

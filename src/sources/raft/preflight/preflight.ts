@@ -1,0 +1,81 @@
+import { type Finding, look } from '../../../base/errors/finding.ts';
+import { advertiseUrls } from '../../../config/own-urls.ts';
+import { lookAtServerEnds } from '../../../mirror/preflight/certificate-expiry.ts';
+import { lookAtSnapshotSpace } from '../../../mirror/preflight/local.ts';
+import { lookAtMembers, lookAtV2Keys } from '../../../mirror/preflight/members.ts';
+import type { LookAtSourceOptions } from '../../../mirror/source/source.ts';
+import type { SourceIdentity } from '../../../mirror/writer/refuse-source.ts';
+import { serversOfSource } from '../../../server/status/certificate-watch.ts';
+import type { ClusterView } from '../../../transport/discovery.ts';
+import { openSource, type SourceAccess } from '../source-access.ts';
+import { ownMember } from '../source-members.ts';
+import { lookAtPeerCertificate, lookAtPeerPort } from './certificate.ts';
+import { lookAtInbound } from './inbound.ts';
+import {
+  askSource,
+  lookAtIdentity,
+  lookAtManager,
+  lookAtSeat,
+  lookAtSourceRights,
+} from './source.ts';
+import { lookAtSourceSpace, readSizes } from './source-space.ts';
+
+/** Checks that a seat in the source can be taken and kept. Errors: those of openSource; all others are findings. */
+export async function* lookAtRaft(
+  options: LookAtSourceOptions,
+): AsyncGenerator<Finding, SourceIdentity | undefined> {
+  const { config, environment, logger, signal } = options;
+  yield* lookAtPeerPort(config);
+  const source = await openSource(config, environment, logger);
+  const close = (): void => source.close();
+  // Closing the source makes requests under way fail at once.
+  signal.addEventListener('abort', close);
+  try {
+    yield* await look('peer certificate', () => lookAtPeerCertificate(config, source.peerTls));
+    return yield* lookAtSource(options, source);
+  } finally {
+    signal.removeEventListener('abort', close);
+    close();
+  }
+}
+
+/** Returns the source's identity; undefined when it does not answer. */
+async function* lookAtSource(
+  { config, logger, signal, withInbound }: LookAtSourceOptions,
+  source: SourceAccess,
+): AsyncGenerator<Finding, SourceIdentity | undefined> {
+  let view: ClusterView | undefined;
+  yield* await look('source', async () => {
+    view = await askSource(config, source);
+    return [];
+  });
+  if (view === undefined || signal.aborted) return undefined;
+  const found = view;
+  const urls = found.members
+    .filter(({ isLearner }) => !isLearner)
+    .flatMap(member => member.peerUrls[0] ?? []);
+  yield* await look('source members', () => lookAtMembers('source', urls, source.peerTls, signal));
+  yield* await look('source certificates', () =>
+    lookAtServerEnds('source', serversOfSource(config, urls)),
+  );
+  const seat = lookAtSeat(config, found);
+  yield seat;
+  yield* await look('data directory', () => lookAtIdentity(config, found));
+  yield* await look('source rights', () => lookAtSourceRights(source.client));
+  // Without the right to read there is nothing to be said.
+  yield* await lookAtManager(source.client).catch(() => []);
+  yield* await look('source v2 API', () => lookAtV2Keys(config, logger, signal));
+  yield* await look('source space', () => lookAtSourceSpace(source.sizes, found.members, signal));
+  yield* await look('snapshot space', async () => {
+    const [largest] = await readSizes(source.sizes, found.members);
+    return largest === undefined ? [] : await lookAtSnapshotSpace(config, largest.bytes);
+  });
+  const ours = advertiseUrls(config);
+  const own = ownMember(found.members, ours);
+  if (withInbound) {
+    yield* await look('source reaches us', () =>
+      lookAtInbound(config.listenPeerUrls, ours.join(', '), own !== undefined, signal),
+    );
+  }
+  return { clusterId: found.clusterId, seat: own?.id };
+}

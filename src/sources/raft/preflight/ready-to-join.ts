@@ -1,0 +1,85 @@
+import { SyncerError } from '../../../base/errors/errors.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { utf8ToByteString } from '../../../base/model/bytes.ts';
+import { retry } from '../../../base/util/retry.ts';
+import { openDestinationClient } from '../../../config/destination-client.ts';
+import type { FilterConfig } from '../../../config/key-filter.ts';
+import { keyFilterOf } from '../../../config/key-filter.ts';
+import type { DestinationConfig } from '../../../config/options/destination.ts';
+import type { SeatConfig } from '../../../config/options/learner.ts';
+import type { ProgramConfig } from '../../../config/options/program.ts';
+import { advertiseUrls } from '../../../config/own-urls.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { lookAtDestRights, lookAtLimits } from '../../../mirror/preflight/destination.ts';
+import { lookAtDisk } from '../../../mirror/preflight/local.ts';
+import { checkpointKey, readCheckpoint } from '../../../mirror/writer/checkpoint.ts';
+import { neededSeeding } from '../../../mirror/writer/on-nonempty.ts';
+import { refuseSharedLeases } from '../../../mirror/writer/refuse-source.ts';
+import { judgeCheckpoint } from '../../../mirror/writer/validate-checkpoint.ts';
+import type { Storage } from '../../../storage/data-dir/storage.ts';
+import { proveOwnUrls } from '../../../transport/own-url.ts';
+import type { SourceAccess } from '../source-access.ts';
+
+interface ReadinessOptions {
+  readonly config: SeatConfig & DestinationConfig & FilterConfig & ProgramConfig;
+  readonly environment: NodeJS.ProcessEnv;
+  readonly logger: Logger;
+  readonly source: SourceAccess;
+  /** Cluster ID of the source. */
+  readonly clusterId: bigint;
+  /** undefined = the data directory is a new one. */
+  readonly storage: Storage | undefined;
+  readonly signal: AbortSignal;
+  readonly onRetry: (error: SyncerError) => void;
+}
+
+/**
+ * Makes sure that a new seat would be of use, before it takes what is mostly the only place for a learner at the source:
+ * the disk can be written, the peer port is free and reached, the destination takes what we write. A destination that is
+ * away or full is waited for.
+ *
+ * Errors: DATA_DIR, those of proveOwnUrls, and those that a writer fails with at its start: DEST_NOT_EMPTY,
+ * DEST_PROMOTED,
+ * DEST_LIMITS, SAME_CLUSTER ...
+ */
+export async function readyForSeat(options: ReadinessOptions): Promise<void> {
+  const { config, environment, logger, source, storage, signal, onRetry } = options;
+  if (storage === undefined) await lookAtDisk(config);
+  const { listenPeerUrls: listenUrls } = config;
+  const { http, peerTls: tls } = source;
+  const urls = { listenUrls, advertiseUrls: advertiseUrls(config) };
+  await proveOwnUrls({ ...urls, http, tls, logger, signal });
+  using client = await openDestinationClient(config, environment, logger);
+  await retry(() => meetDestination(client, options), {
+    logger,
+    signal,
+    what: 'meet the destination before a seat is taken',
+    onRetry,
+  });
+}
+
+/**
+ * Checks the destination without changing it. Without a checkpoint we never wrote there, so rights and limits are tried
+ * too.
+ */
+async function meetDestination(
+  client: EtcdClient,
+  { config, clusterId, source, storage }: ReadinessOptions,
+): Promise<void> {
+  const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
+  const { checkpoint, answeredBy } = await readCheckpoint(client, key);
+  const { confirmed = { index: 0, term: 0 }, checkpointIndex = 0 } = storage?.state ?? {};
+  if (answeredBy === clusterId && source.client !== undefined)
+    await refuseSharedLeases(client, source.client, clusterId);
+  const history = storage?.history ?? (await config.dataDir.history.read()) ?? 0;
+  judgeCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
+  await neededSeeding(checkpoint, client, keyFilterOf(config), config.onNonempty);
+  if (checkpoint !== undefined) return;
+  const findings = [
+    await lookAtDestRights(config, client),
+    ...(await lookAtLimits(config, undefined, client)),
+  ];
+  for (const { state, code, text } of findings) {
+    if (state === 'error' && code !== undefined) throw new SyncerError(code, text);
+  }
+}

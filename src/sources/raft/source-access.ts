@@ -1,0 +1,99 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { type OnTlsTrouble, TlsSource } from '../../base/tls/tls.ts';
+import { peerFilesOf } from '../../config/load.ts';
+import type { SeatConfig } from '../../config/options/learner.ts';
+import type { SourceConfig } from '../../config/options/source.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { DatabaseSizes } from '../../mirror/source/database-sizes.ts';
+import type { MetSource } from '../../mirror/source/source.ts';
+import { PeerHttp } from '../../transport/peer-http.ts';
+import { findCluster } from './learner-member.ts';
+import { watchPeerCertificate } from './peer-certificate.ts';
+
+export interface SourceAccess extends Disposable {
+  readonly http: PeerHttp;
+  readonly peerTls: TlsSource;
+  /** undefined without --source-endpoints. */
+  readonly client: EtcdClient | undefined;
+  /** Client of the one member that --reference-member names. */
+  readonly reference: EtcdClient | undefined;
+  readonly sizes: DatabaseSizes;
+  /** Closes all of it. */
+  close(): void;
+}
+
+/** The source as seen from outside. Errors: those of loadLogin and TlsSource; nothing is left open then. */
+export async function openSource(
+  config: SourceConfig & SeatConfig,
+  environment: NodeJS.ProcessEnv,
+  logger: Logger,
+  onTlsTrouble?: OnTlsTrouble,
+): Promise<SourceAccess> {
+  const { sourceEndpoints, referenceMember } = config;
+  const opened: { close(): void }[] = [];
+  const close = (): void => {
+    for (const part of opened) part.close();
+  };
+  const clientOf = async (endpoints: readonly string[]): Promise<EtcdClient> => {
+    const client = await openSourceClient(config, environment, logger, {
+      endpoints,
+      onTlsTrouble,
+    });
+    opened.push(client);
+    return client;
+  };
+  try {
+    const peerTls = await TlsSource.open(peerFilesOf(config), logger, onTlsTrouble);
+    const http = new PeerHttp(peerTls);
+    opened.push(peerTls, http);
+    if (onTlsTrouble !== undefined) watchPeerCertificate(config, peerTls, logger, onTlsTrouble);
+    const client = sourceEndpoints.length === 0 ? undefined : await clientOf(sourceEndpoints);
+    const reference = referenceMember === undefined ? undefined : await clientOf([referenceMember]);
+    const sizes = await DatabaseSizes.open(config, environment, logger);
+    opened.push(sizes);
+    return { http, peerTls, client, reference, sizes, close, [Symbol.dispose]: close };
+  } catch (error) {
+    close();
+    throw error;
+  }
+}
+
+/** Asks the source who it is, through its client API and its peer ports. Errors: those of findCluster. */
+export async function meetSource(
+  config: SourceConfig & SeatConfig,
+  environment: NodeJS.ProcessEnv,
+  logger: Logger,
+): Promise<MetSource> {
+  using source = await openSource(config, environment, logger);
+  const { http, client } = source;
+  const { sourcePeers } = config;
+  const { clusterId, members } = await findCluster({ http, source: client, sourcePeers });
+  return { clusterId, memberIds: members.map(({ id }) => id) };
+}
+
+/**
+ * Checks that a seat would hear the source from here: its peer ports answer, and a member knows a leader. Members also
+ * answer when they have lost their quorum, but no entries come then. Errors: as of meetSource, the client's for the last
+ * member, SOURCE_UNREACHABLE when none knows a leader.
+ */
+export async function meetLeader(
+  config: SourceConfig & SeatConfig,
+  environment: NodeJS.ProcessEnv,
+  logger: Logger,
+): Promise<void> {
+  await meetSource(config, environment, logger);
+  let failure: unknown = new SyncerError('SOURCE_UNREACHABLE', 'the source has no leader');
+  for (const endpoint of config.sourceEndpoints) {
+    const endpoints = [endpoint];
+    using client = await openSourceClient(config, environment, logger, { endpoints });
+    try {
+      const { leader } = await client.status();
+      if (leader?.isZero() === false) return;
+    } catch (error) {
+      failure = error;
+    }
+  }
+  throw failure;
+}

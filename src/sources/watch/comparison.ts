@@ -1,0 +1,199 @@
+import type { Logger } from '../../base/logger.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { AuthState } from '../../base/model/changes.ts';
+import type { KeyRange } from '../../base/model/ranges.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { PROXY_PAGE_BYTES } from '../../etcd/client/grpc-proxy.ts';
+import type { PictureProgress } from '../../mirror/source/source.ts';
+import type { FormerState } from '../../storage/data-dir/former-state.ts';
+import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
+import type { State } from '../../storage/state/state.ts';
+import { copyKeys } from './copy-keys.ts';
+import type { StepLog } from './entry-log.ts';
+import type { LeaseBook } from './lease-book.ts';
+import { RangeReader } from './range-reader.ts';
+import { type MadePicture, makePicture } from './snapshot.ts';
+import { type SourceHistory, unprovenGap } from './source-history.ts';
+import type { Questions } from './source-queries.ts';
+
+/** Pause between two looks at something that a comparison waits for. */
+const LOOK_MS = 500;
+const VERIFY = "verify the source's history";
+
+export interface ComparisonOptions {
+  readonly client: EtcdClient;
+  /** The watched ranges, ascending, none within another. */
+  readonly ranges: readonly KeyRange[];
+  /** A key that our user may read, whether it exists or not. */
+  readonly readable: ByteString;
+  readonly log: StepLog;
+  readonly state: State;
+  readonly snapshots: PendingSnapshots;
+  readonly former: FormerState;
+  readonly logger: Logger;
+  readonly leases: LeaseBook;
+  readonly questions: Questions;
+  readonly history: SourceHistory;
+  /** The last revision before the gap. */
+  readonly gapAfter: number;
+  /** The revision that the destination has reached; 0 = none is known. */
+  readonly reached: () => number;
+  /** Called when the source is idle at this revision and the state differs: only a later revision can mend that. */
+  readonly onDifferent: (revision: number) => void;
+}
+
+/** Reads all keys of the source and fetches those that are missing here, while the watches deliver new events. */
+export class Comparison {
+  readonly #options: ComparisonOptions;
+  readonly #reader: RangeReader;
+  readonly #signal: AbortSignal;
+  readonly #startedMs = performance.now();
+  #done = 0;
+  #total = 0;
+  /** False when the gap cannot be told from a restore: no key may be deleted then. */
+  #isContinuous = true;
+
+  private constructor(options: ComparisonOptions, signal: AbortSignal) {
+    this.#options = options;
+    this.#reader = new RangeReader(options.client.many);
+    this.#signal = signal;
+  }
+
+  /**
+   * Chooses the revision that keys are read at. The keys replace only a state that is older, so the revision has to be
+   * newer than all in our log; if need be, this waits for the source's next write. The watches then have to begin where
+   * the log ends. undefined = nothing is missing after all. Errors: the signal's reason, permanent ones of the client.
+   */
+  static async begin(
+    options: ComparisonOptions,
+    signal: AbortSignal,
+  ): Promise<Comparison | undefined> {
+    const comparison = new Comparison(options, signal);
+    await comparison.#untilLoaded();
+    if (!(comparison.#isBlank || (await comparison.#untilNewer()))) return undefined;
+    await comparison.#begin();
+    return comparison;
+  }
+
+  /** Waits while the first copy is on its way into the state: keys are compared with it, and its users are kept. */
+  async #untilLoaded(): Promise<void> {
+    const { state } = this.#options;
+    while (state.confirmed.index === 0 && !this.#isBlank) await pause(LOOK_MS, this.#signal);
+  }
+
+  /** Waits until the source has a newer revision than we have. False = it is idle, and the state equals it. */
+  async #untilNewer(): Promise<boolean> {
+    const { client, log, state, reached, onDifferent } = this.#options;
+    for (let isCompared = false; ; await pause(LOOK_MS, this.#signal)) {
+      const reader = new RangeReader(client.many);
+      const revision = await this.#ask(reader);
+      if (revision > Math.max(log.last, reached())) return true;
+      if (isCompared || state.confirmed.index !== revision) continue;
+      if (await this.#isStateEqual(reader)) return false;
+      isCompared = true;
+      onDifferent(revision);
+    }
+  }
+
+  async #isStateEqual(reader: RangeReader): Promise<boolean> {
+    const { ranges, state } = this.#options;
+    let keys = 0;
+    const { fetched } = await copyKeys({
+      ranges,
+      reader,
+      held: state.confirmedReader,
+      picture: { add: async () => undefined },
+      onProgress: done => {
+        keys = done;
+      },
+      retry: this.#retry,
+      signal: this.#signal,
+    });
+    return fetched === 0 && keys === state.keyCount && reader.last === reader.first;
+  }
+
+  async #ask(reader: RangeReader): Promise<number> {
+    const { readable, questions } = this.#options;
+    const revision = await this.#retry('ask the source where it stands', () =>
+      reader.begin(readable),
+    );
+    questions.heard();
+    return revision;
+  }
+
+  async #begin(): Promise<void> {
+    const { log, history, gapAfter } = this.#options;
+    const isBlank = this.#isBlank;
+    await this.#ask(this.#reader);
+    // Checked after the revision is chosen, and before the log moves: the source may have been restored during the wait.
+    await this.#retry(VERIFY, async () => {
+      if (isBlank) await history.verifyFirstCopy(this.#signal);
+      else this.#isContinuous = await history.verifyGap(gapAfter, this.#signal);
+    });
+    // Events up to that revision may be missing in the log. Nothing is passed on until all keys were read.
+    if (isBlank) await log.reset(this.#reader.first);
+    else log.append([], this.#reader.first);
+  }
+
+  /** Keys read so far, and their total. */
+  get progress(): PictureProgress {
+    const seconds = (performance.now() - this.#startedMs) / 1_000;
+    const index = this.#reader.last;
+    return { step: 'reading', index, done: this.#done, total: this.#total, seconds };
+  }
+
+  /** @param kept resolves when the log has all events up to a revision. Errors: those of makePicture */
+  async run(kept: (revision: number) => Promise<void>): Promise<MadePicture> {
+    const { state, history, questions, gapAfter } = this.#options;
+    let survivors = 0;
+    const countSurvivor = (key: ByteString): void => {
+      if (state.confirmedReader.getKeyHead(key) !== undefined) survivors += 1;
+    };
+    // Deletions can be counted only against a state that no longer moves.
+    while (!this.#isContinuous && state.confirmed.index < gapAfter) {
+      await pause(LOOK_MS, this.#signal);
+    }
+    return await makePicture({
+      ...this.#options,
+      pageBytes: questions.isProxy ? PROXY_PAGE_BYTES : undefined,
+      onKey: this.#isContinuous ? undefined : countSurvivor,
+      verify: async () => {
+        await this.#retry(VERIFY, () => history.verify());
+        const deleted = state.keyCount - survivors;
+        if (this.#isContinuous || deleted <= 0) return;
+        throw unprovenGap(gapAfter, `continuing would delete ${deleted} of the keys`);
+      },
+      reader: this.#reader,
+      held: this.#isBlank ? undefined : state.confirmedReader,
+      kept,
+      auth: () => this.#auth(),
+      onProgress: (done, total) => {
+        this.#done = done;
+        this.#total = total;
+      },
+      retry: this.#retry,
+      signal: this.#signal,
+    });
+  }
+
+  /**
+   * Returns the users and roles that we have brought to the destination. Pages tell nothing of them, and a picture without
+   * them would have them deleted there.
+   */
+  async #auth(): Promise<AuthState> {
+    const { state, former, logger } = this.#options;
+    const before = this.#isBlank ? await former.read(logger) : undefined;
+    // The auth revision of another history must not pass for that of the source.
+    return before === undefined ? state.auth : { ...before.auth, revision: 0 };
+  }
+
+  /** True when there is neither a state nor a pending snapshot yet. */
+  get #isBlank(): boolean {
+    const { state, snapshots } = this.#options;
+    return state.confirmed.index === 0 && snapshots.find() === undefined;
+  }
+
+  readonly #retry = <T>(what: string, attempt: () => Promise<T>): Promise<T> =>
+    this.#options.questions.retry(what, attempt, this.#signal);
+}

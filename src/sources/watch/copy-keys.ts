@@ -1,0 +1,138 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { sliceToByteString } from '../../base/model/bytes.ts';
+import type { KeyHead, StateReader } from '../../base/model/changes.ts';
+import { type KeyRange, successor } from '../../base/model/ranges.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
+import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
+import type { PictureWriter } from '../../storage/snapshot/key-snapshot-file.ts';
+import { fieldsOf, type KeyWalkOptions, keyOf, keyWalk } from './key-walk.ts';
+
+/** Most reads of single values that run at the same time. */
+const FETCHES = 32;
+/** When more than one key in this many has changed, whole pages are cheaper than single values. */
+const CHANGED_SHARE = 8;
+const LEAST_SEEN = 2_000;
+
+export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry' | 'pageBytes'> {
+  readonly ranges: readonly KeyRange[];
+  readonly picture: Pick<PictureWriter, 'add'>;
+  /** The keys that we hold, of whatever revision: only those that differ are fetched. undefined = we hold none. */
+  readonly held: Pick<StateReader, 'getKeyHead' | 'getKey'> | undefined;
+  /** Called with every key that the source has. */
+  readonly onKey?: ((key: ByteString) => void) | undefined;
+  /** Called with the number of keys copied, and their total. */
+  readonly onProgress: (keys: number, total: number) => void;
+  readonly signal: AbortSignal;
+}
+
+export interface Copied {
+  /** IDs of the leases that keys name. */
+  readonly leases: ReadonlySet<bigint>;
+  /** Number of keys whose values were fetched. */
+  readonly fetched: number;
+  /** The fetched record with the highest mod revision. */
+  readonly newest: Uint8Array | undefined;
+}
+
+/**
+ * Copies all keys of some ranges into a picture. The mod revision of a key says whether we have it already: revisions
+ * are never given twice. Errors: SOURCE_HISTORY_DIVERGED when our copy of a key is newer; those of `retry` and the file
+ * system; the signal's reason.
+ */
+export async function copyKeys(options: CopyOptions): Promise<Copied> {
+  const copy = new KeyCopy(options);
+  for (const range of options.ranges) await copy.run(range);
+  return copy;
+}
+
+class KeyCopy implements Copied {
+  readonly leases = new Set<bigint>();
+  fetched = 0;
+  newest: Uint8Array | undefined;
+  #newestRevision = 0;
+  readonly #options: CopyOptions;
+  #seen = 0;
+  #total = 0;
+
+  constructor(options: CopyOptions) {
+    this.#options = options;
+  }
+
+  async run(range: KeyRange): Promise<void> {
+    const { onKey, onProgress, signal } = this.#options;
+    const keysOnly = (): boolean => this.#wantsKeysOnly;
+    const before = this.#seen;
+    for await (const { rows, count, isKeysOnly } of keyWalk(range, {
+      ...this.#options,
+      keysOnly,
+    })) {
+      if (onKey !== undefined) for (const row of rows) onKey(keyOf(row));
+      // The first page is asked for without an end: its count is of the whole range.
+      if (this.#seen === before) this.#total += count;
+      if (isKeysOnly) await this.#addChanged(rows);
+      else await this.#addAll(rows);
+      this.#seen += rows.length;
+      onProgress(this.#seen, Math.max(this.#seen, this.#total));
+      signal.throwIfAborted();
+    }
+  }
+
+  get #wantsKeysOnly(): boolean {
+    if (this.#options.held === undefined) return false;
+    return this.#seen < LEAST_SEEN || this.fetched * CHANGED_SHARE < this.#seen;
+  }
+
+  async #addAll(rows: readonly Uint8Array[]): Promise<void> {
+    const { picture } = this.#options;
+    for (const row of rows) {
+      const { lease, modRevision } = fieldsOf(row);
+      if (lease !== 0n) this.leases.add(lease);
+      if (modRevision > this.#newestRevision) {
+        this.#newestRevision = modRevision;
+        this.newest = row;
+      }
+      await picture.add(row);
+    }
+    this.fetched += rows.length;
+  }
+
+  /** Adds rows that were read without values: only keys that differ from our copy are fetched. */
+  async #addChanged(rows: readonly Uint8Array[]): Promise<void> {
+    const { held, picture } = this.#options;
+    const changed: ByteString[] = [];
+    for (const row of rows) {
+      const { modRevision, keyStart, keyEnd } = fieldsOf(row);
+      const key = sliceToByteString(row, keyStart, keyEnd);
+      const head = held?.getKeyHead(key);
+      if (head !== undefined && head.modRevision > modRevision) throw wentBack(modRevision, head);
+      const record = head?.modRevision === modRevision ? held?.getKey(key) : undefined;
+      if (record === undefined) {
+        changed.push(key);
+        continue;
+      }
+      // Releases from 3.7 on name no lease without the value.
+      if (record.lease !== 0n) this.leases.add(record.lease);
+      await picture.add(encodeKeyValue({ key, ...record }));
+    }
+    await this.#addAll(await this.#fetch(changed));
+  }
+
+  /** Fetches keys with their values. A key deleted meanwhile is left out: the watch reports its deletion. */
+  async #fetch(keys: readonly ByteString[]): Promise<readonly Uint8Array[]> {
+    const { reader, retry } = this.#options;
+    const fetched: Uint8Array[] = [];
+    await inParallel(keys, FETCHES, async key => {
+      const range = { start: key, end: successor(key) };
+      const { rows } = await retry('read a key', () => reader.read(range, 1, false));
+      fetched.push(...rows);
+    });
+    return fetched;
+  }
+}
+
+/** The error for a key whose mod revision went down, which happens only when a backup was restored. */
+function wentBack(revision: number, held: KeyHead): SyncerError {
+  const text = `a key of the source was written last at revision ${revision}, and at ${held.modRevision} before`;
+  return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
+}

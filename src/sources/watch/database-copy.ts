@@ -1,0 +1,148 @@
+import { open, rm } from 'node:fs/promises';
+import { errorText } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { KeyRange } from '../../base/model/ranges.ts';
+import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
+import type { SaveOptions } from '../../mirror/source/save-snapshot.ts';
+import type { PictureProgress } from '../../mirror/source/source.ts';
+import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
+import { BucketName } from '../../storage/snapshot/schema.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import type { LeaseNews } from './entry-codec.ts';
+import type { StepLog } from './entry-log.ts';
+import { type Landmark, landmarkAt } from './history-fingerprint.ts';
+import type { LeaseBook } from './lease-book.ts';
+import type { MadePicture } from './snapshot.ts';
+import type { SourceHistory } from './source-history.ts';
+import type { Questions } from './source-queries.ts';
+
+/** Has a member of the source send its database, and returns the file. Errors: those of saveSnapshot. */
+export type SaveDatabase = (options: Pick<SaveOptions, 'onProgress' | 'signal'>) => Promise<string>;
+
+export interface DatabaseCopyOptions {
+  readonly log: StepLog;
+  readonly snapshots: PendingSnapshots;
+  readonly leases: LeaseBook;
+  readonly questions: Questions;
+  readonly history: SourceHistory;
+  readonly saveDatabase: SaveDatabase;
+  readonly logger: Logger;
+}
+
+interface Database {
+  readonly file: string;
+  readonly revision: number;
+  readonly rows: number;
+  readonly leases: readonly LeaseNews[];
+  readonly landmark: Landmark | undefined;
+}
+
+/** True when all keys are watched. For a part of them the whole database is a waste, and puts others' keys on our disk. */
+export function isEverything([range]: readonly KeyRange[]): boolean {
+  return range?.start === '' && range.end === undefined;
+}
+
+/**
+ * A first copy by the source's database (Maintenance.Snapshot), which members give to root, and to everybody while auth
+ * is off. That costs the source less than pages of keys do, and brings all leases, users and password hashes of one
+ * revision. The watches begin after that revision.
+ */
+export class DatabaseCopy {
+  readonly #options: DatabaseCopyOptions;
+  readonly #startedMs = performance.now();
+  #done = 0;
+  #total = 0;
+
+  constructor(options: DatabaseCopyOptions) {
+    this.#options = options;
+  }
+
+  /** Bytes received so far, and the size of the database. */
+  get progress(): PictureProgress {
+    const seconds = (performance.now() - this.#startedMs) / 1_000;
+    return { step: 'saving', index: 0, done: this.#done, total: this.#total, seconds };
+  }
+
+  /**
+   * Makes the database a pending snapshot, at whose revision our log begins. undefined = the database can't be fetched,
+   * and keys have to be read in pages. Errors: the signal's reason, permanent ones of the client, those of the log and
+   * the file system.
+   */
+  async run(signal: AbortSignal): Promise<MadePicture | undefined> {
+    const { log, snapshots, leases, questions, history, logger } = this.#options;
+    const what = 'ask the source where it stands';
+    const least = await questions.retry(what, () => history.check(), signal);
+    let database: Database;
+    try {
+      database = await this.#fetch(least, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      const reason = errorText(error);
+      logger.info(
+        { reason },
+        'the database of the source is not to be had: reads its keys instead',
+      );
+      return undefined;
+    }
+    const { file, revision, rows, landmark } = database;
+    try {
+      const verify = (): Promise<void> => history.verifyFirstCopy(signal);
+      await questions.retry("verify the source's history", verify, signal);
+    } catch (error) {
+      await rm(file, { force: true });
+      throw error;
+    }
+    await log.reset(revision);
+    await snapshots.add(file, { index: revision, term: 0 }, undefined, rows);
+    leases.know(database.leases);
+    return { revision, keys: rows, fetched: rows, landmark };
+  }
+
+  /** @param least the source's revision before the fetch: a member cut off from the others sends an older database */
+  async #fetch(least: number, signal: AbortSignal): Promise<Database> {
+    const onProgress = (bytes: number, ofBytes: number): void => {
+      this.#done = bytes;
+      this.#total = ofBytes;
+    };
+    const file = await this.#options.saveDatabase({ onProgress, signal });
+    try {
+      await using handle = await open(file, 'r+');
+      const [database] = await Promise.all([read(file), handle.sync()]);
+      if (database.revision >= least) return database;
+      throw new Error(`it stands at revision ${database.revision}, the source at ${least}`);
+    } catch (error) {
+      await rm(file, { force: true });
+      throw error;
+    }
+  }
+}
+
+/** Errors: those of SnapshotFile. */
+async function read(file: string): Promise<Database> {
+  await using snapshot = await SnapshotFile.open(file);
+  if (!snapshot.meta.hasHash) throw new Error('it ends without its hash');
+  let rows = 0;
+  for await (const leaf of snapshot.leaves(BucketName.Key)) rows += leaf.count;
+  const leases: LeaseNews[] = [];
+  for await (const batch of snapshot.leases()) {
+    for (const [id, { ttl }] of batch) leases.push([id, ttl]);
+  }
+  const landmark = await newestPut(snapshot);
+  return { file, revision: snapshot.meta.revision, rows, leases, landmark };
+}
+
+/** The newest put that its own transaction does not delete again; undefined = there is none. */
+async function newestPut(snapshot: SnapshotFile): Promise<Landmark | undefined> {
+  const deleted = new Set<ByteString>();
+  let deletedAt = 0;
+  for await (const batch of snapshot.rows('descending')) {
+    for (const { key, revision, record } of batch) {
+      if (revision !== deletedAt) deleted.clear();
+      deletedAt = revision;
+      if (record === undefined) deleted.add(key);
+      else if (!deleted.has(key)) return landmarkAt(revision, encodeKeyValue({ key, ...record }));
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,170 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import { sliceToByteString } from '../../base/model/bytes.ts';
+import type { Applied, Change, StateReader } from '../../base/model/changes.ts';
+import { attachedLease, MANY_KEYS } from '../../base/model/live-keys.ts';
+import { decodeLease, KeyValueFields } from '../../etcd/wire/backend.ts';
+import { encodeLease } from '../../etcd/wire/backend-encode.ts';
+import { Reader, WireError, Writer } from '../../etcd/wire/cursor.ts';
+import { EVENT_TAG } from './messages.ts';
+
+/*
+ * The format of a revision, in memory and on disk: fields in any order and number, as in a protobuf message.
+ *
+ *   1   Lease { 1 ID, 2 TTL }   a lease that the revision is the first to name
+ *   11  Event                   as the source sent it
+ */
+const LEASE_TAG = 0x0a;
+
+/** A lease and its TTL in seconds. */
+export type LeaseNews = readonly [id: bigint, ttl: number];
+
+/** The bytes of a revision, with leases in front. */
+export function stepData(events: Uint8Array, leases: readonly LeaseNews[]): Uint8Array {
+  if (leases.length === 0) return events;
+  const writer = new Writer(events.length + 32 * leases.length);
+  for (const [id, ttl] of leases) writer.bytesField(1, encodeLease(id, ttl));
+  return writer.raw(events).take();
+}
+
+/** IDs of the leases that keys are put with. Errors: WireError. */
+export function leasesIn(events: Uint8Array): ReadonlySet<bigint> {
+  const leases = new Set<bigint>();
+  const reader = new Reader(events);
+  while (!reader.done) {
+    reader.tag();
+    readEvent(reader.nested());
+    if (fields.lease !== 0n) leases.add(fields.lease);
+  }
+  return leases;
+}
+
+/** The KeyValues of a revision's events, in order. Errors: WireError. */
+export function* rowsIn(
+  data: Uint8Array,
+): Generator<{ readonly bytes: Uint8Array; readonly isPut: boolean }> {
+  const reader = new Reader(data);
+  while (!reader.done) {
+    if (reader.tag() !== EVENT_TAG) {
+      reader.slice();
+      continue;
+    }
+    const event = reader.nested();
+    let isPut = true;
+    let bytes: Uint8Array | undefined;
+    while (!event.done) {
+      const tag = event.tag();
+      if (tag === 0x08) isPut = event.int32() === 0;
+      else if (tag === 0x12) bytes = event.slice();
+      else event.skip(tag);
+    }
+    if (bytes !== undefined) yield { bytes, isPut };
+  }
+}
+
+/** The effect of a revision on the state. */
+export interface Decided {
+  readonly applied: Applied;
+  /**
+   * True when a key's version does not follow from the one that we hold: an earlier event is missing. The changes of
+   * this revision are right all the same.
+   */
+  readonly isAfterGap: boolean;
+  /** Leases that may have ended, or have been granted anew: they have lost a key, or are told with another TTL. */
+  readonly leasesInDoubt: readonly bigint[];
+}
+
+/** Used again for each event. */
+const fields = new KeyValueFields();
+
+/**
+ * Returns the changes that the events of a revision make to the state before it. A revision can have several events of
+ * one key, as when a transaction deletes a range and puts a key in it: the last one counts. Pure. Errors: WireError.
+ */
+export function decide(revision: number, data: Uint8Array, before: StateReader): Decided {
+  const written = new Map<ByteString, Written>();
+  const leases: Change[] = [];
+  const granted = new Set<bigint>();
+  const inDoubt = new Set<bigint>();
+  let isAfterGap = false;
+  const reader = new Reader(data);
+  while (!reader.done) {
+    const tag = reader.tag();
+    const part = reader.nested();
+    if (tag === LEASE_TAG) {
+      const { id, ttl } = decodeLease(part);
+      const held = before.getLease(id);
+      if (held === undefined) leases.push({ kind: 'lease-grant', id, ttl });
+      else if (held.ttl !== ttl) inDoubt.add(id);
+      granted.add(id);
+      continue;
+    }
+    if (tag !== EVENT_TAG) throw new WireError(`field ${tag >>> 3} in a revision`, reader.pos);
+    const isPut = readEvent(part);
+    const key = sliceToByteString(data, fields.keyStart, fields.keyEnd);
+    const versionBefore = written.get(key)?.version ?? before.getKeyHead(key)?.version ?? 0;
+    const version = isPut ? fields.version : 0;
+    if (isPut ? version !== versionBefore + 1 : versionBefore === 0) isAfterGap = true;
+    written.set(key, { version, record: isPut ? recordOf(data, granted, before) : undefined });
+  }
+  const changes = changesOf(written, before, inDoubt);
+  const all: Change[] = [...leases, ...changes, { kind: 'revision', revision }];
+  const outcome = changes.length + leases.length === 0 ? 'none' : 'applied';
+  const applied: Applied = { outcome: { kind: outcome }, changes: all };
+  return { applied, isAfterGap, leasesInDoubt: [...inDoubt] };
+}
+
+/** A key as it is at the end of a revision. */
+interface Written {
+  /** 0 = it was deleted. */
+  readonly version: number;
+  readonly record: Extract<Change, { kind: 'put' }>['record'] | undefined;
+}
+
+/** The record that `fields` were read from. A lease that had ended when we asked for it binds nothing. */
+function recordOf(
+  data: Uint8Array,
+  granted: ReadonlySet<bigint>,
+  before: StateReader,
+): Written['record'] {
+  const { createRevision, modRevision, version, lease, valueStart, valueEnd } = fields;
+  const isLive = lease !== 0n && (granted.has(lease) || before.getLease(lease) !== undefined);
+  const value = data.subarray(valueStart, valueEnd);
+  return { createRevision, modRevision, version, lease: isLive ? lease : 0n, value };
+}
+
+/** @param left gets the leases that lose a key */
+function changesOf(
+  written: ReadonlyMap<ByteString, Written>,
+  before: StateReader,
+  left: Set<bigint>,
+): readonly Change[] {
+  const changes: Change[] = [];
+  const deleted: ByteString[] = [];
+  for (const [key, { record }] of written) {
+    const head = before.getKeyHead(key);
+    // The state has this put already when a comparison has fetched the key.
+    if (record !== undefined && head?.modRevision === record.modRevision) continue;
+    const previousLease = attachedLease(before, key, head);
+    if (previousLease !== 0n && previousLease !== record?.lease) left.add(previousLease);
+    if (record !== undefined) changes.push({ kind: 'put', key, record, previousLease });
+    else if (head !== undefined) {
+      deleted.push(key);
+      changes.push({ kind: 'delete', key, previousLease });
+    }
+  }
+  if (deleted.length < MANY_KEYS) return changes;
+  const puts = changes.filter(({ kind }) => kind === 'put');
+  return [{ kind: 'delete-keys', keys: deleted.sort() }, ...puts];
+}
+
+/** Reads an event into `fields`; false = its key was deleted. */
+function readEvent(event: Reader): boolean {
+  let isPut = true;
+  while (!event.done) {
+    const tag = event.tag();
+    if (tag === 0x08) isPut = event.int32() === 0;
+    else if (tag === 0x12) fields.read(event.nested());
+    else event.skip(tag);
+  }
+  return isPut;
+}

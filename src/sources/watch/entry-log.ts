@@ -1,0 +1,174 @@
+import { uint48At } from '../../base/model/bytes.ts';
+import type { Entry } from '../../etcd/wire/types.ts';
+import { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import type { RevisionPart } from './messages.ts';
+
+/*
+ * An entry of the log holds revisions that came together, integers big-endian:
+ *
+ *   n x { u48 revision, u48 length, data }      see step-data.ts; no data = no watched key changed up to there
+ *
+ * An entry's index is only its number, and its term the last revision in it: so the log finds a revision as raft finds
+ * a term.
+ */
+const FIELDS_BYTES = 12;
+/** Target size of an entry; a single revision may be larger. */
+const ENTRY_BYTES = 64 * 1024;
+const SEGMENT_BYTES = 64 * 1024 * 1024;
+/** Disk space is freed by whole segments, so a small log gets small segments. */
+const SEGMENTS_OF_FULL_LOG = 8;
+const TYPE = 0;
+/** Entries at the end of the log that are searched for a landmark: so many very rarely hold only deletes. */
+const NEWEST_ENTRIES = 4;
+
+/** A revision of the source, as the pipeline takes it: its index is the revision. */
+export interface RevisionStep extends Entry {
+  /** The revision's leases and events, see step-data.ts. `data` stays empty: a watch does not show requests. */
+  readonly events: Uint8Array;
+}
+
+/**
+ * The revisions that have come and the destination does not have yet. They are safe on disk whatever the source
+ * compacts meanwhile, and however long the destination is away.
+ */
+export class StepLog {
+  readonly #log: SegmentedLog;
+  readonly #maxBytes: number;
+
+  private constructor(log: SegmentedLog, maxBytes: number) {
+    this.#log = log;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Errors: those of SegmentedLog.open. */
+  static async open(
+    dir: string,
+    clusterId: bigint,
+    maxBytes: number,
+    onFsync?: (seconds: number) => void,
+  ): Promise<StepLog> {
+    const segmentBytes = Math.min(SEGMENT_BYTES, Math.ceil(maxBytes / SEGMENTS_OF_FULL_LOG));
+    const options = { dir, clusterId, segmentBytes, ...(onFsync === undefined ? {} : { onFsync }) };
+    return new StepLog(await SegmentedLog.open(options), maxBytes);
+  }
+
+  /** The log holds the revisions after this one. */
+  get base(): number {
+    return this.#log.base.term;
+  }
+
+  /** Last revision that the log covers. */
+  get last(): number {
+    return this.#log.lastTerm;
+  }
+
+  /** Last revision that survives a crash. */
+  get durable(): number {
+    return this.#log.termAt(this.#log.durableIndex) ?? this.base;
+  }
+
+  get sizeBytes(): number {
+    return this.#log.sizeBytes;
+  }
+
+  get isFull(): boolean {
+    return this.sizeBytes >= this.#maxBytes;
+  }
+
+  /** Bytes that wait for the disk. */
+  get unwrittenBytes(): number {
+    return this.#log.unwrittenBytes;
+  }
+
+  bytesAfter(revision: number): number {
+    return this.#log.bytesAfter(this.#log.terms.firstIndexOfTerm(revision + 1) - 1);
+  }
+
+  /**
+   * Appends revisions in order, all newer than the last one, and notes that nothing else came up to `upTo`. The bytes
+   * are copied. Errors: LOG_WRITE.
+   */
+  append(parts: readonly RevisionPart[], upTo: number): void {
+    const last = parts.at(-1)?.revision ?? this.last;
+    const all = upTo > last ? [...parts, { revision: upTo, bytes: NOTHING }] : parts;
+    const entries: Entry[] = [];
+    for (let from = 0; from < all.length; ) {
+      let bytes = 0;
+      let to = from;
+      while (to < all.length && (to === from || bytes < ENTRY_BYTES)) {
+        bytes += FIELDS_BYTES + (all[to] as RevisionPart).bytes.length;
+        to += 1;
+      }
+      const index = this.#log.lastIndex + 1 + entries.length;
+      entries.push(entryOf(all.slice(from, to), bytes, index));
+      from = to;
+    }
+    this.#log.append(entries);
+  }
+
+  /** Resolves when all is on disk. Errors: LOG_WRITE. */
+  async sync(): Promise<void> {
+    await this.#log.sync();
+  }
+
+  /** Reads the first revisions from `from` up to `to`, at least one; the log must cover them. Errors: LOG_DAMAGED. */
+  async read(from: number, to: number, maxBytes: number): Promise<readonly RevisionStep[]> {
+    const first = this.#log.terms.firstIndexOfTerm(from);
+    const steps: RevisionStep[] = [];
+    for (const { data } of await this.#log.read(first, this.#log.lastIndex, maxBytes)) {
+      for (let at = 0; at < data.length; ) {
+        const index = uint48At(data, at);
+        const start = at + FIELDS_BYTES;
+        at = start + uint48At(data, at + 6);
+        if (index > to) {
+          // No watched key changed between the last revision and `to`.
+          if (steps.length === 0) steps.push(stepOf(to, NOTHING));
+          return steps;
+        }
+        if (index >= from) steps.push(stepOf(index, data.subarray(start, at)));
+      }
+    }
+    return steps;
+  }
+
+  /** Returns the last revisions of the log, newest first; none after a reset. Errors: LOG_DAMAGED. */
+  async newest(): Promise<readonly RevisionStep[]> {
+    const { lastIndex, base } = this.#log;
+    if (lastIndex <= base.index) return [];
+    const from = Math.max(base.index + 1, lastIndex - NEWEST_ENTRIES);
+    const first = (this.#log.termAt(from - 1) ?? this.base) + 1;
+    return (await this.read(first, this.last, Number.POSITIVE_INFINITY)).toReversed();
+  }
+
+  /** Frees the revisions up to this one, which are not needed any more. */
+  async trim(revision: number): Promise<void> {
+    await this.#log.trim(this.#log.terms.firstIndexOfTerm(revision + 1) - 1);
+  }
+
+  /** Drops everything, and begins anew after a revision. */
+  async reset(revision: number): Promise<void> {
+    await this.#log.reset({ index: this.#log.lastIndex, term: revision });
+  }
+
+  async close(): Promise<void> {
+    await this.#log.close();
+  }
+}
+
+const NOTHING = new Uint8Array(0);
+
+function stepOf(index: number, events: Uint8Array): RevisionStep {
+  return { index, term: 0, type: TYPE, data: NOTHING, events };
+}
+
+function entryOf(parts: readonly RevisionPart[], bytes: number, index: number): Entry {
+  const data = Buffer.allocUnsafe(bytes);
+  let at = 0;
+  for (const part of parts) {
+    data.writeUIntBE(part.revision, at, 6);
+    data.writeUIntBE(part.bytes.length, at + 6, 6);
+    data.set(part.bytes, at + FIELDS_BYTES);
+    at += FIELDS_BYTES + part.bytes.length;
+  }
+  return { type: TYPE, term: parts.at(-1)?.revision ?? 0, index, data };
+}

@@ -1,0 +1,160 @@
+import { KeyValueFields } from '../../etcd/wire/backend.ts';
+import { Reader, WireError } from '../../etcd/wire/cursor.ts';
+
+/*
+ * Readers for the source's answers that decode little: events and rows stay bytes until they are needed, and go to our
+ * disk as they came.
+ *
+ *   WatchResponse   1 header, 2 watch_id, 3 created, 4 canceled, 5 compact_revision, 6 cancel_reason, 7 fragment, 11 events*
+ *   Event           1 type (0 put, 1 delete), 2 kv, 3 prev_kv
+ *   RangeResponse   1 header, 2 kvs*, 3 more, 4 count
+ *   ResponseHeader  1 cluster_id, 2 member_id, 3 revision, 4 raft_term
+ */
+
+/** The tag of an event in a WatchResponse, and in a revision in our log. */
+export const EVENT_TAG = 0x5a;
+
+export interface Header {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  readonly revision: number;
+}
+
+/** The events of one revision in one watched range: `events` fields of a WatchResponse, one behind the other. */
+export interface RevisionPart {
+  readonly revision: number;
+  readonly bytes: Uint8Array;
+}
+
+export interface WatchMessage {
+  readonly header: Header;
+  readonly isCreated: boolean;
+  readonly isCanceled: boolean;
+  /** Above 0 when the watch's next revision is compacted. */
+  readonly compactRevision: number;
+  readonly cancelReason: string;
+  readonly parts: readonly RevisionPart[];
+}
+
+const NO_HEADER: Header = { clusterId: 0n, memberId: 0n, revision: 0 };
+
+/** Used again for each event: most are only looked at. */
+const fields = new KeyValueFields();
+
+/** Errors: WireError. */
+export function readWatchMessage(bytes: Uint8Array): WatchMessage {
+  const reader = new Reader(bytes);
+  const events = new PartReader(bytes);
+  let header = NO_HEADER;
+  let [isCreated, isCanceled] = [false, false];
+  let [compactRevision, cancelReason] = [0, ''];
+  while (!reader.done) {
+    const start = reader.pos;
+    const tag = reader.tag();
+    if (tag === EVENT_TAG) events.add(start, reader.nested(), reader.pos);
+    else if (tag === 0x0a) header = readHeader(reader.nested());
+    else if (tag === 0x18) isCreated = reader.bool();
+    else if (tag === 0x20) isCanceled = reader.bool();
+    else if (tag === 0x28) compactRevision = reader.uint();
+    else if (tag === 0x32) cancelReason = reader.text();
+    else if (tag === 0x38) refuseFragment(reader);
+    else reader.skip(tag);
+  }
+  const parts = events.end();
+  return { header, isCreated, isCanceled, compactRevision, cancelReason, parts };
+}
+
+/** Fragments are not requested, and a revision that continued in the next message would be applied in part. */
+function refuseFragment(reader: Reader): void {
+  if (reader.bool()) throw new WireError('a fragment that was not requested', reader.pos);
+}
+
+/** Groups events, which come in the order of revisions, without copying them. */
+class PartReader {
+  readonly #bytes: Uint8Array;
+  readonly #parts: RevisionPart[] = [];
+  #revision = 0;
+  #start = 0;
+  #end = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  add(start: number, event: Reader, end: number): void {
+    const revision = revisionOf(event);
+    if (revision < this.#revision) {
+      throw new WireError(`revision ${revision} behind ${this.#revision}`, start);
+    }
+    if (revision > this.#revision) {
+      this.#close();
+      this.#start = start;
+      this.#revision = revision;
+    } else if (start !== this.#end) {
+      throw new WireError(`another field between the events of revision ${revision}`, start);
+    }
+    this.#end = end;
+  }
+
+  end(): readonly RevisionPart[] {
+    this.#close();
+    return this.#parts;
+  }
+
+  #close(): void {
+    if (this.#revision === 0) return;
+    const bytes = this.#bytes.subarray(this.#start, this.#end);
+    this.#parts.push({ revision: this.#revision, bytes });
+  }
+}
+
+function revisionOf(event: Reader): number {
+  while (!event.done) {
+    const tag = event.tag();
+    if (tag !== 0x12) {
+      event.skip(tag);
+      continue;
+    }
+    fields.read(event.nested());
+    if (fields.modRevision > 0 && fields.keyStart < fields.keyEnd) return fields.modRevision;
+    break;
+  }
+  throw new WireError('an event without a key or a revision', event.pos);
+}
+
+function readHeader(reader: Reader): Header {
+  let [clusterId, memberId, revision] = [0n, 0n, 0];
+  while (!reader.done) {
+    const tag = reader.tag();
+    if (tag === 0x08) clusterId = reader.uint64();
+    else if (tag === 0x10) memberId = reader.uint64();
+    else if (tag === 0x18) revision = reader.uint();
+    else reader.skip(tag);
+  }
+  return { clusterId, memberId, revision };
+}
+
+/** A page of keys, each row as it came: a KeyValue. */
+export interface RangePage {
+  readonly header: Header;
+  readonly rows: readonly Uint8Array[];
+  readonly isMore: boolean;
+  readonly count: number;
+}
+
+/** Errors: WireError. */
+export function readRangePage(bytes: Uint8Array): RangePage {
+  const reader = new Reader(bytes);
+  const rows: Uint8Array[] = [];
+  let header = NO_HEADER;
+  let [isMore, count] = [false, 0];
+  while (!reader.done) {
+    const tag = reader.tag();
+    if (tag === 0x12) rows.push(reader.slice());
+    else if (tag === 0x0a) header = readHeader(reader.nested());
+    else if (tag === 0x18) isMore = reader.bool();
+    else if (tag === 0x20) count = reader.uint();
+    else reader.skip(tag);
+  }
+  return { header, rows, isMore, count };
+}

@@ -1,0 +1,102 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
+import { prefixEnd } from '../../base/model/bytes.ts';
+import { FROM_KEY, type KeyRange } from '../../base/model/ranges.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import { DatabaseSizes } from '../../mirror/source/database-sizes.ts';
+import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
+import type { MeetSource, OpenedSource, OpenSourceOptions } from '../../mirror/source/source.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import type { KeptState } from '../../storage/data-dir/storage.ts';
+import { StepLog } from './entry-log.ts';
+import { areSameRanges, readStanding } from './state-file.ts';
+import { type OpenWatch, WatchSource } from './watch-source.ts';
+import { Worth } from './watch-state.ts';
+
+/** Finds out which cluster answers at the client URLs of the source. Errors: those of openSourceClient and the client. */
+export const meetByClientUrls: MeetSource = async (config, environment, logger) => {
+  const client = await openSourceClient(config, environment, logger);
+  try {
+    const [range] = rangesOf(config);
+    const header = await readHeader(client, range?.start || FROM_KEY);
+    return { clusterId: toId(header.cluster_id), memberIds: await memberIdsOf(client) };
+  } finally {
+    client.close();
+  }
+};
+
+/** Returns the IDs of the source's members; none when our user may not list them. */
+async function memberIdsOf(client: EtcdClient): Promise<readonly bigint[]> {
+  const { members } = await client.memberList().catch(() => ({ members: [] }));
+  return (members ?? []).map(({ ID }) => toId(ID));
+}
+
+/** Errors: those of openSourceClient and StepLog.open. */
+export async function openWatch(
+  parts: OpenSourceOptions,
+  clusterId: bigint,
+  kept: KeptState,
+): Promise<OpenedSource> {
+  const { config, environment, logger, errors, metrics } = parts;
+  const onTlsTrouble = (error: SyncerError): void => void errors.note(error);
+  const client = await openSourceClient(config, environment, logger, {
+    onTlsTrouble,
+    clusterId,
+    usesHttp2: true,
+  });
+  const dir = config.dataDir.watch;
+  try {
+    const log = await StepLog.open(dir, clusterId, config.logMaxSize, seconds =>
+      metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
+    );
+    const ranges = rangesOf(config);
+    const { state, snapshots } = kept;
+    const position = Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
+    const worth = await Worth.open({ dir, ranges, log, position });
+    const sizes = await DatabaseSizes.open(config, environment, logger);
+    const save = { client, sizes, dir: snapshots.dir };
+    const options: OpenWatch = {
+      ...kept,
+      client,
+      clusterId,
+      ranges,
+      log,
+      worth,
+      isShared: config.ha,
+      errors,
+      logger,
+      raftFromMetrics: () => sizes.raftPosition(client.endpoint),
+      saveDatabase: asked => saveSnapshot({ ...save, ...asked }),
+    };
+    return {
+      open: context => new WatchSource(options, context),
+      close: () => {
+        client.close();
+        sizes.close();
+      },
+    };
+  } catch (error) {
+    client.close();
+    throw error;
+  }
+}
+
+/** Returns true when a data directory has revisions of a watch, and no entries of a learner. */
+export async function wasWatched(dataDir: DataDir): Promise<boolean> {
+  return (await readStanding(dataDir.watch)) !== undefined;
+}
+
+/** Returns false when the data directory has watched other ranges: it lacks events of the new ones. Errors: DATA_DIR. */
+export async function watchesSameKeys(config: Config): Promise<boolean> {
+  const standing = await readStanding(config.dataDir.watch);
+  return standing === undefined || areSameRanges(standing.ranges, rangesOf(config));
+}
+
+/** Returns the ranges to watch: those of the replicated prefixes. */
+function rangesOf(config: Config): readonly KeyRange[] {
+  return keyFilterOf(config).sourcePrefixes.map(start => ({ start, end: prefixEnd(start) }));
+}

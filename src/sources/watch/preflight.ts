@@ -1,0 +1,127 @@
+import { toSyncerError } from '../../base/errors/errors.ts';
+import {
+  type Finding,
+  failed,
+  look,
+  notice,
+  ok,
+  unknown,
+  warning,
+} from '../../base/errors/finding.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
+import { leaseIds } from '../../etcd/client/leases.ts';
+import { countKeys } from '../../etcd/client/prefix.ts';
+import { lookAtServerEnds } from '../../mirror/preflight/certificate-expiry.ts';
+import { lookAtV2Keys } from '../../mirror/preflight/members.ts';
+import type { LookAtSourceOptions } from '../../mirror/source/source.ts';
+import type { SourceIdentity } from '../../mirror/writer/refuse-source.ts';
+import { serversOfSource } from '../../server/status/certificate-watch.ts';
+import { meetByClientUrls } from './open-watch.ts';
+import { faultsOf } from './release-faults.ts';
+
+/** Checks that the source answers at its client URLs, and reports what a watch will lack. Errors: none, all are findings. */
+export async function* lookAtWatch(
+  options: LookAtSourceOptions,
+): AsyncGenerator<Finding, SourceIdentity | undefined> {
+  const { config, environment, logger, signal } = options;
+  let found: SourceIdentity | undefined;
+  yield* await look('source', async () => {
+    found = await meetByClientUrls(config, environment, logger);
+    return ok('source', `cluster ${found.clusterId.toString(16)} answers at its client URLs`);
+  });
+  if (found === undefined || signal.aborted) return undefined;
+  const client = await openSourceClient(config, environment, logger);
+  try {
+    yield* await look('source keys', () => lookAtKeys(options, client));
+    yield* await look('source leases', () => lookAtLeases(client));
+    yield* await look('source users', () => lookAtUsers(client));
+    yield* await look('source release', () => lookAtRelease(client));
+    yield* await look('source proxy', () => checkProxy(options, client));
+  } finally {
+    client.close();
+  }
+  yield* await look('source certificates', () =>
+    lookAtServerEnds('source', serversOfSource(config, [])),
+  );
+  yield* await look('source v2 API', () => lookAtV2Keys(config, logger, signal));
+  return found;
+}
+
+/** Says in one line whether a watch could take a learner's place, and what it would lack. Errors: none. */
+export async function lookAtWatchInstead(options: LookAtSourceOptions): Promise<Finding> {
+  const check = 'without a seat';
+  const lacks = ['the time that leases have left is not known'];
+  for await (const { state, code, text } of lookAtWatch(options)) {
+    if (state === 'error') return unknown(check, `--source=watch would not work now: ${text}`);
+    if (state === 'notice' || code === 'SOURCE_GRPC_PROXY') lacks.push(text);
+  }
+  return ok(check, `--source=watch would work: ${lacks.join('; ')}`);
+}
+
+async function lookAtKeys({ config }: LookAtSourceOptions, client: EtcdClient): Promise<Finding> {
+  const check = 'source keys';
+  for (const prefix of keyFilterOf(config).sourcePrefixes) {
+    try {
+      await countKeys(client, prefix);
+    } catch (error) {
+      const { code } = toSyncerError(error);
+      if (code !== 'SOURCE_PERMISSION') throw error;
+      const name = prefix === '' ? 'all keys' : `the keys under ${JSON.stringify(prefix)}`;
+      const text = `our user may not read ${name}: name others with --prefix, or take --prefix=auto`;
+      return failed(check, code, text);
+    }
+  }
+  return ok(check, 'our user may read all that is replicated');
+}
+
+async function lookAtLeases(client: EtcdClient): Promise<Finding> {
+  const check = 'source leases';
+  const isSeen = await isPermitted(() => leaseIds(client));
+  return isSeen
+    ? ok(check, 'all can be seen')
+    : notice(check, 'SOURCE_PERMISSION', 'leases without keys can not be seen, and are left out');
+}
+
+async function lookAtUsers(client: EtcdClient): Promise<Finding> {
+  const check = 'source users';
+  const isSeen = await isPermitted(() => client.userNames());
+  return isSeen
+    ? ok(check, 'users and roles can be read')
+    : notice(check, 'SOURCE_PERMISSION', 'only root may read users and roles: they are left out');
+}
+
+async function lookAtRelease(client: EtcdClient): Promise<Finding> {
+  const check = 'source release';
+  let version: string | undefined;
+  const isSeen = await isPermitted(async () => {
+    ({ version } = await client.status());
+  });
+  if (!isSeen || !faultsOf(version).losesEvents) return ok(check, 'its watches lose nothing');
+  const text = `${version} can lose events when it compacts: that is noticed, and all keys are compared then`;
+  return notice(check, 'SOURCE_EVENTS_LOST', text);
+}
+
+async function checkProxy({ config }: LookAtSourceOptions, client: EtcdClient): Promise<Finding> {
+  const check = 'source proxy';
+  if (!(await isGrpcProxy(client))) return ok(check, 'no `etcd grpc-proxy` is in between');
+  if (keyFilterOf(config).sourcePrefixes.includes('' as ByteString)) {
+    return ok(check, '`etcd grpc-proxy` is in between, which is fine when all keys are watched');
+  }
+  const text = `${client.endpoint} is \`etcd grpc-proxy\`, which answers no progress requests: quiet prefixes are read again instead, which adds lag and load`;
+  return warning(check, 'SOURCE_GRPC_PROXY', text);
+}
+
+/** Returns false when the call is refused for lack of permission. Errors: all others of the call. */
+async function isPermitted(call: () => Promise<unknown>): Promise<boolean> {
+  try {
+    await call();
+    return true;
+  } catch (error) {
+    if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
+    return false;
+  }
+}

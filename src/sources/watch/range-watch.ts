@@ -1,0 +1,212 @@
+import { status as grpcStatus } from '@grpc/grpc-js';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { fromByteString } from '../../base/model/bytes.ts';
+import { FROM_KEY, type KeyRange } from '../../base/model/ranges.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { EtcdClient, WatchStream } from '../../etcd/client/etcd-client.ts';
+import { isResponseTooLarge } from '../../etcd/client/grpc-errors.ts';
+import { toLong } from '../../etcd/client/int64.ts';
+import { type Header, type RevisionPart, readWatchMessage, type WatchMessage } from './messages.ts';
+
+/** A watch whose creation the source has not confirmed within this time is reopened. */
+const CREATED_MS = 10_000;
+const MAX_DELAY_MS = 2_000;
+/**
+ * The largest watch response. After a larger one the keys are compared instead. Fragments are never requested: etcd
+ * measures a fragment again after each event that it adds, so one large delete would cost the source minutes of CPU.
+ */
+const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
+
+/** Why the next events cannot be had from a watch. */
+export type Gap = 'compacted' | 'too large';
+
+export interface RangeWatchOptions {
+  readonly client: Pick<EtcdClient, 'watchBytes' | 'dropToken'>;
+  readonly range: KeyRange;
+  /** Returns the revision up to which all events are here: each new stream begins after it. */
+  readonly shown: () => number;
+  /** Checks that the source still has our history. No message of a new stream is used until it resolves. */
+  readonly verify: () => Promise<unknown>;
+  /** Called with whole revisions, in order; `progress` is a revision up to which there is nothing else. */
+  readonly onRevisions: (parts: readonly RevisionPart[], progress: number, header: Header) => void;
+  readonly onGap: (gap: Gap) => void;
+  readonly onTrouble: (error: SyncerError) => void;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
+/** The state of one stream. Messages are held back from the watch's confirmation until the history is verified. */
+class Attempt {
+  stage: 'creating' | 'verifying' | 'open' | 'ended' = 'creating';
+  stream: WatchStream | undefined;
+  readonly held: Uint8Array[] = [];
+  readonly ended: Promise<Gap>;
+  #resolve: (gap: Gap) => void = () => undefined;
+  #reject: (error: unknown) => void = () => undefined;
+
+  constructor() {
+    this.ended = new Promise((resolve, reject) => {
+      [this.#resolve, this.#reject] = [resolve, reject];
+    });
+  }
+
+  finish(gap: Gap): void {
+    this.stage = 'ended';
+    this.#resolve(gap);
+  }
+
+  fail(error: unknown): void {
+    this.stage = 'ended';
+    this.#reject(error);
+  }
+}
+
+/**
+ * Watches one range, and reopens the watch whenever it ends. Each range has its own stream, because old releases lose
+ * events on streams with many watches.
+ */
+export class RangeWatch {
+  readonly #options: RangeWatchOptions;
+  #attempt = new Attempt();
+  #isPaused = false;
+  /** True when the source has cancelled the last stream, and none was confirmed since. */
+  #wasRefused = false;
+
+  constructor(options: RangeWatchOptions) {
+    this.#options = options;
+  }
+
+  /** True once the source has confirmed the watch on the current stream, and its history is verified. */
+  get isOpen(): boolean {
+    return this.#attempt.stage === 'open';
+  }
+
+  /** Bytes received on the current stream; undefined while the stream is not being read. */
+  get receivedBytes(): number | undefined {
+    return this.isOpen && !this.#isPaused ? this.#attempt.stream?.receivedBytes : undefined;
+  }
+
+  /** Follows the range until the signal is aborted or there is a gap. Rejects with errors that a retry cannot fix. */
+  async run(): Promise<void> {
+    const { logger, signal, onTrouble, onGap } = this.#options;
+    const gap = await retry(() => this.#follow(), {
+      logger,
+      signal,
+      what: 'watch the source',
+      maxDelayMs: MAX_DELAY_MS,
+      onRetry: onTrouble,
+    });
+    onGap(gap);
+  }
+
+  /** Requests a progress notification, which comes after all events up to its revision. */
+  askForProgress(): void {
+    if (this.isOpen) this.#attempt.stream?.requestProgress();
+  }
+
+  /** Stops reading the stream: events stay at the source, which sends them later. */
+  pause(): void {
+    this.#isPaused = true;
+    this.#attempt.stream?.pause();
+  }
+
+  resume(): void {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    if (this.isOpen) this.#attempt.stream?.resume();
+  }
+
+  /** Replaces a stream that delivers nothing. The next one gets a new connection and a new token. */
+  reopen(reason: SyncerError): void {
+    this.#attempt.fail(reason);
+    this.#options.client.dropToken();
+    this.#attempt.stream?.cancel(grpcStatus.DEADLINE_EXCEEDED, reason.message);
+  }
+
+  /** Follows one stream until it fails or reports a gap. */
+  async #follow(): Promise<Gap> {
+    const { client, range, shown, signal } = this.#options;
+    const attempt = new Attempt();
+    this.#attempt = attempt;
+    const request = {
+      key: fromByteString(range.start === '' ? FROM_KEY : range.start),
+      range_end: fromByteString(range.end ?? FROM_KEY),
+      start_revision: toLong(BigInt(shown() + 1)),
+      progress_notify: true,
+    };
+    attempt.stream = await client.watchBytes(request, MAX_MESSAGE_BYTES, {
+      onMessage: bytes => this.#receive(attempt, bytes),
+      onEnd: error => {
+        if (isResponseTooLarge(error)) attempt.finish('too large');
+        else attempt.fail(error ?? new SyncerError('SOURCE_UNREACHABLE', 'the watch ended'));
+      },
+    });
+    const abort = (): void => attempt.fail(signal.reason);
+    signal.addEventListener('abort', abort);
+    if (signal.aborted) abort();
+    const timer = setTimeout(() => {
+      const text = `the source did not confirm the watch within ${CREATED_MS / 1_000} s`;
+      if (attempt.stage === 'creating') this.reopen(new SyncerError('SOURCE_UNREACHABLE', text));
+    }, CREATED_MS);
+    try {
+      return await attempt.ended;
+    } finally {
+      clearTimeout(timer);
+      signal.removeEventListener('abort', abort);
+      attempt.stream.cancel(grpcStatus.CANCELLED, 'the watch is no longer needed');
+    }
+  }
+
+  #receive(attempt: Attempt, bytes: Uint8Array): void {
+    if (attempt.stage === 'verifying') attempt.held.push(bytes);
+    else if (attempt.stage !== 'ended') {
+      try {
+        this.#handle(attempt, readWatchMessage(bytes));
+      } catch (error) {
+        attempt.fail(error);
+      }
+    }
+  }
+
+  #handle(attempt: Attempt, message: WatchMessage): void {
+    const { onRevisions } = this.#options;
+    const { parts, header } = message;
+    if (message.isCanceled) {
+      if (message.compactRevision === 0) throw this.#refusalOf(message.cancelReason);
+      attempt.finish('compacted');
+    } else if (message.isCreated !== (attempt.stage === 'creating')) {
+      throw new SyncerError(
+        'SOURCE_UNREACHABLE',
+        'the source did not confirm the watch exactly once',
+      );
+    } else if (message.isCreated) {
+      this.#wasRefused = false;
+      // This header has the source's current revision, not the progress of the watch.
+      onRevisions([], 0, header);
+      this.#verify(attempt).catch((error: unknown) => attempt.fail(error));
+    } else onRevisions(parts, parts.length === 0 ? header.revision : 0, header);
+  }
+
+  async #verify(attempt: Attempt): Promise<void> {
+    attempt.stage = 'verifying';
+    attempt.stream?.pause();
+    await this.#options.verify();
+    if (attempt.stage !== 'verifying') return;
+    attempt.stage = 'open';
+    for (const bytes of attempt.held.splice(0)) this.#receive(attempt, bytes);
+    if (!this.#isPaused) attempt.stream?.resume();
+  }
+
+  /**
+   * Returns the error for a watch that the source cancels. Old releases also answer "permission denied" to a token that
+   * they have forgotten, as after a restart, so the refusal is final only with a new token.
+   */
+  #refusalOf(reason: string): SyncerError {
+    const isFinal = this.#wasRefused && reason.toLowerCase().includes('permission denied');
+    this.#wasRefused = true;
+    this.#options.client.dropToken();
+    const text = `the source has ended the watch: ${reason || 'no reason given'}`;
+    return new SyncerError(isFinal ? 'SOURCE_PERMISSION' : 'SOURCE_UNREACHABLE', text);
+  }
+}

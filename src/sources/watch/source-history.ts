@@ -1,0 +1,164 @@
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { StepLog } from './entry-log.ts';
+import {
+  contradiction,
+  logStartsAfter,
+  type Observation,
+  type RaftPosition,
+  recordOf,
+} from './history-evidence.ts';
+import { contradictsLandmark } from './history-fingerprint.ts';
+import type { Questions } from './source-queries.ts';
+import type { Worth } from './watch-state.ts';
+
+/** A contradiction counts only when it is seen again after this time: a member that has just started may lag. */
+const RECHECK_MS = 2_000;
+/** Errors which show that something other than the source answers. */
+const FOREIGN = ['SOURCE_HISTORY_DIVERGED', 'SOURCE_CLUSTER_MISMATCH', 'SOURCE_NOT_ETCD'];
+
+export interface SourceHistoryOptions {
+  readonly client: Pick<EtcdClient, 'rangeBytes'>;
+  readonly questions: Questions;
+  readonly worth: Worth;
+  readonly log: Pick<StepLog, 'last'>;
+  /** Reads the raft position from a member's /metrics, for users who may not call Status. */
+  readonly raftFromMetrics: () => Promise<RaftPosition | undefined>;
+  /** Ends replication. */
+  readonly onFailed: (error: SyncerError) => void;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Checks that the server at the source's address still has the history that the destination was built from. Anything
+ * that can delete data at the destination passes through here first. Evidence of another history ends replication,
+ * whatever the caller does with the rejection.
+ */
+export class SourceHistory {
+  readonly #options: SourceHistoryOptions;
+  /** The revision of the destination's checkpoint at the start; 0 = it had none, or is not known yet. */
+  #destination = 0;
+  readonly #destinationKnown: Promise<void>;
+  #onDestinationKnown: () => void = () => undefined;
+  #verifying: Promise<unknown> = Promise.resolve();
+  #queued: Promise<boolean> | undefined;
+
+  constructor(options: SourceHistoryOptions) {
+    this.#options = options;
+    this.#destinationKnown = new Promise(resolve => {
+      this.#onDestinationKnown = resolve;
+    });
+  }
+
+  /** Adds the destination's position to the evidence. It is the only evidence when the data directory was lost. */
+  expect(revision: number): void {
+    // The first copy may have been made before the destination answered.
+    const reason = logStartsAfter(this.#options.worth.history?.logStart ?? 0, revision);
+    if (reason !== undefined) throw new SyncerError('SOURCE_HISTORY_DIVERGED', reason);
+    this.#destination = revision;
+    this.#onDestinationKnown();
+  }
+
+  /** A quick check by revision, term and Status. Returns the source's current revision. */
+  async check(): Promise<number> {
+    const seen = await this.#observe(false);
+    if (seen.term > (this.#options.worth.history?.term ?? 0)) await this.#record(seen);
+    return seen.revision;
+  }
+
+  /** A full check. Returns true when the raft index could be read, which rules out a restore with a revision bump. */
+  verify(): Promise<boolean> {
+    // All streams reopen together. They share one check, which must not have started before they asked.
+    this.#queued ??= this.#verifying.then(async () => {
+      this.#queued = undefined;
+      const seen = await this.#observe(true);
+      await this.#record(seen);
+      return seen.raft !== undefined;
+    });
+    // The callers of this check see its failure; the next check only waits for its end.
+    this.#verifying = this.#queued.catch(() => undefined);
+    return this.#queued;
+  }
+
+  /**
+   * Checks the gap after `revision`. Returns false when a restore cannot be ruled out, so that no key of the state may be
+   * deleted. Errors: SOURCE_HISTORY_DIVERGED if the destination may also hold keys that the state does not know.
+   */
+  async verifyGap(revision: number, signal: AbortSignal): Promise<boolean> {
+    if (await this.#continuesFrom(revision)) return true;
+    return await this.#verifyDestinationBeyond(revision, signal);
+  }
+
+  /** Checks a first copy before it replaces what the destination may hold from an earlier data directory. */
+  async verifyFirstCopy(signal: AbortSignal): Promise<void> {
+    if (!(await this.verify())) await this.#verifyDestinationBeyond(0, signal);
+  }
+
+  /** Returns false when the destination is not beyond `revision`. Otherwise the source has to continue from it. */
+  async #verifyDestinationBeyond(revision: number, signal: AbortSignal): Promise<boolean> {
+    await orAborted(this.#destinationKnown, signal);
+    if (this.#destination <= revision) return false;
+    if (await this.#continuesFrom(this.#destination)) return true;
+    throw unprovenGap(this.#destination, 'copying it again could delete keys');
+  }
+
+  /** Returns false when the source has compacted `revision`, and a restore since then cannot be ruled out. */
+  async #continuesFrom(revision: number): Promise<boolean> {
+    const { questions, signal } = this.#options;
+    if ((await this.verify()) || !(await questions.isCompacted(revision))) return true;
+    // One slow response of /metrics must not stop replication.
+    await pause(RECHECK_MS, signal);
+    return await this.verify();
+  }
+
+  async #observe(isFull: boolean): Promise<Observation> {
+    const { onFailed, signal } = this.#options;
+    try {
+      const first = await this.#observeOnce(isFull);
+      if (first.reason === undefined) return first.seen;
+      await pause(RECHECK_MS, signal);
+      const { seen, reason } = await this.#observeOnce(isFull);
+      if (reason === undefined) return seen;
+      throw new SyncerError('SOURCE_HISTORY_DIVERGED', reason);
+    } catch (error) {
+      const failure = toSyncerError(error);
+      if (FOREIGN.includes(failure.code)) onFailed(failure);
+      throw error;
+    }
+  }
+
+  async #observeOnce(isFull: boolean): Promise<{ seen: Observation; reason: string | undefined }> {
+    const { client, questions, worth, log, raftFromMetrics } = this.#options;
+    // Taken first: events that arrive during the requests may be newer than the responses.
+    const known = { record: worth.history, revisions: [log.last, this.#destination] };
+    const landmark = isFull ? worth.landmark : undefined;
+    const header = await questions.header();
+    const told = isFull
+      ? ((await questions.learnServer()) ?? (await raftFromMetrics()))
+      : await questions.raftPosition();
+    // A member that is behind us proves nothing. Its revision may have been read after its index; the header's was not.
+    const isUsable = told !== undefined && told.revision >= Math.max(...known.revisions);
+    const raft = isUsable
+      ? { ...told, revision: Math.min(told.revision, header.revision) }
+      : undefined;
+    const seen = { ...header, raft };
+    const reason =
+      contradiction(known, seen) ?? (landmark && (await contradictsLandmark(client, landmark)));
+    return { seen, reason };
+  }
+
+  async #record(seen: Observation): Promise<void> {
+    const { questions, worth } = this.#options;
+    const after = await questions.header();
+    worth.history = recordOf(worth.history, seen, after);
+    await worth.note();
+  }
+}
+
+/** The error for a gap that looks the same as a restore. @param risk what going on would do to the destination */
+export function unprovenGap(revision: number, risk: string): SyncerError {
+  const text = `the source has compacted revision ${revision} and does not show its raft index (Status or /metrics), so a restore from a backup cannot be ruled out, and ${risk} at the destination. If it was not restored, run \`etcd-syncer resync\``;
+  return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
+}

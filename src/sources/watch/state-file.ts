@@ -1,0 +1,110 @@
+import { join } from 'node:path';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, fromByteString, toByteString } from '../../base/model/bytes.ts';
+import type { KeyRange } from '../../base/model/ranges.ts';
+import { readIfThere, replaceFile } from '../../base/util/files.ts';
+import type { HistoryRecord } from './history-evidence.ts';
+import type { Landmark } from './history-fingerprint.ts';
+
+const FILE = 'standing.json';
+const FORMAT = 1;
+
+/** The record on disk of how far the log and the state of a watch source are complete, and of which history. */
+export interface Standing {
+  /** The watched ranges. */
+  readonly ranges: readonly KeyRange[];
+  /** Up to this revision nothing is missing. */
+  readonly whole: number;
+  /** True when events after `whole` are known to be missing: all keys must be compared before anything goes on. */
+  readonly isBroken: boolean;
+  /** Tells the source's history from that of a restored source; undefined = no key was put yet. */
+  readonly landmark: Landmark | undefined;
+  /** undefined = the source has not answered yet. */
+  readonly history: HistoryRecord | undefined;
+}
+
+interface Stored {
+  readonly format: number;
+  readonly ranges: readonly (readonly [start: string, end: string | null])[];
+  readonly whole: number;
+  readonly broken: boolean;
+  readonly landmark?: { readonly key: string; readonly revision: number; readonly hash: string };
+  /** Optional in format 1: releases that do not know it ignore it. */
+  readonly raft?: {
+    readonly revision: number;
+    readonly index: number;
+    readonly term: number;
+    readonly member: string;
+    readonly log_start: number;
+  };
+}
+
+/** undefined = nothing was watched yet. Errors: DATA_DIR. */
+export async function readStanding(dir: string): Promise<Standing | undefined> {
+  const path = join(dir, FILE);
+  try {
+    const text = await readIfThere(path);
+    if (text === undefined) return undefined;
+    const { format, ranges, whole, broken, landmark, raft } = JSON.parse(text) as Stored;
+    if (format !== FORMAT) throw new Error(`it has format ${format}, this is ${FORMAT}`);
+    return {
+      ranges: ranges.map(([start, end]) => ({
+        start: decode(start),
+        end: end === null ? undefined : decode(end),
+      })),
+      whole,
+      isBroken: broken,
+      landmark: landmark && { ...landmark, key: decode(landmark.key) },
+      history: raft && {
+        revision: raft.revision,
+        index: raft.index,
+        term: raft.term,
+        memberId: raft.member,
+        logStart: raft.log_start,
+      },
+    };
+  } catch (error) {
+    throw new SyncerError('DATA_DIR', `${path}: ${errorText(error)}`, {}, { cause: error });
+  }
+}
+
+/** Errors: DATA_DIR. */
+export async function writeStanding(dir: string, standing: Standing): Promise<void> {
+  const path = join(dir, FILE);
+  const { landmark, history } = standing;
+  const stored: Stored = {
+    format: FORMAT,
+    ranges: standing.ranges.map(({ start, end }) => [
+      encode(start),
+      end === undefined ? null : encode(end),
+    ]),
+    whole: standing.whole,
+    broken: standing.isBroken,
+    ...(landmark === undefined ? {} : { landmark: { ...landmark, key: encode(landmark.key) } }),
+    ...(history === undefined ? {} : { raft: storedHistory(history) }),
+  };
+  try {
+    await replaceFile(path, JSON.stringify(stored));
+  } catch (error) {
+    throw new SyncerError('DATA_DIR', `${path}: ${errorText(error)}`, {}, { cause: error });
+  }
+}
+
+function storedHistory(history: HistoryRecord): NonNullable<Stored['raft']> {
+  const { revision, index, term, memberId, logStart } = history;
+  return { revision, index, term, member: memberId, log_start: logStart };
+}
+
+export function areSameRanges(a: readonly KeyRange[], b: readonly KeyRange[]): boolean {
+  const textOf = (ranges: readonly KeyRange[]): string =>
+    JSON.stringify(ranges.map(({ start, end }) => [start, end ?? null]));
+  return textOf(a) === textOf(b);
+}
+
+function encode(key: ByteString): string {
+  return Buffer.from(fromByteString(key)).toString('base64');
+}
+
+function decode(text: string): ByteString {
+  return toByteString(Buffer.from(text, 'base64'));
+}

@@ -1,0 +1,31 @@
+import type { KeyRange } from '../../base/model/ranges.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { PROXY_PAGE_BYTES } from '../../etcd/client/grpc-proxy.ts';
+import { fieldsOf, keyWalk } from './key-walk.ts';
+import { RangeReader } from './range-reader.ts';
+
+/**
+ * Returns true when a range has the same keys, at the same mod revisions, at two revisions of the source. This takes the
+ * place of a progress notification behind a proxy. It reads every key of the range, without values. Keys that were both
+ * created and deleted in between go unnoticed, which leaves the same state.
+ */
+export async function isRangeUnchanged(
+  client: Pick<EtcdClient, 'rangeBytes'>,
+  range: KeyRange,
+  [from, to]: readonly [number, number],
+): Promise<boolean> {
+  const [before, reader] = [new RangeReader(client, from), new RangeReader(client, to)];
+  const { count } = await before.read(range, 1, true);
+  let keys = 0;
+  const pages = keyWalk(range, {
+    reader,
+    keysOnly: () => true,
+    pageBytes: PROXY_PAGE_BYTES,
+    retry: (_, attempt) => attempt(),
+  });
+  for await (const { rows } of pages) {
+    if (rows.some(row => fieldsOf(row).modRevision > from)) return false;
+    keys += rows.length;
+  }
+  return keys === count && before.compactions + reader.compactions === 0;
+}

@@ -1,0 +1,259 @@
+import { toSyncerError } from '../../base/errors/errors.ts';
+import type { Applied } from '../../base/model/changes.ts';
+import type { Position } from '../../base/model/position.ts';
+import { FROM_KEY } from '../../base/model/ranges.ts';
+import { AskedStand } from '../../mirror/source/polled-progress.ts';
+import type {
+  Backlog,
+  End,
+  GivenUp,
+  PictureProgress,
+  SourceContext,
+  SourceSections,
+  SourceStand,
+  SourceStatus,
+  SourceStream,
+  Steps,
+} from '../../mirror/source/source.ts';
+import type { Checkpoint } from '../../mirror/writer/types.ts';
+import { decide } from './entry-codec.ts';
+import type { RevisionStep } from './entry-log.ts';
+import { Following, type FollowingOptions } from './following.ts';
+import { LeaseBook } from './lease-book.ts';
+import { givenUp } from './offline-source.ts';
+import { SourceAuth } from './source-auth.ts';
+import { SourceHistory, type SourceHistoryOptions } from './source-history.ts';
+import { Questions } from './source-queries.ts';
+import { Unwatched } from './unwatched.ts';
+
+const READ_BYTES = 256 * 1024;
+/** Longest wait of a cut-over for the source's revision, after replication has ended. */
+const LAST_LOOK_MS = 5_000;
+
+export interface OpenWatch
+  extends Omit<FollowingOptions, 'readable' | 'leases' | 'questions' | 'history'>,
+    Pick<SourceHistoryOptions, 'raftFromMetrics'> {
+  readonly clusterId: bigint;
+  /** True when there are several replicas: another may have written to the destination since we did. */
+  readonly isShared: boolean;
+}
+
+/**
+ * An etcd cluster that is followed by watches of its client port: the kind of source to use when a learner's seat can't
+ * be had.
+ *
+ * Events go to our log as soon as they come, and are read from there. See Following for how the log is filled, `decide`
+ * for what a revision does, Unwatched for what no event tells.
+ */
+export class WatchSource implements SourceStream {
+  readonly kind = 'watch';
+  readonly clusterId: bigint;
+  readonly steps: Steps<RevisionStep>;
+  readonly backlog: Backlog;
+  readonly #options: OpenWatch;
+  readonly #context: SourceContext;
+  readonly #questions: Questions;
+  readonly #history: SourceHistory;
+  readonly #leases: LeaseBook;
+  readonly #asked: AskedStand;
+  readonly #unwatched: Unwatched;
+  readonly #following: Following;
+  #running: Promise<unknown> = Promise.resolve();
+
+  constructor(options: OpenWatch, context: SourceContext) {
+    const { log, client } = options;
+    this.#options = options;
+    this.#context = context;
+    this.clusterId = options.clusterId;
+    const { signal } = context;
+    const readable = options.ranges[0]?.start || FROM_KEY;
+    const questions = new Questions({ ...options, readable, signal });
+    this.#questions = questions;
+    const history = new SourceHistory({
+      ...options,
+      questions,
+      onFailed: context.onFailed,
+      signal,
+    });
+    this.#history = history;
+    this.#leases = new LeaseBook({
+      client,
+      retry: (what, attempt) => questions.retry(what, attempt),
+    });
+    const parts = { readable, leases: this.#leases, questions, history };
+    this.#following = new Following({ ...options, ...parts }, context);
+    this.#asked = new AskedStand({
+      ask: () => this.#following.look(),
+      commit: () => this.committed,
+      onAnswer: context.onStand,
+      signal,
+    });
+    this.#unwatched = new Unwatched({
+      ...options,
+      leases: this.#leases,
+      auth: new SourceAuth({
+        client,
+        held: () => options.state.auth,
+        saveDatabase: () => options.saveDatabase({ onProgress: () => undefined, signal }),
+        verify: () => history.verify(),
+      }),
+      askRevision: () => history.check(),
+      isStandingBy: context.isStandingBy,
+      onNews: context.onStand,
+      onTrouble: error => options.errors.note(error),
+      signal,
+    });
+    this.steps = {
+      read: (from, to) => log.read(from, to, READ_BYTES),
+      decide: step => this.#decide(step),
+      beside: () => this.#unwatched.take(),
+    };
+    this.backlog = {
+      get durableIndex() {
+        return log.durable;
+      },
+      get sizeBytes() {
+        return log.sizeBytes;
+      },
+      bytesAfter: revision => log.bytesAfter(revision),
+    };
+  }
+
+  get received(): number {
+    return this.#options.log.last;
+  }
+
+  get committed(): number {
+    return this.#following.committed;
+  }
+
+  get stand(): SourceStand {
+    return this.#asked;
+  }
+
+  get silentMs(): number | undefined {
+    return this.#questions.silentMs;
+  }
+
+  get isPictureComing(): boolean {
+    return this.pictureProgress !== undefined;
+  }
+
+  get pictureProgress(): PictureProgress | undefined {
+    return this.#following.progress;
+  }
+
+  get receivedBytes(): number {
+    return this.#following.receivedBytes;
+  }
+
+  get status(): SourceStatus {
+    const { memberId, isOpen } = this.#following;
+    const server = memberId.toString(16);
+    const silentSeconds = Math.round(this.silentMs ?? 0) / 1_000;
+    return {
+      cluster_id: this.clusterId.toString(16),
+      // A watch is no member of the source.
+      member_id: '0',
+      leader: server,
+      term: 0,
+      silent_seconds: silentSeconds,
+      peers: [
+        {
+          id: server,
+          url: this.#options.client.endpoint,
+          version: this.#questions.version,
+          msgappStream: isOpen,
+          messageStream: isOpen,
+          servedMessageStream: isOpen,
+          secondsSinceHeard: this.silentMs === undefined ? undefined : silentSeconds,
+          lastError: undefined,
+        },
+      ],
+    };
+  }
+
+  get sections(): SourceSections {
+    const { seesLeases, seesAuth } = this.#unwatched;
+    const { comparisons } = this.#following;
+    return { watch: { comparisons, all_leases: seesLeases, auth: seesAuth } };
+  }
+
+  readonly seat = undefined;
+  readonly provenSeat = undefined;
+
+  get totals(): SourceStream['totals'] {
+    return [['etcd_syncer_source_comparisons_total', this.#following.comparisons]];
+  }
+
+  async start(signal: AbortSignal): Promise<void> {
+    const { state, snapshots, log } = this.#options;
+    signal.throwIfAborted();
+    const position = Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
+    if (log.last < position || log.base > position) await log.reset(position);
+    this.#leases.know([...state.leases()].map(([id, { ttl }]) => [id, ttl]));
+    const following = this.#following.run().catch((error: unknown) => {
+      if (!this.#context.signal.aborted) this.#context.onFailed(toSyncerError(error));
+    });
+    void this.#asked.run();
+    this.#running = Promise.all([following, this.#unwatched.run()]);
+  }
+
+  async stop(): Promise<void> {
+    await this.#running;
+    await this.#options.worth.idle();
+    await this.#options.log.close();
+  }
+
+  holds({ index }: Position): boolean {
+    const { log, worth } = this.#options;
+    // Missing events leave a hole in the log.
+    return worth.broken === undefined && index >= log.base && index <= log.last;
+  }
+
+  async meet({ index }: Checkpoint): Promise<void> {
+    // Users change without a revision: a first copy at the checkpoint's own may have others than the destination.
+    if (index > 0 && this.#options.state.confirmed.index === 0) this.#unwatched.doubtAuth();
+    this.#history.expect(index);
+  }
+
+  async confirmed(): Promise<void> {
+    await this.#following.trim();
+  }
+
+  leftOut(): void {}
+
+  async barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
+    return await this.#questions.within(timeoutMs, signal, async late => {
+      const askedMs = performance.now();
+      await this.#unwatched.lookNow();
+      const revision = await this.#history.check();
+      const needed = await this.#following.barrier(revision, late);
+      if (needed > revision) this.#asked.answered(needed, askedMs);
+      return needed;
+    });
+  }
+
+  async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
+    try {
+      const ask = (): Promise<number> => this.#history.check();
+      return givenUp(end, await this.#questions.within(LAST_LOOK_MS, signal, ask));
+    } catch (error) {
+      // The destination is already marked as promoted: a refusal only leaves the source's last revision unknown.
+      this.#options.errors.note(toSyncerError(error));
+      return givenUp(end, undefined);
+    }
+  }
+
+  async writesAfter(index: number): Promise<number | undefined> {
+    // The log may be trimmed, and a comparison does not count writes: only that there were none is known.
+    return this.#following.changedAt <= index ? 0 : undefined;
+  }
+
+  #decide({ index, events }: RevisionStep): Applied | Promise<Applied> {
+    const { applied, isAfterGap, leasesInDoubt } = decide(index, events, this.#options.state);
+    this.#unwatched.doubtLeases(leasesInDoubt);
+    const noting = isAfterGap ? this.#following.gapBefore(index) : undefined;
+    return noting === undefined ? applied : noting.then(() => applied);
+  }
+}

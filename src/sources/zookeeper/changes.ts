@@ -1,0 +1,102 @@
+import type { Applied, Change, StateReader } from '../../base/model/changes.ts';
+import { successor } from '../../base/model/ranges.ts';
+import { WriteTxn } from '../../base/model/write-txn.ts';
+import type { Reading } from './history.ts';
+import {
+  ASSUMED_TIMEOUT_MS,
+  isEmptyRoot,
+  isSystem,
+  keyOf,
+  leaseOf,
+  REVISION,
+  secondsOf,
+} from './keys.ts';
+import { isTtl, type Operation, type Transaction } from './transaction.ts';
+
+/**
+ * Returns the changes that a transaction makes to the keys. A path is a key; a session is a lease, to which its ephemeral
+ * nodes are bound. Container, TTL and sequential nodes are ordinary keys, since servers delete them by ordinary
+ * transactions. A key records the zxid that wrote it in place of a revision.
+ *
+ * @param before the state before the transaction
+ */
+export function changesOf(transaction: Transaction, before: StateReader): Applied {
+  const { zxid, session, opens, closes } = transaction;
+  const id = leaseOf(session);
+  if (opens !== undefined) {
+    const isNew = before.getLease(id) === undefined;
+    return applied(isNew ? [{ kind: 'lease-grant', id, ttl: secondsOf(opens) }] : []);
+  }
+  const keys = new WriteTxn(before, zxid);
+  if (closes === undefined) {
+    for (const operation of transaction.operations) change(keys, operation);
+    return applied(finished(keys));
+  }
+  keys.deleteLeased(id);
+  if (before.getLease(id) === undefined) {
+    // Nodes that outlived their session are bound to no lease, so only the list names them all.
+    for (const path of closes.paths ?? []) change(keys, { kind: 'delete', path });
+    return applied(finished(keys));
+  }
+  return applied([...finished(keys), { kind: 'lease-revoke', id }]);
+}
+
+/**
+ * Says what a client's reading does to the keys. Clients see no sessions, only the owners of nodes: a lease begins with its
+ * first key and ends with its last.
+ */
+export function changesOfReading({ zxid, nodes }: Reading, before: StateReader): Applied {
+  const keys = new WriteTxn(before, zxid);
+  const [bound, unbound] = [new Set<bigint>(), new Set<bigint>()];
+  for (const [key, node] of nodes) {
+    const had = before.getKeyHead(key);
+    unbound.add(had?.lease ?? 0n);
+    if (node === undefined || isEmptyRoot(key, node.data)) {
+      keys.deleteRange(key, successor(key));
+      continue;
+    }
+    const lease = leaseOf(node.owner);
+    bound.add(lease);
+    if (had?.modRevision !== node.modified) keys.put(key, node.data, lease, node.modified);
+  }
+  const isKnown = (id: bigint): boolean => before.getLease(id) !== undefined;
+  const keepsKeys = (id: bigint): boolean => {
+    for (const key of before.scanAttachments(id)) if (!nodes.has(key)) return true;
+    return bound.has(id);
+  };
+  const ttl = secondsOf(ASSUMED_TIMEOUT_MS);
+  const begun = [...bound].filter(id => id !== 0n && !isKnown(id));
+  const ended = [...unbound].filter(id => isKnown(id) && !keepsKeys(id));
+  return applied([
+    ...begun.map(id => ({ kind: 'lease-grant', id, ttl }) as const),
+    ...finished(keys),
+    ...ended.map(id => ({ kind: 'lease-revoke', id }) as const),
+  ]);
+}
+
+/** Returns the changes; if there are any, the last one sets the fixed REVISION. */
+function finished(keys: WriteTxn): Change[] {
+  const changes = keys.finish();
+  if (changes.length > 0) changes[changes.length - 1] = { kind: 'revision', revision: REVISION };
+  return changes;
+}
+
+function change(keys: WriteTxn, operation: Operation): void {
+  const key = keyOf(operation.path);
+  if (isSystem(key) || operation.kind === 'acl') return;
+  if (operation.kind === 'delete' || isEmptyRoot(key, operation.data))
+    keys.deleteRange(key, successor(key));
+  else if (operation.kind === 'set') keys.put(key, operation.data, keys.get(key)?.lease ?? 0n);
+  // The record names the session even if that has ended: it marks the key as ephemeral, and is written without a lease.
+  else keys.put(key, operation.data, leaseOfOwner(operation.owner, keys.state));
+}
+
+/** The owner of a TTL node is no session, unless server 255 has opened one that looks the same. */
+function leaseOfOwner(owner: bigint, state: StateReader): bigint {
+  const lease = leaseOf(owner);
+  return isTtl(owner) && state.getLease(lease) === undefined ? 0n : lease;
+}
+
+function applied(changes: readonly Change[]): Applied {
+  return { outcome: { kind: changes.length === 0 ? 'none' : 'applied' }, changes };
+}

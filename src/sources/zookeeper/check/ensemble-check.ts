@@ -1,0 +1,390 @@
+import { SyncerError } from '../../../base/errors/errors.ts';
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
+import { inParallel } from '../../../base/util/in-parallel.ts';
+import { pause } from '../../../base/util/pause.ts';
+import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
+import { toBigInt, toLong, toNumber } from '../../../etcd/client/int64.ts';
+import {
+  type CheckOptions,
+  type CompareOptions,
+  PATIENCE_MS,
+} from '../../../mirror/check/check.ts';
+import { bindingOf, contentOf, contentText, presence } from '../../../mirror/check/key-check.ts';
+import { paceOf } from '../../../mirror/check/pace.ts';
+import { pagesAt } from '../../../mirror/check/pages.ts';
+import { AlignedPairs } from '../../../mirror/check/pair.ts';
+import { type CheckReport, Findings, reportOf } from '../../../mirror/check/report.ts';
+import { Patience } from '../../../mirror/check/retry-budget.ts';
+import { isSampled } from '../../../mirror/check/sampling.ts';
+import type { Difference } from '../../../mirror/check/types.ts';
+import { checkpointKey, readCheckpoint } from '../../../mirror/writer/checkpoint.ts';
+import { keepsForeign } from '../../../mirror/writer/on-nonempty.ts';
+import type { HeldKey } from '../../../mirror/writer/planner/page-cursor.ts';
+import type { ClientNode, ZooKeeperClient } from '../client.ts';
+import { isBelow, isEmptyRoot, leaseOf, pathOf } from '../keys.ts';
+import { readNodes } from '../read-nodes.ts';
+import type { Scope } from '../scope.ts';
+import { isTtl } from '../transaction.ts';
+
+/** How often a differing key is looked at again while it keeps changing. */
+const LOOKS = 5;
+const LOOK_MS = 200;
+const WIDTH = 16;
+const NO_VALUE = '' as ByteString;
+
+export interface EnsembleCheckOptions
+  extends CompareOptions,
+    Pick<CheckOptions, 'share' | 'seed' | 'waitMs' | 'confirmedIndex'> {
+  /** The ID that stands for the ensemble. */
+  readonly clusterId: bigint;
+  /** The nodes that are replicated. */
+  readonly scope: Scope;
+  readonly connect: () => Promise<ZooKeeperClient>;
+}
+
+/** The expected lease and content of a node's key at the destination. */
+interface Wanted {
+  readonly lease: bigint;
+  /** See contentText; '' = it is not compared. */
+  readonly content: ByteString;
+}
+
+interface Held extends HeldKey {
+  /** The destination's revision at which the key was written. */
+  readonly revision: number;
+}
+
+/**
+ * One comparison of the destination with a ZooKeeper ensemble, as clients of both read them: nothing is believed that the
+ * replicator says of itself. It writes nothing to either.
+ *
+ * A client can't read an ensemble at one point in time. So everything is read while it changes, and each difference is
+ * checked again: the node is read twice, and in between the destination, once it has caught up with the first read.
+ */
+export class EnsembleCheck {
+  readonly #options: EnsembleCheckOptions;
+  readonly #patience: Patience;
+  readonly #findings: Findings;
+  readonly #unsettled: Findings;
+  readonly #pairs: AlignedPairs;
+  readonly #checkpointKey: ByteString;
+  readonly #startedMs = performance.now();
+  /** Leases of sessions that have nodes. */
+  readonly #sessions = new Set<bigint>();
+  #client: ZooKeeperClient | undefined;
+  #keepsForeign = false;
+  #read = 0;
+  #compared = 0;
+  #values = 0;
+  #foreign = 0;
+  #unknown = 0;
+
+  constructor(options: EnsembleCheckOptions) {
+    const { destination, checkpointPrefix, clusterId, waitMs, logger, signal, limit } = options;
+    this.#options = options;
+    this.#patience = new Patience(logger, signal, PATIENCE_MS);
+    this.#findings = new Findings(limit);
+    this.#unsettled = new Findings(limit);
+    this.#checkpointKey = checkpointKey(checkpointPrefix, clusterId);
+    this.#pairs = new AlignedPairs({
+      destination,
+      checkpointKey: this.#checkpointKey,
+      waitMs,
+      patience: this.#patience,
+      confirmedIndex: async () => {
+        const { header } = await destination.range({ key: fromByteString(this.#checkpointKey) });
+        return await options.confirmedIndex(
+          clusterId,
+          BigInt.asUintN(64, toBigInt(header?.cluster_id)),
+        );
+      },
+    });
+  }
+
+  /** How many nodes were read. */
+  get progress(): { readonly done: number; readonly seconds: number } {
+    return { done: this.#read, seconds: this.#seconds };
+  }
+
+  /**
+   * Errors: CHECK_NO_CHECKPOINT, CHECK_NO_PAIR, SOURCE_HISTORY_DIVERGED, SOURCE_PERMISSION where an ACL hides a node, others of
+   * the clients; the signal's reason.
+   */
+  async run(): Promise<CheckReport> {
+    const { destination, clusterId, onNonempty } = this.#options;
+    const { checkpoint: found } = await this.#patience.with('read the checkpoint', () =>
+      readCheckpoint(destination, this.#checkpointKey),
+    );
+    if (found?.diverged !== undefined) {
+      throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
+    }
+    this.#keepsForeign = keepsForeign(found, onNonempty);
+    try {
+      const { nodes, zxid } = await this.#readAll();
+      const stand = { index: zxid, revision: Number.POSITIVE_INFINITY };
+      const goesOn = await this.#pairs.goesOn(found?.index ?? 0, stand);
+      const { destinationRevision } = await this.#pairs.take();
+      const suspects = await this.#compareAll(nodes);
+      const sourceRevision = await this.#settle(suspects, goesOn);
+      return reportOf(
+        {
+          compared: this.#compared,
+          values: this.#values,
+          foreign: this.#foreign,
+          unknown: this.#unknown,
+          total: 0,
+          pairs: [{ index: zxid, sourceRevision: zxid, destinationRevision }],
+        },
+        this.#findings,
+        {
+          kind: 'zookeeper',
+          clusterId,
+          sourceRevision: Math.max(zxid, sourceRevision),
+          isStale: !goesOn,
+          leases: this.#sessions.size,
+          unsettled: this.#unsettled.total,
+          firstUnsettled: this.#unsettled.first,
+          seconds: this.#seconds,
+        },
+      );
+    } finally {
+      await this.#client?.close();
+    }
+  }
+
+  get #seconds(): number {
+    return (performance.now() - this.#startedMs) / 1_000;
+  }
+
+  /** All nodes that are replicated, by the keys that they have at the destination, and the last transaction in them. */
+  async #readAll(): Promise<{ readonly nodes: Map<ByteString, Wanted>; readonly zxid: number }> {
+    const { filter, maxRate } = this.#options;
+    const pace = paceOf(this.#options);
+    return await this.#ask('read all nodes', async client => {
+      const nodes = new Map<ByteString, Wanted>();
+      this.#read = 0;
+      this.#sessions.clear();
+      await client.sync();
+      await readNodes(client, this.#scope, async (path, node) => {
+        this.#read += 1;
+        const key = filter.map(path);
+        const wanted = this.#wantedOf(path, node);
+        if (key !== undefined && wanted !== undefined && this.#isAskedFor(path)) {
+          nodes.set(key, wanted);
+        }
+        if (maxRate > 0) await pace.take(1, 0);
+      });
+      return { nodes, zxid: client.zxid };
+    });
+  }
+
+  /** The nodes that are replicated and asked for. */
+  get #scope(): Scope {
+    const { scope, onlyPrefix } = this.#options;
+    const only = pathOf(onlyPrefix);
+    const narrowed = scope.roots.flatMap(root =>
+      isBelow(only, root) ? only : isBelow(root, only) ? root : [],
+    );
+    return { ...scope, roots: [...new Set(narrowed)] };
+  }
+
+  #isAskedFor(path: ByteString): boolean {
+    return isBelow(path, pathOf(this.#options.onlyPrefix));
+  }
+
+  #wantedOf(path: ByteString, { data, owner }: ClientNode): Wanted | undefined {
+    if (isEmptyRoot(path, data)) return undefined;
+    const lease = isTtl(owner) ? 0n : leaseOf(owner);
+    if (lease !== 0n) this.#sessions.add(lease);
+    return { lease, content: this.#isCompared(path) ? contentText(data) : NO_VALUE };
+  }
+
+  #isCompared(path: ByteString): boolean {
+    const { withValues, share, seed } = this.#options;
+    return withValues && isSampled(path, seed, share);
+  }
+
+  /** Keys that are not as they should be, or may only be on their way. */
+  async #compareAll(nodes: Map<ByteString, Wanted>): Promise<readonly ByteString[]> {
+    const { destination, filter } = this.#options;
+    const suspects: ByteString[] = [];
+    const pages = pagesAt({
+      client: destination,
+      prefixes: filter.destinationPrefixes,
+      after: '' as ByteString,
+      // The newest, whatever comes meanwhile: what differs is looked at again.
+      revision: 0,
+      keysOnly: !this.#options.withValues,
+      map: key => (filter.isTarget(key) && this.#isAskedFor(filter.unmap(key)) ? key : undefined),
+      pace: paceOf(this.#options),
+      patience: this.#patience,
+    });
+    for await (const page of pages) {
+      for (const [key, { value, lease }] of page) {
+        const wanted = nodes.get(key);
+        nodes.delete(key);
+        this.#compared += 1;
+        if (wanted === undefined) {
+          if (lease === 0n && this.#keepsForeign) this.#foreign += 1;
+          else suspects.push(key);
+          continue;
+        }
+        const { content } = wanted;
+        if (content !== NO_VALUE) this.#values += 1;
+        const isEqual = content === NO_VALUE || content === contentText(value);
+        if (!isEqual || wanted.lease !== lease) suspects.push(key);
+      }
+      this.#patience.signal.throwIfAborted();
+    }
+    this.#compared += nodes.size;
+    return [...suspects, ...nodes.keys()];
+  }
+
+  /** Separates real differences from changes that were on their way. Returns the last zxid that the ensemble has named. */
+  async #settle(suspects: readonly ByteString[], goesOn: boolean): Promise<number> {
+    let left = suspects;
+    let zxid = 0;
+    let seen = new Map<ByteString, number>();
+    for (let look = 0; left.length > 0 && look < LOOKS; look += 1) {
+      const before = await this.#nodesOf(left);
+      zxid = before.zxid;
+      const hasArrived = goesOn && (await this.#pairs.reaches(zxid));
+      const held = await this.#heldOf(left);
+      const after = hasArrived ? await this.#nodesOf(left) : before;
+      const changing = new Map<ByteString, number>();
+      for (const key of left) {
+        const [was, there, is] = [before.nodes.get(key), held.get(key), after.nodes.get(key)];
+        const differences = this.#differencesOf(key, was, there);
+        if (differences.length === 0 || this.#differencesOf(key, is, there).length === 0) continue;
+        // A key that was not rewritten since the previous look already reflects all transactions before that look.
+        const isSettled =
+          isSame(was, is) || (there !== undefined && there.revision === seen.get(key));
+        if (!hasArrived) this.#unsettled.add(differences);
+        else if (isSettled) await this.#judge(differences, was, there);
+        else changing.set(key, there?.revision ?? 0);
+      }
+      seen = changing;
+      left = [...changing.keys()];
+      if (left.length > 0) await pause(LOOK_MS, this.#patience.signal);
+    }
+    this.#unknown += left.length;
+    return zxid;
+  }
+
+  /** Nodes by their keys at the destination. */
+  async #nodesOf(
+    keys: readonly ByteString[],
+  ): Promise<{ readonly nodes: ReadonlyMap<ByteString, ClientNode>; readonly zxid: number }> {
+    const { filter } = this.#options;
+    return await this.#ask('read nodes again', async client => {
+      const nodes = new Map<ByteString, ClientNode>();
+      await client.sync();
+      await inParallel(keys, WIDTH, async key => {
+        const node = await client.read(filter.unmap(key));
+        if (node !== undefined) nodes.set(key, node);
+      });
+      return { nodes, zxid: client.zxid };
+    });
+  }
+
+  async #heldOf(keys: readonly ByteString[]): Promise<ReadonlyMap<ByteString, Held>> {
+    const { destination } = this.#options;
+    const held = new Map<ByteString, Held>();
+    await inParallel(keys, WIDTH, async key => {
+      const { kvs } = await this.#patience.with('read a key', () =>
+        destination.range({ key: fromByteString(key) }),
+      );
+      const found = kvs?.[0];
+      if (found === undefined) return;
+      const { value = EMPTY_BYTES, lease, mod_revision } = found;
+      held.set(key, {
+        value: value ?? EMPTY_BYTES,
+        lease: toBigInt(lease),
+        revision: toNumber(mod_revision),
+      });
+    });
+    return held;
+  }
+
+  #differencesOf(
+    key: ByteString,
+    node: ClientNode | undefined,
+    destination: Held | undefined,
+  ): readonly Difference[] {
+    const path = this.#options.filter.unmap(key);
+    const wanted = node && this.#wantedOf(path, node);
+    if (wanted === undefined || node === undefined) {
+      return destination === undefined
+        ? []
+        : [presence('key-extra', { key, source: undefined, destination })];
+    }
+    const source = { value: node.data, lease: wanted.lease };
+    const row = { key, source, destination };
+    if (destination === undefined) return [presence('key-missing', row)];
+    // A session of server 255 looks like a TTL.
+    const isBound = [wanted.lease, leaseOf(node.owner)].includes(destination.lease);
+    const isEqual =
+      wanted.content === NO_VALUE || Buffer.compare(node.data, destination.value) === 0;
+    return [
+      ...(isBound ? [] : [bindingOf(row)]),
+      ...(isEqual ? [] : [contentOf(key, node.data, destination.value)]),
+    ];
+  }
+
+  /** Records the differences, unless the key is foreign: a key that another writer has bound to its own lease stays. */
+  async #judge(
+    differences: readonly Difference[],
+    node: ClientNode | undefined,
+    there: Held | undefined,
+  ): Promise<void> {
+    const isShared = there !== undefined && there.lease !== 0n && !this.#sessions.has(there.lease);
+    const isOurs = isShared ? await this.#isOurs(there) : true;
+    if (isOurs === undefined) this.#unknown += 1;
+    else if (!isOurs || (node === undefined && there?.lease === 0n && this.#keepsForeign)) {
+      this.#foreign += 1;
+    } else this.#findings.add(differences);
+  }
+
+  /**
+   * Returns true when the replicator wrote the key, that is, in the same revision as its checkpoint. undefined = that
+   * revision is compacted.
+   */
+  async #isOurs({ revision }: Held): Promise<boolean | undefined> {
+    const { destination } = this.#options;
+    const request = {
+      key: fromByteString(this.#checkpointKey),
+      revision: toLong(BigInt(revision)),
+    };
+    try {
+      const { kvs } = await this.#patience.with('read the checkpoint', () =>
+        destination.range(request),
+      );
+      return toNumber(kvs?.[0]?.mod_revision) === revision;
+    } catch (error) {
+      if (!isEtcdError(error, 'has been compacted')) throw error;
+      return undefined;
+    }
+  }
+
+  /** Asks ZooKeeper, and starts over when the connection breaks, so that no partial answer counts. */
+  async #ask<T>(what: string, question: (client: ZooKeeperClient) => Promise<T>): Promise<T> {
+    return await this.#patience.with(what, async () => {
+      this.#client ??= await this.#options.connect();
+      const client = this.#client;
+      try {
+        return await question(client);
+      } catch (error) {
+        this.#client = undefined;
+        await client.close();
+        throw error;
+      }
+    });
+  }
+}
+
+/** Returns true when the node existed unchanged between two reads. */
+function isSame(before: ClientNode | undefined, after: ClientNode | undefined): boolean {
+  return (
+    before !== undefined && before.created === after?.created && before.modified === after.modified
+  );
+}

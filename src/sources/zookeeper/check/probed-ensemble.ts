@@ -1,0 +1,48 @@
+import type { ByteString } from '../../../base/model/bytes.ts';
+import { inParallel } from '../../../base/util/in-parallel.ts';
+import type { ProbedSource } from '../../../mirror/check/probed-source.ts';
+import type { ZooKeeperClient } from '../client.ts';
+
+const WIDTH = 64;
+
+/**
+ * Ephemeral nodes of one session below a container. Whoever is killed leaves nothing behind: the nodes go with the session, and
+ * their server removes the container when it has lost them.
+ */
+export class ProbedEnsemble implements ProbedSource {
+  readonly #connect: () => Promise<ZooKeeperClient>;
+  readonly #nodes: ByteString[] = [];
+  #session: { readonly client: ZooKeeperClient; readonly container: ByteString } | undefined;
+
+  constructor(connect: () => Promise<ZooKeeperClient>) {
+    this.#connect = connect;
+  }
+
+  async begin(prefix: ByteString): Promise<void> {
+    const container = prefix.slice(0, -1) as ByteString;
+    const client = await this.#connect();
+    try {
+      await client.createContainer(container);
+    } catch (error) {
+      await client.close();
+      throw error;
+    }
+    this.#session = { client, container };
+  }
+
+  async put(path: ByteString, value: Uint8Array): Promise<void> {
+    this.#nodes.push(path);
+    await this.#session?.client.createEphemeral(path, value);
+  }
+
+  async end(): Promise<void> {
+    if (this.#session === undefined) return;
+    const { client, container } = this.#session;
+    try {
+      await inParallel(this.#nodes, WIDTH, path => client.remove(path));
+      await client.remove(container);
+    } finally {
+      await client.close();
+    }
+  }
+}

@@ -1,0 +1,421 @@
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, toByteString } from '../../base/model/bytes.ts';
+import { pause } from '../../base/util/pause.ts';
+import { formatBytes } from '../../base/util/units.ts';
+import { type Address, Connection, describeAddress, explain } from './connection.ts';
+import { CutOff, JuteError, JuteReader, JuteWriter, MAX_LENGTH } from './jute.ts';
+import { ROOT } from './keys.ts';
+import { resolveAll } from './resolve.ts';
+import { Code, serverError } from './server-errors.ts';
+import type { SeenNode } from './tree.ts';
+
+/** How long a server keeps our session without a word of ours; it may grant less. */
+const SESSION_MS = 30_000;
+/** A session that is ended in order has its nodes removed at once: it is waited for as long as this. */
+const CLOSE_MS = 2_000;
+
+/** ZooDefs.OpCode, as clients use them. */
+const Op = {
+  Create: 1,
+  Delete: 2,
+  GetData: 4,
+  GetChildren: 8,
+  Sync: 9,
+  Ping: 11,
+  CreateContainer: 19,
+  Auth: 100,
+  AddWatch: 106,
+  CloseSession: -11,
+} as const;
+
+/** Numbers of answers that belong to no request in the queue. */
+const EVENT = -1;
+const PING = -2;
+const AUTH = -4;
+
+/** The largest list of children that is read. It takes about three times its size in memory while it is parsed. */
+const MAX_LIST_BYTES = 256 * 1024 * 1024;
+/** Pauses before a throttled request is sent again. A new session would have to read every node again. */
+const THROTTLED_PAUSES_MS = [100, 200, 400, 800, 1_600, 3_200];
+
+/** Flags of a new node (CreateMode.java). */
+const EPHEMERAL = 1;
+const CONTAINER = 4;
+/** All permissions, which the nodes that we create give to everybody. */
+const ALL = 31;
+
+const ANY_VERSION = -1;
+/** AddWatchMode: a watch that stays, for a node and all below it. */
+const RECURSIVE = 1;
+/** The highest request number; numbers are positive ints, and start again after this one. */
+const LAST_NUMBER = 2 ** 31 - 1;
+
+/** A request about a node. */
+interface Request {
+  readonly type: number;
+  /** The verb for error messages, such as "read". */
+  readonly what: string;
+  readonly path: ByteString;
+  /** Writes what follows the path; undefined = nothing does. */
+  readonly write?: (body: JuteWriter) => JuteWriter;
+}
+
+/** A node as its server shows it to a client. */
+export interface ClientNode extends SeenNode {
+  readonly children: number;
+}
+
+export interface ZooKeeperClientOptions {
+  /** The servers' client ports; the first that serves us is used. */
+  readonly addresses: readonly Address[];
+  readonly login: { readonly user: string | undefined; readonly password: string | undefined };
+  /** The `server` of a session that failed; it is tried last, so that one faulty server does not block the others. */
+  readonly after?: string | undefined;
+  /** Ends the connection. */
+  readonly signal: AbortSignal;
+}
+
+interface Answer {
+  readonly code: number;
+  readonly reader: JuteReader;
+}
+
+interface Question {
+  readonly number: number;
+  /** The parent, if the answer is a list of children. */
+  readonly listOf: ByteString | undefined;
+  readonly resolve: (answer: Answer) => void;
+  readonly reject: (error: SyncerError) => void;
+}
+
+/**
+ * A session with a ZooKeeper server, as any client has one. It ends with its connection: whoever needs more than that opens
+ * another one and begins anew. Many questions may be under way at a time; they are answered in order.
+ *
+ * All methods throw SOURCE_UNREACHABLE when the connection ends; see serverError for the errors that a server returns.
+ */
+export class ZooKeeperClient {
+  readonly #connection: Connection;
+  readonly #questions: Question[] = [];
+  readonly #signal: AbortSignal;
+  readonly #abort = (): void => this.#connection.close();
+  #pinging: NodeJS.Timeout | undefined;
+  #onChange: ((path: ByteString) => void) | undefined;
+  #asked = 0;
+  #zxid = 0;
+  #failure: SyncerError | undefined;
+
+  private constructor(connection: Connection, signal: AbortSignal) {
+    this.#connection = connection;
+    this.#signal = signal;
+    signal.addEventListener('abort', this.#abort);
+  }
+
+  /** Errors: TLS_*, SOURCE_UNAUTHORISED, ZOOKEEPER_CLIENT_PORT, SOURCE_UNREACHABLE when no server serves; the signal's reason. */
+  static async open({
+    addresses,
+    login,
+    after,
+    signal,
+  }: ZooKeeperClientOptions): Promise<ZooKeeperClient> {
+    const errors: SyncerError[] = [];
+    const all = await resolveAll(addresses, signal);
+    const first = all.findIndex(address => describeAddress(address) === after) + 1;
+    for (const address of [...all.slice(first), ...all.slice(0, first)]) {
+      try {
+        return await ZooKeeperClient.#meet(address, login, signal);
+      } catch (error) {
+        signal.throwIfAborted();
+        errors.push(toSyncerError(error));
+      }
+    }
+    const telling = errors.find(({ code }) => code !== 'SOURCE_UNREACHABLE');
+    if (telling !== undefined) throw telling;
+    const texts = errors.map(({ message }) => message).join('; ');
+    throw new SyncerError('SOURCE_UNREACHABLE', `no ZooKeeper server serves clients: ${texts}`);
+  }
+
+  static async #meet(
+    address: Address,
+    { user, password }: ZooKeeperClientOptions['login'],
+    signal: AbortSignal,
+  ): Promise<ZooKeeperClient> {
+    const connection = await Connection.open(address, signal);
+    const client = new ZooKeeperClient(connection, signal);
+    try {
+      await client.#begin();
+      if (user !== undefined) await client.#authenticate(user, password ?? '');
+      return client;
+    } catch (error) {
+      client.#end(toSyncerError(error));
+      // A server that refuses our certificate says so only after the handshake.
+      throw (await explain(address, error)) ?? error;
+    }
+  }
+
+  /** The last transaction that the server had applied when it answered last. */
+  get zxid(): number {
+    return this.#zxid;
+  }
+
+  /** Identifies the server of this session. */
+  get server(): string {
+    return describeAddress(this.#connection.address);
+  }
+
+  get connection(): Pick<Connection, 'name' | 'heardMs' | 'received'> {
+    return this.#connection;
+  }
+
+  /**
+   * Calls `onChange` for each node at or below the roots that is created, set or deleted from now on; if it throws, the
+   * session ends. Errors: ZOOKEEPER_NO_WATCH.
+   */
+  async watch(roots: readonly ByteString[], onChange: (path: ByteString) => void): Promise<void> {
+    this.#onChange = onChange;
+    const write = (body: JuteWriter): JuteWriter => body.int(RECURSIVE);
+    for (const path of roots) {
+      await this.#ask({ type: Op.AddWatch, what: 'watch', path, write }, () => true);
+    }
+  }
+
+  /** Waits until the server has applied all that was committed before: it may be behind its leader. */
+  async sync(): Promise<void> {
+    await this.#ask({ type: Op.Sync, what: 'wait for', path: ROOT }, () => true);
+  }
+
+  /** undefined = there is no such node. */
+  async read(path: ByteString): Promise<ClientNode | undefined> {
+    const request = { type: Op.GetData, what: 'read', path, write: withoutWatch };
+    return await this.#ask(request, reader => {
+      const data = reader.buffer();
+      const [created, modified] = [reader.safe(), reader.safe()];
+      reader.skip(8 + 8 + 4 + 4 + 4); // ctime, mtime, versions
+      const owner = BigInt.asUintN(64, reader.long());
+      reader.skip(4); // Length of the data.
+      const [children, childrenChanged] = [reader.int(), reader.safe()];
+      return { data, created, modified, childrenChanged, owner, children };
+    });
+  }
+
+  /** Names of the nodes below one; none where there is no such node. */
+  async children(path: ByteString): Promise<readonly ByteString[]> {
+    const request = { type: Op.GetChildren, what: 'list', path, write: withoutWatch };
+    const found = await this.#ask(request, reader => {
+      const names: ByteString[] = [];
+      for (let left = reader.count(); left > 0; left -= 1)
+        names.push(toByteString(reader.buffer()));
+      return names;
+    });
+    return found ?? [];
+  }
+
+  /** Makes a node that goes with our session. */
+  async createEphemeral(path: ByteString, data: Uint8Array): Promise<void> {
+    await this.#create(Op.Create, path, data, EPHEMERAL);
+  }
+
+  /** Makes a node that its server removes when it has lost its last child. */
+  async createContainer(path: ByteString): Promise<void> {
+    await this.#create(Op.CreateContainer, path, Buffer.alloc(0), CONTAINER);
+  }
+
+  /** Removes a node; a missing node is no error. */
+  async remove(path: ByteString): Promise<void> {
+    const write = (body: JuteWriter): JuteWriter => body.int(ANY_VERSION);
+    await this.#ask({ type: Op.Delete, what: 'remove', path, write }, () => true);
+  }
+
+  /** Ends the session, and with it its nodes. */
+  async close(): Promise<void> {
+    if (this.#failure === undefined) {
+      const late = setTimeout(() => this.#connection.close(), CLOSE_MS);
+      // A server may close the connection in place of an answer.
+      await this.#send(Op.CloseSession, body => body).catch(() => undefined);
+      clearTimeout(late);
+    }
+    this.#end(new SyncerError('SOURCE_UNREACHABLE', 'the session with ZooKeeper was ended'));
+  }
+
+  async #begin(): Promise<void> {
+    const connection = this.#connection;
+    const hello = new JuteWriter()
+      .int(0)
+      .long(0n)
+      .int(SESSION_MS)
+      .long(0n)
+      .buffer(Buffer.alloc(16));
+    connection.send(framed(hello.bool(false).finish()));
+    const answer = await connection.read(readFrame).catch((error: unknown) => {
+      throw error instanceof JuteError ? notForClients(connection, error) : error;
+    });
+    const timeoutMs = readSafely(connection, new JuteReader(answer), reader => {
+      reader.skip(4); // Version of the protocol.
+      return reader.int();
+    });
+    if (timeoutMs <= 0) throw notForClients(connection, 'it grants no session');
+    this.#pinging = setInterval(() => {
+      connection.send(framed(new JuteWriter().int(PING).int(Op.Ping).finish()));
+    }, Math.min(timeoutMs, SESSION_MS) / 3);
+    void this.#listen();
+  }
+
+  async #authenticate(user: string, password: string): Promise<void> {
+    const login = (body: JuteWriter): JuteWriter =>
+      body.int(0).text('digest').text(`${user}:${password}`);
+    const { code } = await this.#send(Op.Auth, login, undefined, AUTH);
+    if (code !== Code.Ok) throw serverError(code, this.server, 'log in');
+  }
+
+  async #create(type: number, path: ByteString, data: Uint8Array, flags: number): Promise<void> {
+    const write = (body: JuteWriter): JuteWriter =>
+      body.buffer(data).int(1).int(ALL).text('world').text('anyone').int(flags);
+    if (await this.#ask({ type, what: 'create', path, write }, () => true)) return;
+    throw serverError(Code.NoNode, this.server, `create ${quoted(path)}`);
+  }
+
+  /** undefined = there is no such node. */
+  async #ask<T>(
+    { type, what, path, write = body => body }: Request,
+    read: (reader: JuteReader) => T,
+  ): Promise<T | undefined> {
+    const bytes = Buffer.from(path, 'latin1');
+    const listOf = type === Op.GetChildren ? path : undefined;
+    const send = (): Promise<Answer> => this.#send(type, body => write(body.buffer(bytes)), listOf);
+    let answer = await send();
+    for (const pauseMs of THROTTLED_PAUSES_MS) {
+      if (answer.code !== Code.Throttled) break;
+      await pause(pauseMs, this.#signal);
+      answer = await send();
+    }
+    const { code, reader } = answer;
+    if (code === Code.Ok) return readSafely(this.#connection, reader, read);
+    if (code === Code.NoNode) return undefined;
+    if (type === Op.AddWatch && (code === Code.Unimplemented || code === Code.Marshalling)) {
+      const text = `${this.#connection.name} has no recursive watches`;
+      throw new SyncerError('ZOOKEEPER_NO_WATCH', text);
+    }
+    throw serverError(code, this.server, `${what} ${quoted(path)}`);
+  }
+
+  async #send(
+    type: number,
+    write: (body: JuteWriter) => JuteWriter,
+    listOf?: ByteString,
+    number = (this.#asked++ % LAST_NUMBER) + 1,
+  ): Promise<Answer> {
+    if (this.#failure !== undefined) throw this.#failure;
+    return await new Promise((resolve, reject) => {
+      this.#questions.push({ number, listOf, resolve, reject });
+      this.#connection.send(framed(write(new JuteWriter().int(number).int(type)).finish()));
+    });
+  }
+
+  async #listen(): Promise<void> {
+    const connection = this.#connection;
+    try {
+      for (;;) {
+        const frame = connection.readHere(this.#readAnswer);
+        if (frame === undefined) await connection.more();
+        else this.#take(frame);
+      }
+    } catch (error) {
+      this.#end(
+        error instanceof JuteError ? notForClients(connection, error) : toSyncerError(error),
+      );
+    }
+  }
+
+  /** Reads a frame. Only the answer to a request for children may exceed the usual limit: `jute.maxbuffer` does not bound it. */
+  readonly #readAnswer = (reader: JuteReader): Buffer => {
+    const start = reader.pos;
+    const length = reader.int();
+    const question = this.#questions[0];
+    if (
+      length <= MAX_LENGTH ||
+      question?.listOf === undefined ||
+      reader.int() !== question.number
+    ) {
+      reader.pos = start;
+      return readFrame(reader);
+    }
+    if (length > MAX_LIST_BYTES) {
+      const text = `could not list the children of ${quoted(question.listOf)}: their names take ${formatBytes(length)}, and a client reads at most ${formatBytes(MAX_LIST_BYTES)}`;
+      throw new SyncerError('ZOOKEEPER_LIST_TOO_LARGE', text);
+    }
+    reader.skip(length - 4);
+    return reader.bytes.subarray(start + 4, reader.pos);
+  };
+
+  #take(frame: Buffer): void {
+    const reader = new JuteReader(frame);
+    const head = (): readonly [number, number, number] => [
+      reader.int(),
+      reader.safe(-1),
+      reader.int(),
+    ];
+    const [number, zxid, code] = readSafely(this.#connection, reader, head);
+    if (number === PING) return;
+    if (number === EVENT && this.#onChange !== undefined) {
+      this.#onChange(readSafely(this.#connection, reader, readEvent));
+      return;
+    }
+    // Answers alone count: an event names a transaction whose other events may be still to come.
+    this.#zxid = Math.max(this.#zxid, zxid);
+    const [question] = this.#questions;
+    if (question?.number !== number) throw new JuteError(`an answer to question ${number}`);
+    this.#questions.shift();
+    question.resolve({ code, reader });
+  }
+
+  #end(error: SyncerError): void {
+    this.#failure ??= error;
+    clearInterval(this.#pinging);
+    this.#signal.removeEventListener('abort', this.#abort);
+    this.#connection.close();
+    for (const { reject } of this.#questions.splice(0)) reject(this.#failure);
+  }
+}
+
+function quoted(path: ByteString): string {
+  return JSON.stringify(Buffer.from(path, 'latin1').toString());
+}
+
+/** Bytes with their length before them, which is how a buffer is written. */
+function framed(bytes: Uint8Array): Buffer {
+  return new JuteWriter().buffer(bytes).finish();
+}
+
+function readFrame(reader: JuteReader): Buffer {
+  return reader.buffer();
+}
+
+/** WatcherEvent: type, state, path. The path is read anew whatever has happened to it. */
+function readEvent(reader: JuteReader): ByteString {
+  reader.skip(4 + 4);
+  return toByteString(reader.buffer());
+}
+
+/** Writes the flag that asks for no watch. */
+function withoutWatch(body: JuteWriter): JuteWriter {
+  return body.bool(false);
+}
+
+/** Errors: ZOOKEEPER_CLIENT_PORT when the bytes are not what they should be. */
+function readSafely<T>(
+  connection: Connection,
+  reader: JuteReader,
+  read: (reader: JuteReader) => T,
+): T {
+  try {
+    return read(reader);
+  } catch (error) {
+    const isGarbled = error instanceof CutOff || error instanceof JuteError;
+    throw isGarbled ? notForClients(connection, error) : error;
+  }
+}
+
+function notForClients({ name }: Connection, reason: unknown): SyncerError {
+  const text = `${name} does not answer as ZooKeeper answers clients: ${errorText(reason)}`;
+  return new SyncerError('ZOOKEEPER_CLIENT_PORT', text);
+}

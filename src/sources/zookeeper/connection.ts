@@ -1,0 +1,188 @@
+import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import { ByteFeed } from './byte-feed.ts';
+import type { JuteReader } from './jute.ts';
+
+const CONNECT_MS = 5_000;
+/** The read timeout, unless `expectHeartbeat` raises it. */
+const SILENT_MS = 20_000;
+/** Unread bytes above which the server has to wait: its snapshots may come faster than our disk writes. */
+const MAX_UNREAD = 2 * 1024 * 1024;
+
+/** A server's port, and how to speak to it. */
+export interface Address {
+  readonly host: string;
+  readonly port: number;
+  /** One of the addresses of `host`, which is dialed in its place; see resolveAll. */
+  readonly ip?: string;
+  /** undefined = without TLS. */
+  readonly tls: Pick<TlsSource, 'material' | 'explain'> | undefined;
+}
+
+/** A connection to a ZooKeeper server, of which records are read one after the other. */
+export class Connection {
+  readonly address: Address;
+  readonly #socket: Socket;
+  readonly #feed = new ByteFeed();
+  #silence: NodeJS.Timeout;
+  #silentMs = SILENT_MS;
+  #hasTimedOut = false;
+  #unread = 0;
+  #received = 0;
+  #heardMs = performance.now();
+  #failure: SyncerError | undefined;
+  #wake: () => void = () => undefined;
+
+  private constructor(address: Address, socket: Socket) {
+    this.address = address;
+    this.#socket = socket;
+    socket.setNoDelay(true);
+    // The socket's own timeout begins anew with each write, so our pings would hide a server that hangs.
+    socket.setTimeout(0);
+    this.#silence = this.#startReadTimeout();
+    socket.on('data', chunk => this.#take(chunk));
+    socket.on('error', error => this.#fail(`broke the connection: ${errorText(error)}`));
+    socket.on('close', () => this.#fail('closed the connection'));
+  }
+
+  /** Errors: SOURCE_UNREACHABLE, TLS_*, the signal's reason. */
+  static async open(address: Address, signal: AbortSignal): Promise<Connection> {
+    signal.throwIfAborted();
+    const { host, port, tls, ip = host } = address;
+    const socket =
+      tls === undefined
+        ? connect({ host: ip, port })
+        : connectTls({ host: ip, port, ...tls.material, servername: serverName(host) });
+    const abort = (): void => {
+      socket.destroy();
+    };
+    signal.addEventListener('abort', abort);
+    try {
+      await new Promise<void>((resolve, reject) => {
+        socket.setTimeout(CONNECT_MS, () => reject(new Error('no answer')));
+        socket.once(tls === undefined ? 'connect' : 'secureConnect', resolve);
+        socket.once('error', reject);
+        socket.once('close', () => reject(new Error('it closed the connection')));
+      });
+      return new Connection(address, socket);
+    } catch (error) {
+      socket.on('error', () => undefined);
+      socket.destroy();
+      signal.throwIfAborted();
+      const text = `${describeAddress(address)}: ${errorText(error)}`;
+      const failure = new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause: error });
+      throw (await explain(address, error)) ?? failure;
+    } finally {
+      signal.removeEventListener('abort', abort);
+    }
+  }
+
+  /** When anything came last, by performance.now(). */
+  get heardMs(): number {
+    return this.#heardMs;
+  }
+
+  /** Bytes that have come. */
+  get received(): number {
+    return this.#received;
+  }
+
+  get name(): string {
+    return `${this.address.host}:${this.address.port}`;
+  }
+
+  get hasTimedOut(): boolean {
+    return this.#hasTimedOut;
+  }
+
+  /** Sets the read timeout for a server that sends something at least every `intervalMs`. */
+  expectHeartbeat(intervalMs: number): void {
+    const silentMs = Math.max(SILENT_MS, 2 * intervalMs);
+    if (silentMs === this.#silentMs || this.#failure !== undefined) return;
+    this.#silentMs = silentMs;
+    clearTimeout(this.#silence);
+    this.#silence = this.#startReadTimeout();
+  }
+
+  /** The next record. Errors: SOURCE_UNREACHABLE when the connection ends before, JuteError. */
+  async read<T>(parse: (reader: JuteReader) => T): Promise<T> {
+    for (;;) {
+      const record = this.readHere(parse);
+      if (record !== undefined) return record;
+      await this.more();
+    }
+  }
+
+  /** The next record when all of it is here. Errors: JuteError. */
+  readHere<T>(parse: (reader: JuteReader) => T): T | undefined {
+    return this.#feed.read(parse);
+  }
+
+  /** Waits until more has come. Errors: SOURCE_UNREACHABLE. */
+  async more(): Promise<void> {
+    if (this.#unread === 0) {
+      if (this.#failure !== undefined) throw this.#failure;
+      await new Promise<void>(resolve => {
+        this.#wake = resolve;
+      });
+    }
+    if (this.#unread === 0 && this.#failure !== undefined) throw this.#failure;
+    this.#unread = 0;
+    this.#socket.resume();
+  }
+
+  send(bytes: Uint8Array): void {
+    if (this.#failure === undefined) this.#socket.write(bytes);
+  }
+
+  close(): void {
+    this.#fail('was left');
+    this.#socket.destroy();
+  }
+
+  #take(chunk: Buffer): void {
+    this.#heardMs = performance.now();
+    this.#silence.refresh();
+    this.#received += chunk.length;
+    this.#unread += chunk.length;
+    this.#feed.push(chunk);
+    if (this.#unread > MAX_UNREAD) this.#socket.pause();
+    this.#wake();
+  }
+
+  #startReadTimeout(): NodeJS.Timeout {
+    return setTimeout(() => {
+      this.#hasTimedOut = true;
+      this.#fail(`said nothing for ${Math.round(this.#silentMs / 1_000)} seconds`);
+    }, this.#silentMs);
+  }
+
+  #fail(what: string): void {
+    const text = `${describeAddress(this.address)} ${what}`;
+    this.#failure ??= new SyncerError('SOURCE_UNREACHABLE', text);
+    clearTimeout(this.#silence);
+    this.#wake();
+    this.#socket.destroy();
+  }
+}
+
+/** Identifies one server, also among several that share a DNS name. */
+export function describeAddress({ host, port, ip }: Address): string {
+  return ip === undefined ? `${host}:${port}` : `${host}:${port} (${ip})`;
+}
+
+/** Why a connection has failed, where TLS is the cause. */
+export async function explain(
+  { host, port, tls }: Address,
+  failure: unknown,
+): Promise<SyncerError | undefined> {
+  const name = host.includes(':') ? `[${host}]` : host;
+  return await tls?.explain(`https://${name}:${port}`, failure);
+}
+
+/** Server names are for hosts, not for addresses (RFC 6066). */
+function serverName(host: string): string {
+  return /^[\d.]+$|:/.test(host) ? '' : host;
+}

@@ -1,0 +1,260 @@
+import { isRetried } from '../../base/errors/error-codes.ts';
+import type { ErrorLog } from '../../base/errors/error-log.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { pause } from '../../base/util/pause.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { PictureProgress } from '../../mirror/source/source.ts';
+import { DigestPolicy } from './digest-policy.ts';
+import { ReadingStep, TransactionStep, type ZooKeeperStep } from './entries.ts';
+import { BrokenHistory, History } from './history.ts';
+import { hex } from './packets.ts';
+import { PictureIntake, type PictureIntakeOptions } from './snapshot-intake.ts';
+import type { Port, Visit } from './visit.ts';
+
+/** The least time between two requests for a snapshot, for which a leader reads its whole tree. */
+const BETWEEN_SNAPSHOTS_MS = 10_000;
+/** Bytes that may wait for the destination. Beyond them we leave the ensemble, and come back when there is room. */
+const MAX_WAITING_BYTES = 64 * 1024 * 1024;
+const LOOK_MS = 500;
+const MAX_DELAY_MS = 2_000;
+/** The longest pause after a server has accepted the connection and then dropped it: it may be shedding load. */
+const MAX_TURNED_AWAY_MS = 15_000;
+
+export interface EnsembleLinkOptions extends Omit<PictureIntakeOptions, 'history'> {
+  readonly port: Port;
+  /** Bytes that wait for the destination. */
+  readonly waitingBytes: () => number;
+  /** Drops the steps that no longer wait; called again and again while too many do. */
+  readonly makeRoom: () => void;
+  readonly errors: ErrorLog;
+  readonly logger: Logger;
+  /** Called with the next step. While `isPictureComing`, the step comes after that picture. */
+  readonly onStep: (step: ZooKeeperStep) => void;
+  /** A snapshot begins: transactions behind `history.committed` are not the ensemble's. */
+  readonly onSnapshot: () => void;
+  /** The ensemble follows the leader whom we have met. */
+  readonly onSettled: () => void;
+  /** The last transaction that the leader has proposed. */
+  readonly onPing: (zxid: number) => void;
+  /** The ensemble has this transaction, which cannot be applied until a snapshot has arrived. */
+  readonly onAhead: (zxid: number) => void;
+}
+
+/**
+ * Follows an ensemble through its changes of leaders. It yields the steps behind those that we have or, where the
+ * ensemble does not tell what lies between, a picture of the whole.
+ */
+export class EnsembleLink {
+  readonly history = new History();
+  readonly #options: EnsembleLinkOptions;
+  readonly #picture: PictureIntake;
+  readonly #digests = new DigestPolicy();
+  #visit: Visit | undefined;
+  /** The current connection got as far as a ping, so the server did not turn us away. */
+  #wasPinged = false;
+  #epoch = 0;
+  #heardMs: number | undefined;
+  #receivedBefore = 0;
+  #snapshotMs = Number.NEGATIVE_INFINITY;
+  #snapshots = 0;
+
+  constructor(options: EnsembleLinkOptions) {
+    this.#options = options;
+    this.#picture = new PictureIntake({ ...options, history: this.history });
+  }
+
+  get isPictureComing(): boolean {
+    return this.#picture.isComing;
+  }
+
+  /**
+   * True while the connection is alive and is expected to deliver the source's position: waiting is worthwhile.
+   *
+   * @param silentLimitMs the silence after which the connection counts as dead
+   */
+  isResponsive(silentLimitMs: number): boolean {
+    const isHeard = this.#visit !== undefined && (this.silentMs ?? 0) < silentLimitMs;
+    return isHeard && !this.#picture.isBlocked;
+  }
+
+  /** The progress of a snapshot that is being received. */
+  get progress(): PictureProgress | undefined {
+    const { tree, zxid, isSettled } = this.history;
+    if (!this.#picture.isGathering || isSettled) return undefined;
+    const seconds = (performance.now() - this.#snapshotMs) / 1_000;
+    return { step: 'reading', index: zxid, done: tree.size, total: 0, seconds };
+  }
+
+  /** The address of the server that we follow; undefined = none. */
+  get server(): string | undefined {
+    return this.#visit?.connection.name;
+  }
+
+  /** The epoch of the leader that was followed last; 0 = none yet. */
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  /** Milliseconds since anything was heard; undefined = nothing yet. */
+  get silentMs(): number | undefined {
+    const heardMs = this.#visit?.connection.heardMs ?? this.#heardMs;
+    return heardMs === undefined ? undefined : performance.now() - heardMs;
+  }
+
+  get receivedBytes(): number {
+    return this.#receivedBefore + (this.#visit?.connection.received ?? 0);
+  }
+
+  /** How many snapshots have come. */
+  get snapshots(): number {
+    return this.#snapshots;
+  }
+
+  /**
+   * Follows until the signal is aborted. Errors: its reason, and those that a retry can't mend, such as
+   * ZOOKEEPER_UNKNOWN.
+   */
+  async run(): Promise<never> {
+    const { signal, logger, errors } = this.#options;
+    const options = { logger, signal, onRetry: (error: SyncerError) => errors.note(error) };
+    const joinAndFollow = async (): Promise<void> => {
+      await this.#mayJoin();
+      const what = 'join the ZooKeeper ensemble';
+      const visit = await retry(() => this.#join(), { ...options, what, maxDelayMs: MAX_DELAY_MS });
+      await this.#follow(visit);
+    };
+    try {
+      const what = 'sync with the ZooKeeper ensemble';
+      for (;;) await retry(joinAndFollow, { ...options, what, maxDelayMs: MAX_TURNED_AWAY_MS });
+    } finally {
+      await this.#leave();
+      await this.#picture.idle();
+    }
+  }
+
+  /**
+   * Waits while there is no room for what would come, and until the ensemble may be asked for a snapshot again: whether it sends
+   * one is up to it.
+   */
+  async #mayJoin(): Promise<void> {
+    const { signal, waitingBytes, makeRoom } = this.#options;
+    while (waitingBytes() > MAX_WAITING_BYTES / 2) {
+      await pause(LOOK_MS, signal);
+      makeRoom();
+    }
+    await pause(this.#snapshotMs + BETWEEN_SNAPSHOTS_MS - performance.now(), signal);
+  }
+
+  /** Errors: those of the port. */
+  async #join(): Promise<Visit> {
+    const { port, signal, onPing, onAhead } = this.#options;
+    const picture = this.#picture;
+    this.#wasPinged = false;
+    try {
+      this.#visit = await port.visit({
+        history: this.history,
+        signal,
+        meetDestination: () => picture.meetDestination(),
+        onSnapshot: async () => {
+          this.#snapshotMs = performance.now();
+          this.#snapshots += 1;
+          this.#options.onSnapshot();
+          await picture.begin();
+          onAhead(this.history.zxid);
+        },
+        onNodes: nodes => picture.take(nodes),
+        onTransaction: (transaction, isNew) => {
+          this.#checkDigest();
+          if (picture.isGathering) picture.follow(transaction);
+          else if (isNew) this.#pass(new TransactionStep(transaction));
+        },
+        onReading: reading => {
+          if (picture.isGathering) picture.see(reading);
+          else this.#pass(new ReadingStep(reading));
+        },
+        onSettled: () => {
+          picture.settle();
+          this.#options.onSettled();
+        },
+        onPing: zxid => {
+          this.#wasPinged = true;
+          onPing(zxid);
+          // A postponed snapshot is also due on an idle ensemble.
+          this.#checkDigest();
+        },
+        onWarning: warning => this.#warn(warning),
+      });
+    } catch (error) {
+      await this.#leave();
+      throw error;
+    }
+    this.#epoch = this.#visit.epoch;
+    return this.#visit;
+  }
+
+  /** Returns when a working connection has ended. Throws if it never worked, so that the caller backs off. */
+  async #follow(visit: Visit): Promise<void> {
+    const { signal, errors, logger } = this.#options;
+    const { server } = this;
+    logger.info(
+      { server, epoch: this.#epoch, as: this.#options.port.way },
+      'follows the ZooKeeper ensemble',
+    );
+    try {
+      await visit.follow();
+    } catch (cause) {
+      signal.throwIfAborted();
+      const error = toSyncerError(cause);
+      if (!isRetried(error.code)) throw error;
+      if (cause instanceof BrokenHistory) {
+        this.#options.onAhead(this.history.zxid);
+        this.history.forget();
+      } else if (!this.#wasPinged) throw error;
+      errors.note(error);
+      logger.warn({ code: error.code, server, error }, 'left the ZooKeeper ensemble');
+    } finally {
+      await this.#leave();
+    }
+  }
+
+  /** Acts on a digest mismatch. A complete snapshot is never dropped for it: transactions are applied meanwhile. */
+  #checkDigest(): void {
+    const { digestDiffers, zxid } = this.history;
+    const nowMs = performance.now();
+    const canSnapshot = !this.#picture.isComing && nowMs - this.#snapshotMs >= BETWEEN_SNAPSHOTS_MS;
+    const action = this.#digests.decide(digestDiffers, canSnapshot, nowMs);
+    if (action === 'none') return;
+    const text = `after transaction ${hex(zxid)} the leader's digest differs from that of our copy`;
+    if (action === 'snapshot') throw new BrokenHistory(`${text}: requesting a snapshot`);
+    const advice =
+      'replication continues without the digest as proof. Run `etcd-syncer check` to verify the destination';
+    this.#warn(
+      new SyncerError('ZOOKEEPER_DIGEST_MISMATCH', `${text}, even after a new snapshot: ${advice}`),
+    );
+  }
+
+  #warn(warning: SyncerError): void {
+    const { errors, logger } = this.#options;
+    errors.note(warning);
+    logger.warn({ code: warning.code }, warning.message);
+  }
+
+  #pass(step: ZooKeeperStep): void {
+    const { onStep, waitingBytes } = this.#options;
+    onStep(step);
+    if (waitingBytes() <= MAX_WAITING_BYTES) return;
+    throw new SyncerError('ZOOKEEPER_LEFT', 'too much waits for the destination');
+  }
+
+  async #leave(): Promise<void> {
+    const visit = this.#visit;
+    this.#visit = undefined;
+    this.#receivedBefore += visit?.connection.received ?? 0;
+    this.#heardMs = visit?.connection.heardMs ?? this.#heardMs;
+    await visit?.leave();
+    // A picture that was held back goes with the connection, and only a new snapshot makes another.
+    if (!this.history.isSettled || this.#picture.isGathering) this.history.forget();
+    await this.#picture.abandon();
+  }
+}

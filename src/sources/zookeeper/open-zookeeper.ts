@@ -1,0 +1,98 @@
+import { createHash } from 'node:crypto';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { TlsSource } from '../../base/tls/tls.ts';
+import { loadLogin, tlsFilesOf } from '../../config/load.ts';
+import type { Config } from '../../config/options.ts';
+import type { MeetSource, OpenedSource, OpenSourceOptions } from '../../mirror/source/source.ts';
+import type { KeptState } from '../../storage/data-dir/storage.ts';
+import { ClientPort } from './client-port.ts';
+import type { Address } from './connection.ts';
+import { QuorumPort } from './quorum-port.ts';
+import { findForeign } from './same-as-destination.ts';
+import { StateScope, scopeOf, WHOLE_TREE } from './scope.ts';
+import { CheckedPort } from './wrong-port.ts';
+import { ZooKeeperSource, type ZooKeeperSourceOptions } from './zookeeper-source.ts';
+
+/** Derives the ensemble's ID from the name that it was given: ZooKeeper has no cluster ID. */
+export const nameEnsemble: MeetSource = async config => ({
+  clusterId: idOf(config),
+  memberIds: [],
+});
+
+function idOf({ sourceName }: Pick<Config, 'sourceName'>): bigint {
+  return numberOf(`zookeeper ${sourceName}`);
+}
+
+function numberOf(name: string): bigint {
+  return createHash('sha256').update(name).digest().readBigUInt64BE(0);
+}
+
+/** Errors: SOURCE_CLUSTER_MISMATCH when the data directory is of another source, DATA_DIR, TLS_FILES. */
+export async function openZooKeeper(
+  { config, environment, logger, errors }: OpenSourceOptions,
+  id: bigint,
+  { state, snapshots }: KeptState,
+): Promise<OpenedSource> {
+  if (id !== idOf(config)) {
+    const text = `${config.dataDir} is of another source than "${config.sourceName}"`;
+    throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
+  }
+  // Replicas observe at the same time, so each needs its own server ID.
+  const serverId = serverIdOf(config.ha ? numberOf(await config.dataDir.replicaId()) : id);
+  await config.dataDir.identity.write({
+    clusterId: id,
+    memberId: serverId,
+    peerUrls: [],
+  });
+  const isObserver = config.ensemble.length > 0;
+  const nodes = isObserver ? WHOLE_TREE : scopeOf(config);
+  const scope = await StateScope.open(
+    config.dataDir.ensembleScope,
+    nodes,
+    () => state.durable.index,
+  );
+  const login = loadLogin('source', config, environment);
+  const tls = await TlsSource.open(tlsFilesOf('source', config), logger, error => {
+    errors.note(error);
+  });
+  const addresses = addressesOf(isObserver ? config.ensemble : config.sourceClientEndpoints, tls);
+  const port = new CheckedPort(
+    isObserver ? new QuorumPort(addresses, serverId) : new ClientPort({ addresses, login }, nodes),
+    addresses,
+  );
+  const options = { id, serverId, port, scope, state, snapshots, errors, logger };
+  return {
+    open: context => {
+      const look = { config, environment, logger, signal: context.signal };
+      const source = {
+        ...options,
+        findForeign: (...found) => findForeign(...found, look),
+      } satisfies ZooKeeperSourceOptions;
+      return new ZooKeeperSource(source, context);
+    },
+    close: () => tls.close(),
+  };
+}
+
+/**
+ * Returns the server ID under which we observe. It is far above 255, the highest of an ensemble's own IDs, which count
+ * for the quorum. It is always the same, since leaders keep metrics for each ID.
+ */
+function serverIdOf(id: bigint): bigint {
+  return 0x4000_0000n | (id & 0x3fff_ffffn);
+}
+
+/** Ports of servers, as an option names them. */
+export function addressesOf(endpoints: readonly string[], tls: TlsSource): readonly Address[] {
+  return endpoints.map(endpoint => addressOf(endpoint, tls));
+}
+
+function addressOf(endpoint: string, tls: TlsSource): Address {
+  const url = new URL(endpoint.includes('://') ? endpoint : `http://${endpoint}`);
+  return {
+    host: url.hostname.replace(/^\[|\]$/g, ''),
+    // URL omits a port that is the default of its scheme.
+    port: Number(url.port || (url.protocol === 'https:' ? 443 : 80)),
+    tls: url.protocol === 'https:' ? tls : undefined,
+  };
+}

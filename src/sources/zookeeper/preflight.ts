@@ -1,0 +1,155 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { type Finding, failed, look, ok } from '../../base/errors/finding.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { TlsSource } from '../../base/tls/tls.ts';
+import { loadLogin, tlsFilesOf } from '../../config/load.ts';
+import type { IsAnswering, LookAtSourceOptions } from '../../mirror/source/source.ts';
+import { checkPrefixes } from '../../mirror/source/unmatched-prefixes.ts';
+import type { SourceIdentity } from '../../mirror/writer/refuse-source.ts';
+import { ZooKeeperClient, type ZooKeeperClientOptions } from './client.ts';
+import { type Address, explain } from './connection.ts';
+import { type ExpectedPort, identifyPort, type PortIdentity } from './identify-port.ts';
+import { isSystem, pathOf, ROOT } from './keys.ts';
+import { addressesOf, nameEnsemble } from './open-zookeeper.ts';
+import { resolveAll } from './resolve.ts';
+import { type Scope, scopeOf } from './scope.ts';
+import { endpointOf, wrongPortError } from './wrong-port.ts';
+
+const SOURCE = 'source';
+const NEEDS_CLIENT_PORT =
+  'reading nodes needs --source-client-endpoints; `run` warns after its first snapshot';
+
+/** Checks that the ensemble can be followed at the configured ports. Throws only for unusable TLS files. */
+export async function* lookAtEnsemble(
+  options: LookAtSourceOptions,
+): AsyncGenerator<Finding, SourceIdentity> {
+  const { config, environment, logger, signal, withInbound } = options;
+  const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
+  try {
+    const addresses = addressesOf(config.sourceClientEndpoints, tls);
+    const access = () => ({ addresses, login: loadLogin('source', config, environment), signal });
+    const isObserver = config.ensemble.length > 0;
+    const findings = await look(SOURCE, () =>
+      isObserver
+        ? checkQuorumPorts(addressesOf(config.ensemble, tls), signal)
+        : checkAsClient(access(), scopeOf(config)),
+    );
+    yield* findings;
+    // `run` checks the prefixes against its own copy of the tree.
+    if (withInbound && (isObserver || findings.some(({ state }) => state === 'ok'))) {
+      yield* await checkNodes(options, access);
+    }
+  } finally {
+    tls.close();
+  }
+  return await nameEnsemble(config, environment, logger);
+}
+
+/** An ensemble counts as answering when it could be followed: it has a leader, or lets a client read. */
+export const isEnsembleAnswering: IsAnswering = async options => {
+  for await (const { state, code, text } of lookAtEnsemble({ ...options, withInbound: false })) {
+    if (state === 'ok') return true;
+    options.logger.info({ code, reason: text }, 'the source does not answer');
+  }
+  return false;
+};
+
+/** Only the leader listens at its quorum port, so one answer is enough. A wrong port is an error even then. */
+async function checkQuorumPorts(
+  addresses: readonly Address[],
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const { found, wrong } = await identifyPorts(addresses, 'quorum', signal);
+  const leaders = found.filter(({ kind }) => kind === 'quorum');
+  if (leaders.length === 0 && wrong.length === 0) throw await noLeaderError(found);
+  if (leaders.length === 0) return wrong;
+  const names = leaders.map(({ address }) => endpointOf(address)).join(' and ');
+  return [ok(SOURCE, `${names} of ${found.length} accepts observers`), ...wrong];
+}
+
+async function noLeaderError(found: readonly PortIdentity[]): Promise<SyncerError> {
+  const errors = await Promise.all(
+    found.flatMap(identity => {
+      if (!('error' in identity)) return [];
+      const { address, kind, error } = identity;
+      return kind === 'unreachable' ? error : notALeaderError(address, error);
+    }),
+  );
+  const { code = 'SOURCE_UNREACHABLE' } =
+    errors.find(error => error.code !== 'SOURCE_UNREACHABLE') ?? {};
+  return new SyncerError(code, errors.map(({ message }) => message).join('; '));
+}
+
+async function notALeaderError(address: Address, cause: SyncerError): Promise<SyncerError> {
+  const text = `${endpointOf(address)} accepts connections but does not answer as a ZooKeeper leader: ${cause.message}`;
+  // A server that refuses our certificate says so only after the handshake.
+  return (await explain(address, cause)) ?? new SyncerError('ZOOKEEPER_PORT', text);
+}
+
+/** Checks that a client may watch and read the roots. */
+async function checkAsClient(
+  access: ZooKeeperClientOptions,
+  { roots }: Scope,
+): Promise<readonly Finding[]> {
+  const { found, wrong } = await identifyPorts(access.addresses, 'client', access.signal);
+  // A session request to a quorum port would only time out.
+  const usable = found.filter(({ kind }) => kind === 'client').map(({ address }) => address);
+  if (wrong.length > 0 && usable.length === 0) return wrong;
+  const addresses = wrong.length > 0 ? usable : access.addresses;
+  const client = await ZooKeeperClient.open({ ...access, addresses });
+  try {
+    await client.watch(roots, () => undefined);
+    for (const root of roots) await client.read(root);
+    const lacks = 'no digest, no timeouts of sessions; the quorum ports give both';
+    return [ok(SOURCE, `${client.connection.name} lets us watch as a client: ${lacks}`), ...wrong];
+  } finally {
+    await client.close();
+  }
+}
+
+async function identifyPorts(
+  addresses: readonly Address[],
+  expected: ExpectedPort,
+  signal: AbortSignal,
+): Promise<{ found: readonly PortIdentity[]; wrong: readonly Finding[] }> {
+  const all = await resolveAll(addresses, signal);
+  const found = await Promise.all(all.map(each => identifyPort(each, expected, signal)));
+  const error = wrongPortError(found, expected);
+  return { found, wrong: error === undefined ? [] : [failed(SOURCE, error.code, error.message)] };
+}
+
+/** Checks the prefixes through the client port. An observer could see the nodes only by asking for a snapshot. */
+async function checkNodes(
+  { config, signal }: LookAtSourceOptions,
+  access: () => ZooKeeperClientOptions,
+): Promise<readonly Finding[]> {
+  if (config.sourceClientEndpoints.length === 0) {
+    return await checkPrefixes(config, NEEDS_CLIENT_PORT);
+  }
+  let client: ZooKeeperClient | undefined;
+  const findings = await look('client ports', async () => {
+    if (config.ensemble.length > 0) {
+      const { wrong } = await identifyPorts(access().addresses, 'client', signal);
+      if (wrong.length > 0) return wrong;
+    }
+    return await checkPrefixes(config, async prefix => {
+      client ??= await ZooKeeperClient.open(access());
+      return await hasNodes(client, prefix);
+    });
+  });
+  await client?.close();
+  // `run` as an observer does not use the client ports; only `check` and `probe` would fail.
+  if (config.ensemble.length === 0) return findings;
+  return findings.map(finding =>
+    finding.state === 'error' ? { ...finding, state: 'warning' } : finding,
+  );
+}
+
+/** A prefix that ends in a slash selects only the descendants of its node. */
+async function hasNodes(client: ZooKeeperClient, prefix: ByteString): Promise<boolean> {
+  const path = pathOf(prefix);
+  const node = isSystem(path) ? undefined : await client.read(path);
+  // /zookeeper is a child of the root, and is never replicated.
+  const systemChildren = path === ROOT ? 1 : 0;
+  return node !== undefined && (!prefix.endsWith('/') || node.children > systemChildren);
+}

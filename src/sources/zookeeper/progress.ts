@@ -1,0 +1,111 @@
+import type { SourceStand } from '../../mirror/source/source.ts';
+
+/** Decay factor of the peak rate per ping, so that it halves in an hour. */
+const KEPT_SHARE = 0.9998;
+/** A ping may have been on its way already when somebody asks: the one after it was not. */
+const PINGS_TO_WAIT = 2;
+/** With a long tick, one ping is enough if it arrives this long after the question: it was not in flight that long. */
+const IN_FLIGHT_MS = 2_000;
+const POLL_MS = 100;
+/** The longest wait for a position, even from a server that keeps sending. */
+const MAX_WAIT_MS = 180_000;
+
+export interface StandOptions {
+  /** The last transaction that is here. */
+  readonly received: () => number;
+  readonly onTold: () => void;
+  /** True while the connection is alive, so that a ping can be expected. */
+  readonly isResponsive: () => boolean;
+}
+
+/** How far the ensemble is by the word of its leader, whose pings name the last transaction that it has proposed. */
+export class Stand implements SourceStand {
+  readonly #options: StandOptions;
+  #index = 0;
+  #isMissing = false;
+  #levelMs: number | undefined;
+  #toldMs: number | undefined;
+  #rate = 0;
+  #pings = 0;
+  readonly #waiting = new Set<() => void>();
+
+  constructor(options: StandOptions) {
+    this.#options = options;
+  }
+
+  get index(): number {
+    return this.#index;
+  }
+
+  get isMissing(): boolean {
+    return this.#isMissing;
+  }
+
+  get sinceLevelMs(): number | undefined {
+    this.#look();
+    return this.#levelMs === undefined ? undefined : performance.now() - this.#levelMs;
+  }
+
+  get rate(): number {
+    return this.#rate;
+  }
+
+  /** The leader has said how far it is. A new one names the beginning of its epoch, which is no transaction. */
+  told(zxid: number): void {
+    const { received, onTold } = this.#options;
+    this.#look();
+    const nowMs = performance.now();
+    const index = zxid % 2 ** 32 === 0 ? received() : zxid;
+    this.#isMissing = received() < this.#index;
+    if (this.#toldMs !== undefined && index - this.#index < 2 ** 32) {
+      const rate = (1_000 * Math.max(0, index - this.#index)) / (nowMs - this.#toldMs);
+      this.#rate = Math.max(rate, KEPT_SHARE * this.#rate);
+    }
+    // A ping names a proposal, which is lost if its leader fails before committing it.
+    this.#index = zxid % 2 ** 32 === 0 ? index : Math.max(this.#index, index);
+    this.#toldMs = nowMs;
+    this.#pings += 1;
+    onTold();
+    for (const wake of this.#waiting) wake();
+  }
+
+  /** The ensemble has a transaction that cannot be applied until a snapshot has arrived. */
+  ahead(zxid: number): void {
+    this.#index = Math.max(this.#index, zxid);
+    this.#isMissing = true;
+    this.#options.onTold();
+  }
+
+  /**
+   * Returns an index that was committed when this was called, or undefined. The timeout only runs while the server is
+   * unresponsive: a healthy one takes up to half a tick for its next ping, and longer while it sends a snapshot.
+   */
+  async next(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
+    const enough = this.#pings + PINGS_TO_WAIT;
+    const askedMs = performance.now();
+    let leftMs = timeoutMs;
+    return await new Promise(resolve => {
+      const end = (index: number | undefined): void => {
+        clearInterval(timer);
+        signal.removeEventListener('abort', give);
+        this.#waiting.delete(look);
+        resolve(index);
+      };
+      const give = (): void => end(undefined);
+      const look = (): void => {
+        if (this.#pings >= enough || performance.now() - askedMs >= IN_FLIGHT_MS) end(this.#index);
+      };
+      const timer = setInterval(() => {
+        if (!this.#options.isResponsive()) leftMs -= POLL_MS;
+        if (leftMs <= 0 || performance.now() - askedMs >= MAX_WAIT_MS) give();
+      }, POLL_MS);
+      signal.addEventListener('abort', give);
+      this.#waiting.add(look);
+      if (signal.aborted) give();
+    });
+  }
+
+  #look(): void {
+    if (this.#options.received() >= this.#index) this.#levelMs = this.#toldMs;
+  }
+}

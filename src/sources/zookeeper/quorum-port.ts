@@ -1,0 +1,134 @@
+import { ERROR_CODES } from '../../base/errors/error-codes.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { type Address, Connection, describeAddress, explain } from './connection.ts';
+import { Heartbeat } from './heartbeat.ts';
+import { BrokenHistory } from './history.ts';
+import { Membership, parseVoters } from './membership.ts';
+import { Observer } from './observer.ts';
+import { resolveAll } from './resolve.ts';
+import type { Listener, Port, Visit } from './visit.ts';
+
+/** The exact way into an ensemble: as an observer, at the quorum port of its leader. */
+export class QuorumPort implements Port {
+  readonly way = 'observer';
+  readonly #addresses: readonly Address[];
+  readonly #serverId: bigint;
+  /** Addresses where somebody who is no leader has taken our connection, such as a proxy: the others are tried first. */
+  readonly #idle = new Set<string>();
+  readonly #heartbeat = new Heartbeat();
+  readonly #membership: Membership;
+  #configuration: string | undefined;
+  /** The voting servers that --source-endpoints lacks. */
+  #missing: readonly string[] = [];
+
+  constructor(addresses: readonly Address[], serverId: bigint) {
+    this.#addresses = addresses;
+    this.#serverId = serverId;
+    this.#membership = new Membership(addresses);
+  }
+
+  get heartbeatMs(): number {
+    return this.#heartbeat.intervalMs;
+  }
+
+  /** Errors: SOURCE_UNREACHABLE, TLS_*, those of Observer.join. */
+  async visit(listener: Listener): Promise<Visit> {
+    const { signal, history } = listener;
+    const connection = await this.#dial(signal);
+    const heartbeat = this.#heartbeat;
+    let isSettled = false;
+    const observer = new Observer({
+      ...listener,
+      connection,
+      serverId: this.#serverId,
+      onSettled: () => {
+        isSettled = true;
+        connection.expectHeartbeat(heartbeat.intervalMs);
+        listener.onSettled();
+      },
+      onPing: zxid => {
+        heartbeat.ping(performance.now());
+        connection.expectHeartbeat(heartbeat.intervalMs);
+        listener.onPing(zxid);
+      },
+      onConfiguration: configuration => {
+        this.#checkConfiguration(configuration, listener).catch((error: unknown) => {
+          if (!signal.aborted) listener.onWarning(toSyncerError(error));
+        });
+      },
+    });
+    const leave = async (): Promise<void> => {
+      signal.removeEventListener('abort', leave);
+      heartbeat.disconnected(isSettled && connection.hasTimedOut);
+      connection.close();
+    };
+    signal.addEventListener('abort', leave);
+    try {
+      await observer.join();
+    } catch (error) {
+      if (error instanceof BrokenHistory) history.forget();
+      else this.#idle.add(describeAddress(connection.address));
+      await leave();
+      // A server that refuses our certificate says so after the handshake.
+      throw (await explain(connection.address, error)) ?? error;
+    }
+    this.#idle.clear();
+    return { connection, epoch: observer.epoch, follow: () => observer.follow(), leave };
+  }
+
+  /** Warns, once for each configuration, of ZooKeeper 3.4 and of servers that we could not follow. */
+  async #checkConfiguration(configuration: string, { signal, onWarning }: Listener): Promise<void> {
+    if (configuration === this.#configuration) return;
+    this.#configuration = configuration;
+    if (configuration === '') {
+      const text =
+        'the leader sent no configuration, so it runs ZooKeeper 3.4 or older, which is not supported: before 3.4.14 a new leader counts observers toward the quorum that agrees on its epoch';
+      onWarning(new SyncerError('ZOOKEEPER_OLD_VERSION', text));
+      return;
+    }
+    const missing = await this.#membership.findMissing(parseVoters(configuration), signal);
+    if (configuration !== this.#configuration) return;
+    this.#missing = missing;
+    if (missing.length === 0) return;
+    const text = `--source-endpoints does not list ${missing.join(', ')}: replication stops while an unlisted server is the leader. Add the missing addresses and restart`;
+    onWarning(new SyncerError('ZOOKEEPER_SERVER_UNLISTED', text));
+  }
+
+  /** The first server that answers: only the leader listens there, or a follower with `observerMasterPort`. */
+  async #dial(signal: AbortSignal): Promise<Connection> {
+    const all = await resolveAll(this.#addresses, signal);
+    const isIdle = (address: Address): boolean => this.#idle.has(describeAddress(address));
+    if (all.every(isIdle)) this.#idle.clear();
+    const addresses = all.filter(address => !isIdle(address));
+    const others = new AbortController();
+    const dialing = addresses.map(address =>
+      Connection.open(address, AbortSignal.any([signal, others.signal])),
+    );
+    let first: Connection | undefined;
+    try {
+      first = await Promise.any(dialing);
+      return first;
+    } catch (cause) {
+      signal.throwIfAborted();
+      this.#idle.clear();
+      const errors = (cause as AggregateError).errors.map(toSyncerError);
+      const ofTls = errors.find(({ code }) => ERROR_CODES[code].about === 'connection');
+      if (ofTls !== undefined) throw ofTls;
+      const texts = errors.map(({ message }) => message).join('; ');
+      const unlisted = this.#missing.map(server => `; ${server} is not in --source-endpoints`);
+      const text = `no server of the ensemble answers as its leader: ${texts}${unlisted.join('')}`;
+      throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
+    } finally {
+      others.abort();
+      // Close connections that succeeded a moment after the first.
+      for (const dialed of dialing) {
+        dialed.then(
+          connection => {
+            if (connection !== first) connection.close();
+          },
+          () => undefined,
+        );
+      }
+    }
+  }
+}

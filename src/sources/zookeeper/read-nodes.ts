@@ -1,0 +1,39 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { ClientNode, ZooKeeperClient } from './client.ts';
+import { ROOT } from './keys.ts';
+import { covers, type Scope } from './scope.ts';
+
+/** Reads under way at a time: a server answers some thousands a second, one after the other some hundreds. */
+export const READS = 200;
+/** Lists of children under way at a time: one of Dubbo's can have megabytes. */
+const LISTS = 8;
+
+/**
+ * Reads the nodes of a scope as a client does, parents first, while others write: the result is not of a single moment.
+ * Throws unless all were read.
+ *
+ * @param onNode called with one node at a time
+ */
+export async function readNodes(
+  client: Pick<ZooKeeperClient, 'read' | 'children'>,
+  scope: Scope,
+  onNode: (path: ByteString, node: ClientNode) => Promise<void> | void,
+): Promise<void> {
+  const unread = [...scope.roots];
+  const unlisted: ByteString[] = [];
+  const list = async (parent: ByteString): Promise<void> => {
+    const prefix = parent === ROOT ? ROOT : `${parent}/`;
+    for (const name of await client.children(parent)) unread.push((prefix + name) as ByteString);
+  };
+  while (unread.length + unlisted.length > 0) {
+    if (unread.length < READS) await Promise.all(unlisted.splice(-LISTS).map(list));
+    const paths = unread.splice(-READS).filter(path => covers(scope, path));
+    const nodes = await Promise.all(paths.map(path => client.read(path)));
+    for (const [i, path] of paths.entries()) {
+      const node = nodes[i];
+      if (node === undefined) continue;
+      await onNode(path, node);
+      if (node.children > 0) unlisted.push(path);
+    }
+  }
+}

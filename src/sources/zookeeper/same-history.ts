@@ -1,0 +1,132 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { KeyHead, StateReader } from '../../base/model/changes.ts';
+import { successor } from '../../base/model/ranges.ts';
+import { yieldTurn } from '../../base/util/yield-turn.ts';
+import type { Picture } from '../../storage/snapshot/snapshot-file.ts';
+import { pathsAbove } from './keys.ts';
+import { hex } from './packets.ts';
+import type { DataTree, PlacedNode } from './tree.ts';
+
+/** Keys that are looked at in one turn of the event loop: some milliseconds. */
+const TURN_KEYS = 1_000;
+
+/** Our state of a source, as far as the comparison of histories needs it. */
+export type KnownState = Pick<StateReader, 'getKeyHead' | 'scanKeys'> & {
+  /** The last transaction in it. */
+  readonly resolved: { readonly index: number };
+};
+
+/**
+ * Returns the reason why a snapshot can't be a later state of the ensemble that our state is of; undefined = it can.
+ * ZooKeeper has no cluster ID, and the zxids of any two ensembles look alike. But a node written by a transaction that we
+ * have applied has to be the same in both, a node deleted since has left its mark on its parent, and some node has to
+ * be left from that time. This exposes another ensemble, or one restored from a backup.
+ *
+ * An ephemeral node that appears or vanishes proves nothing. One server may keep it after its session has ended
+ * (ZOOKEEPER-2355), and a new leader removes such nodes without a transaction (ZooKeeperServer.loadData).
+ *
+ * @param tree of the snapshot, or later
+ * @param isCommon tells whether a path was read for both the snapshot and the state
+ */
+export async function findDivergence(
+  snapshot: Picture,
+  tree: DataTree,
+  known: KnownState,
+  isCommon: (path: ByteString) => boolean,
+): Promise<string | undefined> {
+  for await (const rows of snapshot.rows()) {
+    for (const { key, record } of rows) {
+      if (record === undefined || record.lease !== 0n || !isCommon(key)) continue;
+      const { index } = known.resolved;
+      // A node that was written or deleted since proves nothing.
+      if (record.modRevision > index || !isCurrent(tree, key, record)) continue;
+      const before = known.getKeyHead(key);
+      if (before?.modRevision === record.modRevision || (before?.lease ?? 0n) !== 0n) continue;
+      const had = before === undefined ? 'none' : hex(before.modRevision);
+      return `${JSON.stringify(key)} is of transaction ${hex(record.modRevision)}, and at ${hex(index)} it was of ${had}`;
+    }
+  }
+  return await findLost(tree, known, isCommon);
+}
+
+/** Checks that the persistent keys of the state are unchanged or accounted for, and that they were not all replaced. */
+async function findLost(
+  tree: DataTree,
+  known: KnownState,
+  isCommon: (path: ByteString) => boolean,
+): Promise<string | undefined> {
+  const survivors = new Survivors();
+  let from: ByteString | undefined = '' as ByteString;
+  while (from !== undefined) {
+    let [last, count]: [ByteString | undefined, number] = [undefined, 0];
+    const { index } = known.resolved;
+    for (const [key, record] of known.scanKeys(from, undefined)) {
+      if (record.lease === 0n && isCommon(key)) {
+        const path = Buffer.from(key, 'latin1');
+        const node = tree.find(path);
+        if (node === undefined && !isAccountedFor(path, tree, index)) {
+          return `${JSON.stringify(key)}, which was there at ${hex(index)}, has gone without a deletion`;
+        }
+        if (node?.modified === record.modRevision && !tree.holds(path, record.value)) {
+          return `${JSON.stringify(key)} has another value than transaction ${hex(node.modified)} gave it`;
+        }
+        const isLost = node === undefined || node.created > record.modRevision;
+        // An empty node at the top of what we read may be a container, which goes with its last ephemeral child.
+        const mayBeContainer =
+          record.value.length === 0 && !isCommon(pathsAbove(key).at(-1) ?? key);
+        if (!(isLost && mayBeContainer)) survivors.count(node, record.modRevision);
+      }
+      last = key;
+      count += 1;
+      if (count === TURN_KEYS) break;
+    }
+    from = count === TURN_KEYS && last !== undefined ? successor(last) : undefined;
+    await yieldTurn();
+  }
+  return survivors.divergence(known.resolved.index);
+}
+
+/**
+ * Looks for one node that links the snapshot to what was replicated. If all nodes of another ensemble have higher zxids
+ * than ours, nothing contradicts our state: it only looks as if everything had been deleted.
+ */
+export class Survivors {
+  #expected = 0;
+  #found = 0;
+
+  /** Counts a replicated persistent node that existed at `zxid`; `node` is what the snapshot has at its path. */
+  count(node: PlacedNode | undefined, zxid: number): void {
+    // The root is in every ensemble, and no transaction created it.
+    if (node?.created === 0) return;
+    this.#expected += 1;
+    if (node !== undefined && node.created <= zxid) this.#found += 1;
+  }
+
+  divergence(index: number): string | undefined {
+    if (this.#expected === 0 || this.#found > 0) return undefined;
+    return `none of the ${this.#expected} persistent nodes that it had at ${hex(index)} is left: it is another ensemble, or they were all deleted while etcd-syncer was disconnected`;
+  }
+}
+
+/**
+ * Returns true when the node exists, or its nearest existing ancestor was created or had its children changed after
+ * `index`.
+ */
+export function isAccountedFor(path: Buffer, tree: DataTree, index: number): boolean {
+  if (tree.has(path)) return true;
+  for (let end = path.lastIndexOf(0x2f); end >= 0; end = path.lastIndexOf(0x2f, end - 1)) {
+    const changed = tree.childrenChanged(path.subarray(0, end));
+    if (changed !== undefined) return changed > index;
+    if (end === 0) return false;
+  }
+  return false;
+}
+
+/** Returns true when a row of a picture is the newest version of its key. */
+export function isCurrent(
+  tree: DataTree,
+  key: ByteString,
+  { modRevision }: Pick<KeyHead, 'modRevision'>,
+): boolean {
+  return tree.find(Buffer.from(key, 'latin1'))?.modified === modRevision;
+}

@@ -1,0 +1,137 @@
+import { type FileHandle, open, rename, rm } from 'node:fs/promises';
+import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
+import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
+import { PictureFile, PictureWriter } from '../../storage/snapshot/key-snapshot-file.ts';
+import type { Reading } from './history.ts';
+import { isEmptyRoot, isSystem, keyOf, leaseOf, REVISION, secondsOf } from './keys.ts';
+import { isTtl, type Transaction } from './transaction.ts';
+import type { DataTree, SentNode } from './tree.ts';
+
+/** A row as it is written, and what its key is bound to. */
+interface Row {
+  readonly key: ByteString;
+  readonly lease: bigint;
+  readonly bytes: Uint8Array;
+}
+
+/** ID and seconds. */
+type Lease = readonly [bigint, number];
+
+/**
+ * Writes a picture of an ensemble: each node once, in its final state. Changes that arrive during the snapshot replace
+ * the rows of their nodes.
+ */
+export class EnsemblePicture {
+  readonly path: string;
+  readonly #tree: DataTree;
+  readonly #file: FileHandle;
+  readonly #writer: PictureWriter;
+  /** Sessions that have ended without a list of their nodes, as up to 3.5. */
+  readonly #ended = new Set<bigint>();
+  /** Nodes that have changed since the snapshot; undefined = gone. */
+  readonly #changed = new Map<ByteString, Row | undefined>();
+
+  private constructor(path: string, tree: DataTree, file: FileHandle) {
+    this.path = path;
+    this.#tree = tree;
+    this.#file = file;
+    this.#writer = new PictureWriter(file);
+  }
+
+  /** Errors: those of the file system. */
+  static async open(path: string, tree: DataTree): Promise<EnsemblePicture> {
+    return new EnsemblePicture(path, tree, await open(path, 'w', 0o600));
+  }
+
+  /** Takes nodes that are in the tree as they are given. Errors: those of the file system. */
+  async take(nodes: readonly SentNode[]): Promise<void> {
+    for (const { path, data } of nodes) {
+      const row = this.#rowOf(path, data);
+      if (row !== undefined) await this.#writer.add(row.bytes);
+    }
+  }
+
+  /** Takes what a transaction behind the snapshot has made of the tree. */
+  follow({ zxid, session, operations, closes }: Transaction): void {
+    for (const operation of operations) {
+      const { kind, path } = operation;
+      if (kind === 'delete') this.#changed.set(keyOf(path), undefined);
+      // The snapshot may have had a later one: then this one has changed nothing.
+      else if (kind !== 'acl' && this.#tree.find(path)?.modified === zxid)
+        this.#changed.set(keyOf(path), this.#rowOf(path, operation.data));
+    }
+    for (const path of closes?.paths ?? []) this.#changed.set(keyOf(path), undefined);
+    if (closes !== undefined) this.#ended.add(leaseOf(session));
+  }
+
+  /** Takes nodes that a client has read again, after they are in the tree. */
+  see({ nodes }: Reading): void {
+    for (const [key, node] of nodes) {
+      this.#changed.set(key, node && this.#rowOf(fromByteString(key), node.data));
+    }
+  }
+
+  /** Ends it with the sessions that there are, and returns how many rows it has. Errors: those of the file system. */
+  async end(): Promise<number> {
+    // Take the sessions now: one that ends while the file is written still has its nodes in it.
+    const leases = [...this.#tree.sessions].map(
+      ([session, timeoutMs]) => [leaseOf(session), secondsOf(timeoutMs)] as const,
+    );
+    await finish(this.#writer, this.#file, leases);
+    const isFinal = this.#changed.size + this.#ended.size === 0;
+    return isFinal ? this.#writer.rows : await this.#asItIsNow(leases);
+  }
+
+  /** Removes a picture that is not needed. */
+  async discard(): Promise<void> {
+    await this.#file.close();
+    await rm(this.path, { force: true });
+  }
+
+  /** Copies what has not changed, and puts the rest behind it. */
+  async #asItIsNow(leases: readonly Lease[]): Promise<number> {
+    const all = `${this.path}.all`;
+    await rename(this.path, all);
+    const file = await open(this.path, 'w', 0o600);
+    const writer = new PictureWriter(file);
+    {
+      await using before = await PictureFile.open(all);
+      for await (const rows of before.rows()) {
+        for (const { key, record } of rows) {
+          const isGone = record === undefined || this.#ended.has(record.lease);
+          if (!isGone && !this.#changed.has(key))
+            await writer.add(encodeKeyValue({ key, ...record }));
+        }
+      }
+    }
+    for (const row of this.#changed.values()) {
+      if (row !== undefined && !this.#ended.has(row.lease)) await writer.add(row.bytes);
+    }
+    await finish(writer, file, leases);
+    await rm(all, { force: true });
+    return writer.rows;
+  }
+
+  /** Builds a node's row; undefined = the node is not replicated, or a later transaction in the snapshot has deleted it. */
+  #rowOf(path: Buffer, value: Buffer): Row | undefined {
+    const node = this.#tree.find(path);
+    const key = keyOf(path);
+    if (node === undefined || isSystem(key) || isEmptyRoot(key, value)) return undefined;
+    const { created, modified, owner } = node;
+    // A session may be in the tree before it is among the sessions: it came while the snapshot was taken.
+    const isTimed = isTtl(owner) && !this.#tree.sessions.has(owner);
+    const lease = isTimed ? 0n : leaseOf(owner);
+    const revisions = { createRevision: Math.max(1, created), modRevision: modified, version: 1 };
+    return { key, lease, bytes: encodeKeyValue({ key, ...revisions, lease, value }) };
+  }
+}
+
+async function finish(
+  writer: PictureWriter,
+  file: FileHandle,
+  leases: readonly Lease[],
+): Promise<void> {
+  await writer.end(leases, { revision: REVISION, compactRevision: -1, auth: NEW_AUTH_STATE });
+  await file.close();
+}

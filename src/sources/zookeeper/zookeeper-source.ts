@@ -1,0 +1,289 @@
+import type { ErrorLog } from '../../base/errors/error-log.ts';
+import { toSyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { Applied } from '../../base/model/changes.ts';
+import type { Position } from '../../base/model/position.ts';
+import { pause } from '../../base/util/pause.ts';
+import type {
+  Backlog,
+  End,
+  GivenUp,
+  PictureProgress,
+  SourceContext,
+  SourcePeer,
+  SourceSections,
+  SourceStand,
+  SourceStatus,
+  SourceStream,
+  Steps,
+} from '../../mirror/source/source.ts';
+import type { Checkpoint } from '../../mirror/writer/types.ts';
+import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
+import { ManyKeys } from '../../storage/state/live-ahead.ts';
+import type { State } from '../../storage/state/state.ts';
+import { EnsembleLink } from './ensemble-link.ts';
+import type { ZooKeeperStep } from './entries.ts';
+import { StepQueue } from './entry-queue.ts';
+import { NO_PLACE } from './offline-source.ts';
+import { Stand } from './progress.ts';
+import type { PictureIntakeOptions } from './snapshot-intake.ts';
+import type { Port } from './visit.ts';
+
+/** Steps that the apply loop takes at a time. */
+const READ_AT_ONCE = 1_000;
+/** How long the leader is given to say what it has. */
+const TELL_MS = 5_000;
+const LOOK_MS = 50;
+
+export interface ZooKeeperSourceOptions {
+  /** The ID that stands for the ensemble, which has none of its own: see nameEnsemble. */
+  readonly id: bigint;
+  /** The server ID under which we observe. */
+  readonly serverId: bigint;
+  readonly port: Port;
+  readonly scope: PictureIntakeOptions['scope'];
+  readonly state: State;
+  readonly snapshots: PendingSnapshots;
+  readonly errors: ErrorLog;
+  readonly logger: Logger;
+  readonly findForeign: PictureIntakeOptions['findForeign'];
+}
+
+/**
+ * A ZooKeeper ensemble that is followed as an observer or a client. Read EnsembleLink for how transactions come,
+ * changesOf for the changes that they make, DataTree for how they are proven.
+ *
+ * Only the state is kept on disk: after a restart the whole tree is sent again, and only the differences are written.
+ */
+export class ZooKeeperSource implements SourceStream {
+  readonly kind = 'zookeeper';
+  readonly seat = undefined;
+  readonly provenSeat = undefined;
+  readonly steps: Steps<ZooKeeperStep>;
+  readonly backlog: Backlog;
+  readonly #options: ZooKeeperSourceOptions;
+  readonly #context: SourceContext;
+  readonly #queue = new StepQueue();
+  readonly #link: EnsembleLink;
+  readonly #stand: Stand;
+  #meet: (checkpoint: Checkpoint) => void = () => undefined;
+  readonly #met = new Promise<Checkpoint>(resolve => {
+    this.#meet = resolve;
+  });
+  #committed = 0;
+  #following: Promise<void> = Promise.resolve();
+
+  constructor(options: ZooKeeperSourceOptions, context: SourceContext) {
+    const { state } = options;
+    this.#options = options;
+    this.#context = context;
+    this.#link = new EnsembleLink({
+      ...options,
+      known: state,
+      checkpoint: () => this.#met,
+      signal: context.signal,
+      waitingBytes: () => this.#queue.bytes,
+      makeRoom: () => this.#queue.drop(state.durable.index),
+      onStep: step => {
+        this.#queue.push(step);
+        this.#commit();
+      },
+      onSnapshot: () => this.#queue.cut(this.#link.history.committed),
+      onSettled: () => this.#commit(),
+      onPicture: index => this.#pictured(index),
+      onPing: zxid => {
+        // Until the snapshot is verified, the ping may be from another ensemble: it must not satisfy a barrier.
+        if (this.#link.isPictureComing) this.#ahead(zxid);
+        else this.#stand.told(zxid);
+      },
+      onAhead: zxid => this.#ahead(zxid),
+      onFailed: context.onFailed,
+    });
+    this.#stand = new Stand({
+      received: () => this.received,
+      onTold: context.onStand,
+      isResponsive: () => this.#link.isResponsive(Math.max(TELL_MS, 2 * (this.heartbeatMs ?? 0))),
+    });
+    const queue = this.#queue;
+    this.steps = {
+      read: async (from, to) => queue.read(from, to, READ_AT_ONCE),
+      decide: step => decide(step, state),
+    };
+    this.backlog = {
+      durableIndex: 0,
+      get sizeBytes() {
+        return queue.bytes;
+      },
+      bytesAfter: index => queue.bytesAfter(index),
+    };
+  }
+
+  get clusterId(): bigint {
+    return this.#options.id;
+  }
+
+  get received(): number {
+    return this.#link.history.zxid;
+  }
+
+  get committed(): number {
+    return this.#committed;
+  }
+
+  get stand(): SourceStand {
+    return this.#stand;
+  }
+
+  get silentMs(): number | undefined {
+    return this.#link.silentMs;
+  }
+
+  get heartbeatMs(): number | undefined {
+    return this.#options.port.heartbeatMs;
+  }
+
+  get pictureProgress(): PictureProgress | undefined {
+    return this.#link.progress;
+  }
+
+  get isPictureComing(): boolean {
+    return this.#link.isPictureComing;
+  }
+
+  get receivedBytes(): number {
+    return this.#link.receivedBytes;
+  }
+
+  get status(): SourceStatus {
+    const { epoch, server, silentMs = 0 } = this.#link;
+    const { heartbeatMs } = this;
+    const silentSeconds = Math.round(silentMs) / 1_000;
+    return {
+      cluster_id: this.#options.id.toString(16),
+      member_id: this.#options.serverId.toString(16),
+      leader: server ?? '0',
+      term: epoch,
+      silent_seconds: silentSeconds,
+      ...(heartbeatMs === undefined ? {} : { heartbeat_seconds: Math.round(heartbeatMs) / 1_000 }),
+      peers: server === undefined ? [] : [servedBy(server, silentSeconds)],
+    };
+  }
+
+  get sections(): SourceSections {
+    const { history, snapshots } = this.#link;
+    const { tree, proven, unproven, mismatches, digestDiffers } = history;
+    return {
+      zookeeper: {
+        way: this.#options.port.way,
+        nodes: tree.size,
+        sessions: tree.sessions.size,
+        closed_nodes: tree.closed,
+        digests_equal: proven,
+        digest_mismatches: mismatches,
+        digest_differs: digestDiffers,
+        without_digest: unproven,
+        snapshots,
+      },
+    };
+  }
+
+  get totals(): SourceStream['totals'] {
+    const { history, snapshots, receivedBytes } = this.#link;
+    return [
+      ['etcd_syncer_zookeeper_proven_total', history.proven],
+      ['etcd_syncer_zookeeper_unproven_total', history.unproven],
+      ['etcd_syncer_zookeeper_digest_mismatches_total', history.mismatches],
+      ['etcd_syncer_zookeeper_snapshots_total', snapshots],
+      ['etcd_syncer_peer_received_bytes_total', receivedBytes],
+    ];
+  }
+
+  async start(): Promise<void> {
+    const { signal, onFailed } = this.#context;
+    this.#following = this.#link.run().catch((error: unknown) => {
+      if (!signal.aborted) onFailed(toSyncerError(error));
+    });
+  }
+
+  async stop(): Promise<void> {
+    await this.#following;
+  }
+
+  holds({ index }: Position): boolean {
+    // Steps behind a picture are of no use without it.
+    return !this.#link.isPictureComing && this.#queue.has(index);
+  }
+
+  async meet(checkpoint: Checkpoint): Promise<void> {
+    this.#meet(checkpoint);
+    const { seeding, keepsForeign = false } = checkpoint;
+    if (seeding === undefined || keepsForeign || !this.#options.scope.hasChanged) return;
+    // A comparison with the state would delete the keys of nodes that were never read: it waits for the first picture.
+    while (this.#committed === 0) await pause(LOOK_MS, this.#context.signal);
+  }
+
+  async confirmed(): Promise<void> {
+    this.#queue.drop(this.#options.state.durable.index);
+  }
+
+  leftOut(): void {}
+
+  async barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
+    return await this.#stand.next(timeoutMs, signal);
+  }
+
+  async giveUp({ index }: End, signal: AbortSignal): Promise<GivenUp> {
+    const told = await this.barrier(TELL_MS, signal);
+    const missed = told === undefined ? undefined : this.#queue.writesAfter(index);
+    return { text: NO_PLACE, missed };
+  }
+
+  async writesAfter(index: number): Promise<number | undefined> {
+    return this.#queue.writesAfter(index);
+  }
+
+  #ahead(zxid: number): void {
+    const here = Math.max(this.#committed, this.#options.state.resolved.index);
+    // The start of an epoch is not a transaction.
+    if (zxid > here && zxid % 2 ** 32 !== 0) this.#stand.ahead(zxid);
+  }
+
+  /** Transactions behind a picture wait until it can be read. */
+  #commit(): void {
+    const { committed } = this.#link.history;
+    if (this.#link.isPictureComing || committed <= this.#committed) return;
+    this.#committed = committed;
+    this.#context.onCommitted(committed);
+  }
+
+  #pictured(index: number): void {
+    this.#queue.drop(index);
+    this.#context.onPicture();
+    this.#committed = Math.max(index, this.#link.history.committed);
+    this.#context.onCommitted(this.#committed);
+  }
+}
+
+/** Describes the server as a peer with all streams up: everything runs over one connection, both ways. */
+function servedBy(server: string, secondsSinceHeard: number): SourcePeer {
+  return {
+    id: server,
+    url: server,
+    version: undefined,
+    msgappStream: true,
+    messageStream: true,
+    servedMessageStream: true,
+    secondsSinceHeard,
+    lastError: undefined,
+  };
+}
+
+/** Decides a step synchronously, unless a session has so many nodes that reading them would hold up the event loop. */
+function decide(step: ZooKeeperStep, state: State): Applied | Promise<Applied> {
+  try {
+    return step.changes(state);
+  } catch (error) {
+    if (!(error instanceof ManyKeys)) throw error;
+    return state.readAhead(error).then(() => decide(step, state));
+  }
+}

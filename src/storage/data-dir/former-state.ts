@@ -1,0 +1,105 @@
+import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { lackOfRoom } from '../../base/util/files.ts';
+import { State } from '../state/state.ts';
+import type { TableReader } from '../state/state-tables.ts';
+import type { DataDir } from './data-dir.ts';
+
+/** Disk space for a snapshot and the state loaded from it, in multiples of a state's size. */
+const NEEDED_STATES = 2;
+
+/**
+ * The state that the source had in a former history, as far as the destination was brought to it. Nothing goes on from it: it
+ * only tells which users, roles, leases and, among those of others, keys at the destination are ours to delete.
+ */
+export class FormerState {
+  readonly #dataDir: DataDir;
+  #open: State | undefined;
+
+  constructor(dataDir: DataDir) {
+    this.#dataDir = dataDir;
+  }
+
+  /**
+   * Puts the state of a data directory aside. An earlier former state stays instead: the destination was never compared
+   * since, so the later state says little about it. Errors: those of the file system.
+   */
+  async keep(clusterId: bigint): Promise<void> {
+    const { path, state } = this.#dataDir;
+    if ((await this.#dataDir.findFormerState()) !== undefined) return;
+    if (!(await readdir(path)).includes(basename(state))) return;
+    await rename(state, this.#dataDir.formerStateOf(clusterId));
+  }
+
+  /** Deletes the former state when the disk lacks room for a snapshot and its state. Errors: those of the file system. */
+  async dropIfFull(): Promise<void> {
+    const { dir } = (await this.#dataDir.findFormerState()) ?? {};
+    if (dir === undefined) return;
+    const files = await readdir(dir, { recursive: true });
+    const sizes = await Promise.all(files.map(async file => (await stat(join(dir, file))).size));
+    const bytes = sizes.reduce((sum, size) => sum + size, 0);
+    if ((await lackOfRoom(dir, NEEDED_STATES * bytes)) !== undefined) await this.drop();
+  }
+
+  /** undefined = there is none that can be read. */
+  async read(logger: Logger): Promise<TableReader | undefined> {
+    const found = await this.#dataDir.findFormerState();
+    if (found === undefined) return undefined;
+    try {
+      this.#open ??= await State.open(found.dir, BigInt(`0x${found.clusterId}`));
+      return this.#open.confirmedReader;
+    } catch (error) {
+      logger.warn({ reason: errorText(error) }, 'what was replicated before can not be read');
+      return undefined;
+    }
+  }
+
+  /** Deletes the former state, which is of no use once the destination was compared. */
+  async drop(): Promise<void> {
+    await this.close();
+    const found = await this.#dataDir.findFormerState();
+    if (found !== undefined) await rm(found.dir, { recursive: true });
+  }
+
+  async close(): Promise<void> {
+    const state = this.#open;
+    this.#open = undefined;
+    await state?.close();
+  }
+}
+
+/**
+ * Empties a data directory that belongs to a former history of the source: neither its log nor its state may be
+ * continued. The state is put aside, see FormerState. Files of others stay. May be repeated after a crash. Errors:
+ * DATA_DIR.
+ */
+export async function emptyDataDir(dataDir: DataDir): Promise<void> {
+  const clusterId = await dataDir.clusterId();
+  try {
+    await empty(dataDir, clusterId);
+  } catch (cause) {
+    const reason = systemCode(cause) ?? errorText(cause);
+    throw new SyncerError('DATA_DIR', `${dataDir.path}: ${reason}`, {}, { cause });
+  }
+}
+
+async function empty(dataDir: DataDir, clusterId: bigint | undefined): Promise<void> {
+  const { path, former, log, watch, identity } = dataDir;
+  const state = new FormerState(dataDir);
+  if (clusterId !== undefined) await state.keep(clusterId);
+  await mkdir(former, { recursive: true, mode: 0o700 });
+  const there = await readdir(path);
+  const ours = there.filter(name => dataDir.isOurs(name) && name !== basename(former));
+  // The files that name the source go last, so that a crash never leaves a state without them.
+  const last = [log, watch, identity.path]
+    .map(file => basename(file))
+    .filter(name => ours.includes(name));
+  for (const name of [...ours.filter(other => !last.includes(other)), ...last]) {
+    await rm(join(former, name), { recursive: true, force: true });
+    await rename(join(path, name), join(former, name));
+  }
+  await rm(former, { recursive: true });
+  await state.dropIfFull();
+}

@@ -1,0 +1,52 @@
+import type { ErrorLog } from '../../base/errors/error-log.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { SegmentedLog } from '../log/segmented-log.ts';
+import type { State } from '../state/state.ts';
+
+interface LogSpaceOptions {
+  readonly log: SegmentedLog;
+  readonly state: State;
+  /** Bytes at which appends are dropped (`--log-max-size`). */
+  readonly maxBytes: number;
+  /** Entries up to here are needed by no standby. */
+  readonly unneededUpTo: () => number;
+  readonly errors: ErrorLog;
+  readonly onFailed: (error: SyncerError) => void;
+}
+
+/** Frees the space of entries that nobody needs any more, and reports when the log is full. */
+export class LogSpace {
+  readonly #options: LogSpaceOptions;
+  #isFull = false;
+
+  constructor(options: LogSpaceOptions) {
+    this.#options = options;
+  }
+
+  /** After entries were confirmed. Errors: LOG_WRITE. */
+  async trim(): Promise<void> {
+    const { log, maxBytes } = this.#options;
+    await log.trim(this.#trimmable);
+    if (log.sizeBytes < maxBytes) this.#isFull = false;
+  }
+
+  /**
+   * Reports that an append was dropped, once while the log stays full, and trims again: the entries confirmed last may
+   * not have been durable at the last trim.
+   */
+  full(): void {
+    const { log, state, maxBytes, errors, onFailed } = this.#options;
+    if (!this.#isFull) {
+      errors.report(new SyncerError('LOG_FULL', `the local log holds its ${maxBytes} bytes`));
+    }
+    this.#isFull = true;
+    log.trim(state.durable.index).catch((error: unknown) => onFailed(toSyncerError(error)));
+  }
+
+  /** The index up to which the log may be trimmed. Entries that standbys lack stay while the log is at most half full. */
+  get #trimmable(): number {
+    const { log, state, maxBytes, unneededUpTo } = this.#options;
+    const { index } = state.durable;
+    return log.sizeBytes > maxBytes / 2 ? index : Math.min(index, unneededUpTo());
+  }
+}

@@ -1,0 +1,136 @@
+import { closeSync, openSync } from 'node:fs';
+import { mkdtemp, realpath, rm, stat, symlink, unlink } from 'node:fs/promises';
+import { connect, createServer, type Server } from 'node:net';
+import { join } from 'node:path';
+import { SyncerError, systemCode } from '../../base/errors/errors.ts';
+import { giveToOwner } from '../../base/util/files.ts';
+
+/** sun_path holds 104 bytes on the smallest platform. */
+const MAX_SOCKET_PATH_BYTES = 100;
+const SETTLE_MS = 50;
+
+/**
+ * The path of the socket. The server removes the socket by this path, so it has to stay valid until the server is
+ * closed.
+ */
+interface SocketName {
+  readonly path: string;
+  free(): Promise<void>;
+}
+
+/** Holds the data directory until released or until the process ends in any way. */
+export interface DirectoryLock extends AsyncDisposable {
+  release(): Promise<void>;
+}
+
+/**
+ * Locks a data directory against a second process. Node has no flock; a listening Unix socket in the
+ * directory is as good: the kernel closes it when the process dies, and whoever finds it can tell
+ * by connecting whether its owner lives, also from another container that shares the volume.
+ *
+ * Errors: LOG_LOCKED when another process holds it, DATA_DIR when the socket can't be made.
+ */
+export async function lockDirectory(dir: string): Promise<DirectoryLock> {
+  const name = await socketName(await realpath(dir));
+  try {
+    return lockOf(dir, await take(dir, name.path), name);
+  } catch (error) {
+    await name.free();
+    throw error;
+  }
+}
+
+async function take(dir: string, path: string): Promise<Server> {
+  for (let attempt = 0; attempt < 3; attempt += 1) {
+    const server = await listen(path);
+    if (server !== undefined && (await isStillOurs(path))) return server;
+    server?.close();
+    if (server === undefined && (await isAlive(path))) {
+      throw new SyncerError('LOG_LOCKED', `${dir} is in use by another process`);
+    }
+    if (server === undefined) await removeStale(path);
+  }
+  throw new SyncerError('LOG_LOCKED', `${dir} is being taken by another process`);
+}
+
+/**
+ * The socket is in the directory whatever the path is: others may see the directory under another one. A path that is too
+ * long for a socket is replaced by a short name of the directory.
+ */
+async function socketName(dir: string): Promise<SocketName> {
+  const path = join(dir, 'lock');
+  if (Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES)
+    return { path, free: async () => undefined };
+  if (process.platform === 'linux') {
+    // No FileHandle: one that is collected as garbage closes its file, and the number would name another one.
+    const fd = openSync(dir, 'r');
+    return { path: `/proc/self/fd/${fd}/lock`, free: async () => closeSync(fd) };
+  }
+  // TMPDIR may be long itself.
+  const links = await mkdtemp('/tmp/etcd-syncer-');
+  await symlink(dir, join(links, 'dir'));
+  return { path: join(links, 'dir', 'lock'), free: () => rm(links, { recursive: true }) };
+}
+
+function listen(path: string): Promise<Server | undefined> {
+  const server = createServer(socket => socket.destroy());
+  server.unref();
+  return new Promise((resolve, reject) => {
+    server.once('error', error => {
+      if (systemCode(error) === 'EADDRINUSE') resolve(undefined);
+      else
+        reject(new SyncerError('DATA_DIR', `can't lock: ${error.message}`, {}, { cause: error }));
+    });
+    // Anybody who may enter the directory may connect: else the service would mistake a lock that root holds for that
+    // of a dead process, and take it.
+    server.listen({ path, readableAll: true, writableAll: true }, () => resolve(server));
+  });
+}
+
+/** Two processes may both have removed a stale socket; the one whose socket has the name in the end wins. */
+async function isStillOurs(path: string): Promise<boolean> {
+  const before = await inode(path);
+  await new Promise(resolve => setTimeout(resolve, SETTLE_MS));
+  const after = await inode(path);
+  return before !== undefined && before === after;
+}
+
+async function inode(path: string): Promise<bigint | undefined> {
+  try {
+    return (await stat(path, { bigint: true })).ino;
+  } catch (error) {
+    if (systemCode(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+}
+
+function isAlive(path: string): Promise<boolean> {
+  return new Promise(resolve => {
+    const socket = connect(path);
+    socket.once('connect', () => {
+      socket.destroy();
+      resolve(true);
+    });
+    // Refused or gone: its owner is dead.
+    socket.once('error', () => resolve(false));
+  });
+}
+
+async function removeStale(path: string): Promise<void> {
+  try {
+    await unlink(path);
+  } catch (error) {
+    if (systemCode(error) !== 'ENOENT') throw error;
+  }
+}
+
+function lockOf(dir: string, server: Server, name: SocketName): DirectoryLock {
+  const release = async (): Promise<void> => {
+    await giveToOwner(dir);
+    await new Promise<void>((resolve, reject) =>
+      server.close(error => (error ? reject(error) : resolve())),
+    );
+    await name.free();
+  };
+  return { release, [Symbol.asyncDispose]: release };
+}

@@ -1,0 +1,282 @@
+import { type FileHandle, open } from 'node:fs/promises';
+import { crc32 } from 'node:zlib';
+import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
+import { sliceToByteString } from '../../base/model/bytes.ts';
+import type { AuthState, LeaseRecord } from '../../base/model/changes.ts';
+import { NEW_MEMBERSHIP } from '../../base/model/membership.ts';
+import { writeAll } from '../../base/util/files.ts';
+import { damaged, readFailed } from '../../etcd/bbolt/faults.ts';
+import { decodeLease, KeyValueFields } from '../../etcd/wire/backend.ts';
+import { encodeLease } from '../../etcd/wire/backend-encode.ts';
+import { Reader, WireError, Writer } from '../../etcd/wire/cursor.ts';
+import { decodeAuth, encodeAuth } from '../state/meta-codec.ts';
+import { checkPosition } from './load-state.ts';
+import type { PendingSnapshot } from './pending-snapshots.ts';
+import type { SnapshotRow } from './rows.ts';
+import type { Picture } from './snapshot-file.ts';
+import { SnapshotFile } from './snapshot-file.ts';
+
+/*
+ * A picture of a source that sends no database file: what there is, one after the other, as it came.
+ *
+ *   8 bytes magic, records, 6 bytes: where the leases begin
+ *   record   u32 CRC-32 of what follows in it, u32 payload length, u8 type, payload; integers big-endian
+ *
+ *   1 rows    fields of protobuf: 1 = a KeyValue that was put, 2 = one that was deleted
+ *   2 leases  field 1 = a Lease { ID, TTL }
+ *   3 end     JSON: revision, compacted revision, users and roles
+ *
+ * Later rows of a key replace earlier ones.
+ */
+const PICTURE_MAGIC = Buffer.from('ESPICT\x01\n', 'latin1');
+const HEADER_BYTES = 9;
+const PLACE_BYTES = 6;
+const Type = { Rows: 1, Leases: 2, End: 3 } as const;
+/** A record ends with the row that brings it to so many bytes. */
+const RECORD_BYTES = 256 * 1024;
+const PUT_TAG = 0x0a;
+const DELETE_TAG = 0x12;
+
+interface PictureEnd {
+  readonly revision: number;
+  /** -1 = never compacted, or not known. */
+  readonly compactRevision: number;
+  readonly auth: AuthState;
+}
+
+/** Writes a picture from front to back; it takes no more memory than a record. Errors: those of the file system. */
+export class PictureWriter {
+  readonly #handle: FileHandle;
+  readonly #writer = new Writer(2 * RECORD_BYTES);
+  #bytes = 0;
+  #rows = 0;
+
+  /** @param handle of an empty file */
+  constructor(handle: FileHandle) {
+    this.#handle = handle;
+  }
+
+  /** Rows so far. */
+  get rows(): number {
+    return this.#rows;
+  }
+
+  get bytes(): number {
+    return this.#bytes + this.#writer.length;
+  }
+
+  /** @param row the bytes of a KeyValue */
+  async add(row: Uint8Array, isPut = true): Promise<void> {
+    this.#writer.bytesField(isPut ? 1 : 2, row);
+    this.#rows += 1;
+    if (this.#writer.length >= RECORD_BYTES) await this.#flush(Type.Rows);
+  }
+
+  /** Writes what comes behind the rows, and has all of it on disk. */
+  async end(leases: Iterable<readonly [bigint, number]>, end: PictureEnd): Promise<void> {
+    await this.#flush(Type.Rows);
+    const place = this.#bytes;
+    for (const [id, ttl] of leases) {
+      this.#writer.bytesField(1, encodeLease(id, ttl));
+      if (this.#writer.length >= RECORD_BYTES) await this.#flush(Type.Leases);
+    }
+    await this.#flush(Type.Leases);
+    const { revision, compactRevision, auth } = end;
+    const text = JSON.stringify({ revision, compactRevision, auth: encodeAuth(auth) });
+    this.#writer.raw(Buffer.from(text));
+    await this.#flush(Type.End);
+    const last = Buffer.alloc(PLACE_BYTES);
+    last.writeUIntBE(place, 0, PLACE_BYTES);
+    await writeAll(this.#handle, [last], this.#bytes);
+    await this.#handle.sync();
+  }
+
+  async #flush(type: number): Promise<void> {
+    const payload = this.#writer.finish();
+    this.#writer.reset();
+    if (this.#bytes === 0) {
+      await writeAll(this.#handle, [PICTURE_MAGIC], 0);
+      this.#bytes = PICTURE_MAGIC.length;
+    }
+    if (payload.length === 0) return;
+    const header = Buffer.alloc(HEADER_BYTES);
+    header.writeUInt32BE(payload.length, 4);
+    header.writeUInt8(type, 8);
+    header.writeUInt32BE(crc32(payload, crc32(header.subarray(4))), 0);
+    await writeAll(this.#handle, [header, payload], this.#bytes);
+    this.#bytes += HEADER_BYTES + payload.length;
+  }
+}
+
+interface PictureRecord {
+  readonly type: number;
+  readonly payload: Buffer;
+  readonly next: number;
+}
+
+/** Reads what PictureWriter has written. Errors of all methods: SNAPSHOT_DAMAGED, SNAPSHOT_READ. */
+export class PictureFile implements Picture {
+  readonly path: string;
+  readonly meta: Picture['meta'];
+  readonly #handle: FileHandle;
+  /** Where the leases begin. */
+  readonly #place: number;
+
+  private constructor(path: string, handle: FileHandle, place: number, meta: Picture['meta']) {
+    this.path = path;
+    this.#handle = handle;
+    this.#place = place;
+    this.meta = meta;
+  }
+
+  static async open(path: string): Promise<PictureFile> {
+    let handle: FileHandle;
+    try {
+      handle = await open(path, 'r');
+    } catch (error) {
+      throw readFailed(path, error);
+    }
+    try {
+      const { size } = await handle.stat();
+      const place = (await readAt(path, handle, size - PLACE_BYTES, PLACE_BYTES)).readUIntBE(0, 6);
+      let record = await recordAt(path, handle, place);
+      while (record.type === Type.Leases) record = await recordAt(path, handle, record.next);
+      if (record.type !== Type.End) throw damaged(path, undefined, 'it has no end');
+      const end = JSON.parse(record.payload.toString('utf8')) as PictureEnd & { auth: string };
+      const auth = decodeAuth(end.auth) ?? NEW_AUTH_STATE;
+      const { revision, compactRevision } = end;
+      const meta = {
+        bytes: size,
+        revision,
+        compactRevision,
+        auth,
+        alarms: [],
+        membership: NEW_MEMBERSHIP,
+      };
+      return new PictureFile(path, handle, place, meta);
+    } catch (error) {
+      await handle.close();
+      throw readFailed(path, error);
+    }
+  }
+
+  async *leases(): AsyncGenerator<readonly (readonly [bigint, LeaseRecord])[]> {
+    for await (const payload of this.#payloads(this.#place, Type.Leases)) {
+      const batch: (readonly [bigint, LeaseRecord])[] = [];
+      const reader = new Reader(payload);
+      while (!reader.done) {
+        reader.tag();
+        const { id, ttl } = decodeLease(reader.nested());
+        batch.push([id, { ttl, remainingTtl: 0 }]);
+      }
+      yield batch;
+    }
+  }
+
+  async *rows(): AsyncGenerator<readonly SnapshotRow[]> {
+    for await (const payload of this.#payloads(PICTURE_MAGIC.length, Type.Rows)) {
+      yield this.#decoded(payload);
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#handle.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  /** Records of a type that lie one behind the other. */
+  async *#payloads(from: number, type: number): AsyncGenerator<Buffer> {
+    for (let at = from; at < this.#place || type === Type.Leases; ) {
+      const record = await recordAt(this.path, this.#handle, at);
+      if (record.type !== type) return;
+      yield record.payload;
+      at = record.next;
+    }
+  }
+
+  #decoded(payload: Buffer): readonly SnapshotRow[] {
+    const rows: SnapshotRow[] = [];
+    const reader = new Reader(payload);
+    try {
+      while (!reader.done) {
+        const tag = reader.tag();
+        fields.read(reader.nested());
+        if (tag !== PUT_TAG && tag !== DELETE_TAG) throw new WireError('no row', reader.pos);
+        rows.push(rowOf(payload, tag === PUT_TAG));
+      }
+    } catch (error) {
+      if (error instanceof WireError) throw damaged(this.path, undefined, error.message);
+      throw error;
+    }
+    return rows;
+  }
+}
+
+/** Used again for each row. */
+const fields = new KeyValueFields();
+
+function rowOf(payload: Buffer, isPut: boolean): SnapshotRow {
+  const { keyStart, keyEnd, createRevision, modRevision, version, lease } = fields;
+  const key = sliceToByteString(payload, keyStart, keyEnd);
+  if (!isPut) return { key, revision: modRevision, record: undefined };
+  const value = payload.subarray(fields.valueStart, fields.valueEnd);
+  return {
+    key,
+    revision: modRevision,
+    record: { createRevision, modRevision, version, lease, value },
+  };
+}
+
+async function recordAt(path: string, handle: FileHandle, at: number): Promise<PictureRecord> {
+  const header = await readAt(path, handle, at, HEADER_BYTES);
+  const payload = await readAt(path, handle, at + HEADER_BYTES, header.readUInt32BE(4));
+  if (crc32(payload, crc32(header.subarray(4))) !== header.readUInt32BE(0)) {
+    throw damaged(path, undefined, `the record at byte ${at} has a wrong checksum`);
+  }
+  return { type: header.readUInt8(8), payload, next: at + HEADER_BYTES + payload.length };
+}
+
+async function readAt(
+  path: string,
+  handle: FileHandle,
+  at: number,
+  length: number,
+): Promise<Buffer> {
+  if (at < 0 || length > 2 ** 31) throw damaged(path, undefined, `it ends at byte ${at}`);
+  const buffer = Buffer.allocUnsafe(length);
+  const { bytesRead } = await handle.read(buffer, 0, length, at);
+  if (bytesRead < length) throw damaged(path, undefined, `it ends at byte ${at + bytesRead}`);
+  return buffer;
+}
+
+/**
+ * Opens a pending snapshot, whatever kind of source it came from. The whole file was checked before it became pending.
+ * Errors: SNAPSHOT_READ, SNAPSHOT_DAMAGED, SNAPSHOT_FOREIGN.
+ */
+export async function openPicture({ file, position }: PendingSnapshot): Promise<Picture> {
+  if (await isPictureFile(file)) return await PictureFile.open(file);
+  const snapshot = await SnapshotFile.open(file, 'known');
+  try {
+    // A watch counts revisions, which have no term.
+    const isOfWatch = position.term === 0 && position.index === snapshot.meta.revision;
+    if (!isOfWatch) checkPosition(snapshot, position);
+  } catch (error) {
+    await snapshot.close();
+    throw error;
+  }
+  return snapshot;
+}
+
+async function isPictureFile(path: string): Promise<boolean> {
+  try {
+    await using handle = await open(path, 'r');
+    const magic = Buffer.alloc(PICTURE_MAGIC.length);
+    await handle.read(magic, 0, magic.length, 0);
+    return magic.equals(PICTURE_MAGIC);
+  } catch (error) {
+    throw readFailed(path, error);
+  }
+}

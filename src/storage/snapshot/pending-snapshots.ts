@@ -1,0 +1,129 @@
+import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { MembershipState } from '../../base/model/changes.ts';
+import type { Position } from '../../base/model/position.ts';
+import { replaceFile, syncDirectory } from '../../base/util/files.ts';
+import { decodeMembership, encodeMembership } from '../state/meta-codec.ts';
+
+/** Name prefix of a file that is not yet known to be complete. */
+export const RECEIVING = 'receiving-';
+const RECORD = /^(\d{1,16})-(\d{1,16})\.json$/;
+
+/** A snapshot that is durable here and has not become the state yet. */
+export interface PendingSnapshot {
+  readonly position: Position;
+  /** The bbolt database. */
+  readonly file: string;
+  /** The source's members at `position`, when the message told them and the database may not (3.4 and 3.5). */
+  readonly membership: MembershipState | undefined;
+  /** Rows of the bucket `key`, for showing progress; 0 = not known. */
+  readonly rows: number;
+}
+
+/**
+ * The snapshots in the data directory: a database and a record beside it. The record is written last, by
+ * renaming: from then on the snapshot counts, and the log may begin behind it.
+ */
+export class PendingSnapshots {
+  readonly #dir: string;
+  readonly #pending = new Map<number, PendingSnapshot>();
+
+  private constructor(dir: string) {
+    this.#dir = dir;
+  }
+
+  /** Reads the records, and removes what broke off. Errors: DATA_DIR. */
+  static async open(dir: string): Promise<PendingSnapshots> {
+    const snapshots = new PendingSnapshots(dir);
+    try {
+      await mkdir(dir, { recursive: true, mode: 0o700 });
+      const names = await readdir(dir);
+      for (const name of names) await snapshots.#read(name, names);
+      const known = new Set([...snapshots.#pending.values()].flatMap(pathsOf));
+      for (const name of names) {
+        const path = join(dir, name);
+        if (!known.has(path)) await rm(path, { recursive: true, force: true });
+      }
+    } catch (error) {
+      throw new SyncerError('DATA_DIR', `${dir}: ${errorText(error)}`, {}, { cause: error });
+    }
+    return snapshots;
+  }
+
+  get dir(): string {
+    return this.#dir;
+  }
+
+  /** The pending snapshot at `index`; without an index, the newest. */
+  find(index?: number): PendingSnapshot | undefined {
+    if (index !== undefined) return this.#pending.get(index);
+    return this.#pending.get(Math.max(...this.#pending.keys()));
+  }
+
+  /**
+   * Takes over a file of this directory that is complete and synced. Errors: those of the file system, after
+   * which nothing is pending that was not before.
+   */
+  async add(
+    file: string,
+    position: Position,
+    membership: MembershipState | undefined,
+    rows: number,
+  ): Promise<void> {
+    const pending = { position, file: join(this.#dir, `${nameOf(position)}.db`), membership, rows };
+    const record = join(this.#dir, `${nameOf(position)}.json`);
+    const members = membership === undefined ? null : encodeMembership(membership);
+    await rename(file, pending.file);
+    try {
+      // After a power cut the record must not exist without the database.
+      await syncDirectory(this.#dir);
+      await replaceFile(record, JSON.stringify({ ...position, members, rows }));
+    } catch (error) {
+      // On a full disk the leader's next attempt needs the room.
+      await rm(pending.file, { force: true });
+      throw error;
+    }
+    this.#pending.set(position.index, pending);
+    // Keep the oldest, which may be on its way to the destination, and the newest. While the destination is away, one
+    // snapshot after another may come.
+    const [oldest, newest] = [Math.min(...this.#pending.keys()), Math.max(...this.#pending.keys())];
+    await this.#remove(index => index > oldest && index < newest);
+  }
+
+  /** Removes those up to `index`; the records go first. */
+  async removeUpTo(index: number): Promise<void> {
+    await this.#remove(found => found <= index);
+  }
+
+  async #remove(isOver: (index: number) => boolean): Promise<void> {
+    const removed = [...this.#pending.values()].filter(({ position }) => isOver(position.index));
+    for (const { position } of removed) this.#pending.delete(position.index);
+    for (const path of removed.flatMap(pathsOf)) await rm(path, { force: true });
+  }
+
+  async #read(name: string, names: readonly string[]): Promise<void> {
+    const [, index, term] = RECORD.exec(name) ?? [];
+    if (index === undefined || term === undefined) return;
+    const position = { index: Number(index), term: Number(term) };
+    if (!names.includes(`${nameOf(position)}.db`)) return;
+    const { members, rows = 0 } = JSON.parse(await readFile(join(this.#dir, name), 'utf8')) as {
+      members: string | null;
+      rows?: number;
+    };
+    this.#pending.set(position.index, {
+      position,
+      file: join(this.#dir, `${nameOf(position)}.db`),
+      membership: members === null ? undefined : decodeMembership(members),
+      rows,
+    });
+  }
+}
+
+function nameOf({ index, term }: Position): string {
+  return `${index}-${term}`;
+}
+
+function pathsOf({ file }: PendingSnapshot): string[] {
+  return [file.replace(/\.db$/, '.json'), file];
+}

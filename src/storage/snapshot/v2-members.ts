@@ -1,0 +1,95 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Member, MembershipState } from '../../base/model/changes.ts';
+
+/** A node of the v2 store as it is saved (etcdserver/api/v2store, store.Save). */
+interface V2Node {
+  readonly Value?: unknown;
+  readonly Children?: Readonly<Record<string, V2Node>> | null;
+}
+
+const ID = /^[0-9a-f]{1,16}$/;
+/**
+ * Where the keys of the old API begin, which may be hundreds of megabytes: Go sorts the children, and the members are
+ * below 0. No value can hold these bytes: its quotes are escaped.
+ */
+const OLD_KEYS = ',"1":{"Path":"/1",';
+
+/**
+ * The members that the v2 store holds, which is what comes with a MsgSnap: 3.4 and 3.5 recover their
+ * members from it and not from the database (membership RecoverFromV2, storeMember).
+ *
+ * @param data JSON of the v2 store, which may end anywhere among its keys; empty = there is none
+ *
+ * Errors: SNAPSHOT_DAMAGED.
+ */
+export function decodeV2Members(data: Uint8Array): MembershipState | undefined {
+  if (data.length === 0) return undefined;
+  const root = (parse(withoutKeys(data)) as { Root?: V2Node } | null)?.Root;
+  const top = childrenOf(childrenOf(root)['0']);
+  if (top.members === undefined) return undefined;
+  const members = new Map<bigint, Member>();
+  for (const [name, node] of Object.entries(childrenOf(top.members))) {
+    const id = idOf(name);
+    const raft = attributesOf(childrenOf(node).raftAttributes);
+    const attributes = attributesOf(childrenOf(node).attributes);
+    members.set(id, {
+      id,
+      name: typeof attributes.name === 'string' ? attributes.name : '',
+      peerUrls: texts(raft.peerURLs),
+      clientUrls: texts(attributes.clientURLs),
+      isLearner: raft.isLearner === true,
+    });
+  }
+  const removed = Object.keys(childrenOf(top.removed_members)).map(idOf);
+  const version = top.version?.Value;
+  return {
+    members,
+    removed: new Set(removed),
+    clusterVersion: typeof version === 'string' ? version : '',
+  };
+}
+
+/** True when the v2 store, in the form that decodeV2Members takes, has keys of clients. */
+export function holdsV2Keys(data: Uint8Array): boolean {
+  const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+  const start = bytes.indexOf(OLD_KEYS);
+  return start !== -1 && bytes.includes('"Path":"/1/', start);
+}
+
+function withoutKeys(data: Uint8Array): string {
+  const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+  const end = bytes.indexOf(OLD_KEYS);
+  return end === -1 ? bytes.toString('utf8') : `${bytes.toString('utf8', 0, end)}}}}`;
+}
+
+function childrenOf(node: V2Node | undefined): Readonly<Record<string, V2Node>> {
+  return node?.Children ?? {};
+}
+
+/** Values of the store are JSON themselves. */
+function attributesOf(node: V2Node | undefined): Readonly<Record<string, unknown>> {
+  if (typeof node?.Value !== 'string' || node.Value === '') return {};
+  const value = parse(node.Value);
+  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
+}
+
+function texts(value: unknown): string[] {
+  return Array.isArray(value) ? value.filter(item => typeof item === 'string') : [];
+}
+
+function idOf(name: string): bigint {
+  if (!ID.test(name)) throw damaged(`a member with the ID ${JSON.stringify(name)}`);
+  return BigInt(`0x${name}`);
+}
+
+function parse(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    throw damaged('no JSON', error);
+  }
+}
+
+function damaged(text: string, cause?: unknown): SyncerError {
+  return new SyncerError('SNAPSHOT_DAMAGED', `the v2 store in the message: ${text}`, {}, { cause });
+}

@@ -1,0 +1,448 @@
+import { rename } from 'node:fs/promises';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { authBytes } from '../../base/model/auth.ts';
+import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
+import type { Change, KeyHead, KeyRecord, LeaseRecord } from '../../base/model/changes.ts';
+import type { Position, SourceKind } from '../../base/model/position.ts';
+import { Generations } from './generations.ts';
+import { LiveAhead, type ManyKeys } from './live-ahead.ts';
+import { countUpTo, OverlayTable } from './overlay-table.ts';
+import { encodeKeyRecord, encodeLeaseRecord } from './record-codec.ts';
+import type { TableWrite } from './redo.ts';
+import {
+  attachedKey,
+  attachmentKey,
+  leaseKey,
+  storeTables,
+  TableReader,
+  type Tables,
+} from './state-tables.ts';
+import { type Meta, Store } from './store.ts';
+
+/*
+ * Room `state`: the source's data at a position, durable as far as the destination has it, beyond that in memory. Read
+ * this file, then store.ts. It takes changes and does not ask where they come from.
+ */
+
+interface OverlayTables extends Tables {
+  readonly key: OverlayTable<KeyRecord, KeyHead>;
+  readonly lease: OverlayTable<LeaseRecord>;
+  readonly attachment: OverlayTable<true>;
+}
+
+/** Up to where entries are to be in the store, and the checkpoint that goes with them. */
+interface Confirmation {
+  readonly index: number;
+  readonly checkpointIndex: number;
+}
+
+/** A change to the tables; the other changes affect only the small values of Meta. */
+type TableChange = Exclude<
+  Change,
+  { readonly kind: 'revision' | 'compact' | 'auth' | 'alarms' | 'membership' }
+>;
+
+/** Changes that go into the store in one turn of the event loop. */
+const MOST_IN_A_TURN = 20_000;
+/** Bytes that a key takes in memory beyond its length. */
+const KEY_BYTES = 24;
+/** Size of the buffer that records are encoded into. Most fit; a larger record gets a buffer of its own. */
+const ROOM_BYTES = 16 * 1024;
+
+/**
+ * The state: a durable store that holds it as of the last confirmed entry, and an overlay in memory with
+ * what the entries after that one changed. `advance` moves the overlay, `confirm` the store; reads of
+ * the state itself (it is a StateReader) see both.
+ */
+export class State extends TableReader {
+  readonly #generations: Generations;
+  readonly #clusterId: bigint;
+  readonly #kind: SourceKind | undefined;
+  readonly #held: { store: Store };
+  readonly #overlay: OverlayTables;
+  /** The small values after each entry that is not in the store yet. */
+  readonly #metas: Meta[] = [];
+  /** The highest confirmation that was asked for so far. */
+  #wanted: Confirmation = { index: 0, checkpointIndex: 0 };
+  readonly #current: { meta: Meta };
+  /** Bytes of users and roles in `#metas`, each as often as they have changed. */
+  #authBytes = 0;
+  #confirming: Promise<void> = Promise.resolve();
+  #durable: Position;
+  #flushing = false;
+  readonly #liveAhead = new LiveAhead(this);
+  /** The buffer into which records are encoded one after the other: the store copies each at once. */
+  readonly #room = Buffer.allocUnsafeSlow(ROOM_BYTES);
+
+  /** Reads only the confirmed entries: the state that the destination holds. */
+  readonly confirmedReader: TableReader;
+
+  private constructor(
+    store: Store,
+    generations: Generations,
+    clusterId: bigint,
+    kind: SourceKind | undefined,
+  ) {
+    const held = { store };
+    const base = storeTables(() => held.store);
+    const overlay: OverlayTables = {
+      key: new OverlayTable(base.key),
+      lease: new OverlayTable(base.lease),
+      attachment: new OverlayTable(base.attachment, attachedKey),
+    };
+    const current = { meta: store.meta };
+    super(overlay, () => current.meta);
+    this.#generations = generations;
+    this.#clusterId = clusterId;
+    this.#kind = kind;
+    this.#held = held;
+    this.#overlay = overlay;
+    this.#current = current;
+    this.#durable = store.meta.position;
+    this.confirmedReader = new TableReader(base, () => held.store.meta);
+  }
+
+  /**
+   * Opens or creates the state of a source in `dir`. Errors: STATE_FORMAT, STATE_DAMAGED, SOURCE_CLUSTER_MISMATCH.
+   *
+   * @param kind the kind of source whose positions the state is to have; undefined = whichever it has
+   */
+  static async open(dir: string, clusterId: bigint, kind?: SourceKind): Promise<State> {
+    const generations = await Generations.open(dir);
+    const store = await Store.open(generations.currentDir, clusterId, kind);
+    // A crash may have left the previous generation, which is as large as this one.
+    await generations.removePassed(store.meta.position.index);
+    return new State(store, generations, clusterId, kind);
+  }
+
+  /** Last entry whose changes are visible here. */
+  get resolved(): Position {
+    return this.#current.meta.position;
+  }
+
+  /** Last entry in the store. */
+  get confirmed(): Position {
+    return this.#store.meta.position;
+  }
+
+  /** Last entry that survives a power cut: the log may be trimmed up to here. */
+  get durable(): Position {
+    return this.#durable;
+  }
+
+  /** Index of the last checkpoint known to be at the destination; 0 = none yet. */
+  get checkpointIndex(): number {
+    return this.#store.meta.checkpointIndex;
+  }
+
+  /** Keys in the store, about. */
+  get keyCount(): number {
+    return this.#store.key.count;
+  }
+
+  /** Bytes that the overlay holds, roughly. */
+  get overlayBytes(): number {
+    const { key, lease, attachment } = this.#overlay;
+    return key.bytes + lease.bytes + attachment.bytes + this.#authBytes;
+  }
+
+  /** Throws ManyKeys: see `readAhead`. */
+  override liveKeys(start: ByteString, end: ByteString | undefined): readonly ByteString[] {
+    return this.#liveAhead.inRange(start, end);
+  }
+
+  /** Throws ManyKeys: see `readAhead`. */
+  override liveKeysOf(id: bigint): readonly ByteString[] {
+    return this.#liveAhead.ofLease(id);
+  }
+
+  /** Reads the keys of a ManyKeys error over several turns of the event loop, and keeps them until the next `advance`. */
+  async readAhead(keys: ManyKeys): Promise<void> {
+    await this.#liveAhead.read(keys);
+  }
+
+  /** Applies the changes of the next entry. In memory, at once. */
+  advance(position: Position, changes: readonly Change[]): void {
+    this.#liveAhead.forget();
+    const before = this.#current.meta;
+    let { revision, compactRevision, auth, alarms, membership } = before;
+    for (const change of changes) {
+      switch (change.kind) {
+        case 'revision':
+          ({ revision } = change);
+          break;
+        case 'compact':
+          compactRevision = change.revision;
+          break;
+        case 'auth':
+          ({ auth } = change);
+          this.#authBytes += authBytes(auth);
+          break;
+        case 'alarms':
+          ({ alarms } = change);
+          break;
+        case 'membership':
+          ({ membership } = change);
+          break;
+        default:
+          this.#change(change, position.index);
+      }
+    }
+    const { checkpointIndex } = before;
+    // Written out: this is made for every entry, and a spread costs ten times as much.
+    const meta = { position, checkpointIndex, revision, compactRevision, auth, alarms, membership };
+    this.#current.meta = meta;
+    this.#metas.push(meta);
+  }
+
+  /**
+   * Entries up to `index` are confirmed: their changes go into the store in one transaction, with
+   * `checkpointIndex`, and with what is confirmed while the transaction before is under way. Resolves
+   * when the store has them. Errors: STATE_WRITE.
+   */
+  confirm(index: number, checkpointIndex: number): Promise<void> {
+    const wanted = this.#wanted;
+    this.#wanted = {
+      index: Math.max(index, wanted.index),
+      checkpointIndex: Math.max(checkpointIndex, wanted.checkpointIndex),
+    };
+    const step = this.#confirming.then(() => this.#writeConfirmed(this.#wanted));
+    // A failure is reported to whoever waits for this step; later steps fail by themselves.
+    this.#confirming = step.catch(() => undefined);
+    return step;
+  }
+
+  /** Confirms all that is resolved; the checkpoint's index stays. Errors: STATE_WRITE. */
+  confirmResolved(): Promise<void> {
+    return this.confirm(this.resolved.index, 0);
+  }
+
+  /**
+   * Opens the store in which the state of the snapshot at `index` is, or is to be loaded: it is complete when
+   * its position is that index, else empty. The caller hands it to `switchTo` or `leaveGeneration`. Errors: INTERNAL
+   * when that is the current store and it has advanced since, for the load would overwrite it.
+   */
+  async openGeneration(index: number): Promise<Store> {
+    const dir = this.#generations.dirOf(index);
+    if (dir === this.#generations.currentDir && this.confirmed.index !== index) {
+      const text = `the state that began with entry ${index} stands at ${this.confirmed.index}`;
+      throw new SyncerError('INTERNAL', text);
+    }
+    await this.#generations.removeOthers(index);
+    const store = await Store.open(dir, this.#clusterId, this.#kind);
+    if (store.meta.position.index === index || store.isEmpty) return store;
+    // The remains of a load that broke off may be from another file: two 3.4 snapshots can have the same index.
+    await store.close();
+    await this.#generations.removeOthers();
+    return await Store.open(dir, this.#clusterId, this.#kind);
+  }
+
+  /** Closes a store of `openGeneration`. One that is not complete is deleted: the log may need its room. */
+  async leaveGeneration(store: Store): Promise<void> {
+    const isComplete = store.meta.position.index > 0;
+    try {
+      await store.close();
+    } finally {
+      if (!isComplete) await this.#generations.removeOthers();
+    }
+  }
+
+  /**
+   * A loaded store becomes the state, which must have nothing unconfirmed. Its old store is closed and deleted.
+   * A crash leaves the one or the other. Errors: STATE_WRITE.
+   */
+  async switchTo(next: Store, checkpointIndex: number): Promise<void> {
+    await this.#confirming;
+    if (this.#metas.length > 0)
+      throw new SyncerError('INTERNAL', 'the state has unconfirmed entries');
+    await next.commit({ ...next.meta, checkpointIndex }, () => undefined);
+    await next.flushed();
+    await this.#generations.switchTo(next.meta.position.index);
+    const before = this.#store;
+    this.#held.store = next;
+    this.#current.meta = next.meta;
+    this.#durable = next.meta.position;
+    await before.close();
+    await this.#generations.removeOthers();
+  }
+
+  /** Bytes that a copy takes on the disk. Errors: those of the file system. */
+  async copyBytes(): Promise<number> {
+    return await this.#store.copyBytes();
+  }
+
+  /**
+   * Copies what is confirmed at some moment into an empty directory, which is to be adopted elsewhere; returns the
+   * file. Errors: STATE_WRITE.
+   */
+  async copyTo(dir: string): Promise<string> {
+    return await this.#store.copyTo(dir);
+  }
+
+  /**
+   * Returns the index of the last entry in the copy of a state whose file lies in `dir`. Errors: STATE_DAMAGED,
+   * STATE_FORMAT, SOURCE_CLUSTER_MISMATCH, STATE_WRITE.
+   */
+  async indexOfCopy(dir: string): Promise<number> {
+    const copy = await Store.open(dir, this.#clusterId, this.#kind);
+    await copy.close();
+    return copy.meta.position.index;
+  }
+
+  /**
+   * Makes a copy that stands at entry `index`, newer than ours, the state; nothing may be unconfirmed. Errors: those of
+   * `indexOfCopy`.
+   */
+  async adoptCopy(dir: string, index: number): Promise<void> {
+    const place = this.#generations.dirOf(index);
+    try {
+      await this.#generations.removeOthers();
+      await rename(dir, place);
+    } catch (error) {
+      const text = `${place}: ${errorText(error)}`;
+      throw new SyncerError('STATE_WRITE', text, {}, { cause: error });
+    }
+    const store = await Store.open(place, this.#clusterId, this.#kind);
+    await this.switchTo(store, store.meta.checkpointIndex);
+  }
+
+  async close(): Promise<void> {
+    await this.#confirming;
+    await this.#store.close();
+  }
+
+  get #store(): Store {
+    return this.#held.store;
+  }
+
+  #change(change: TableChange, index: number): void {
+    switch (change.kind) {
+      case 'put': {
+        const { key, record, previousLease } = change;
+        this.#setKey(key, record, index);
+        this.#attach(key, previousLease, record.lease, index);
+        return;
+      }
+      case 'delete':
+        this.#setKey(change.key, undefined, index);
+        this.#attach(change.key, change.previousLease, 0n, index);
+        return;
+      case 'delete-keys': {
+        const { key, attachment } = this.#overlay;
+        const bytes = change.keys.reduce((sum, { length }) => sum + length + KEY_BYTES, 0);
+        key.deleteKeys(change.keys, index, bytes);
+        // Both tables share the list, so its bytes are counted once.
+        attachment.deleteKeys(change.keys, index, 0);
+        return;
+      }
+      case 'lease-grant':
+      case 'lease-ttl':
+        this.#setLease(change.id, { ttl: change.ttl, remainingTtl: 0 }, index);
+        return;
+      case 'lease-revoke':
+        this.#setLease(change.id, undefined, index);
+        return;
+      case 'lease-checkpoint': {
+        const before = this.getLease(change.id);
+        if (before === undefined) return;
+        const value = { ttl: before.ttl, remainingTtl: change.remainingTtl };
+        this.#setLease(change.id, value, index);
+        return;
+      }
+    }
+  }
+
+  #attach(key: ByteString, before: bigint, after: bigint, index: number): void {
+    if (before === after) return;
+    if (before !== 0n) this.#setAttachment(attachmentKey(before, key), undefined, index);
+    if (after !== 0n) this.#setAttachment(attachmentKey(after, key), true, index);
+  }
+
+  #setKey(key: ByteString, record: KeyRecord | undefined, index: number): void {
+    const bytes = record?.value.length ?? 0;
+    this.#overlay.key.set(key, record, index, bytes);
+  }
+
+  #setLease(id: bigint, record: LeaseRecord | undefined, index: number): void {
+    this.#overlay.lease.set(leaseKey(id), record, index, 0);
+  }
+
+  #setAttachment(key: ByteString, value: true | undefined, index: number): void {
+    this.#overlay.attachment.set(key, value, index, 0);
+  }
+
+  async #writeConfirmed({ index, checkpointIndex }: Confirmation): Promise<void> {
+    const count = countUpTo(this.#metas, index, meta => meta.position.index);
+    const before = this.#store.meta;
+    if (count === 0 && checkpointIndex <= before.checkpointIndex) return;
+    const next = {
+      ...(this.#metas[count - 1] ?? before),
+      checkpointIndex: Math.max(checkpointIndex, before.checkpointIndex),
+    };
+    const { key, lease, attachment } = this.#overlay;
+    const keys = key.countUpTo(index);
+    const leases = lease.countUpTo(index);
+    const attachments = attachment.countUpTo(index);
+    if (keys + leases + attachments > MOST_IN_A_TURN || key.hasDeletes) {
+      await this.#store.commitInTurns(next, this.#writes(keys, leases, attachments));
+    } else {
+      await this.#store.commit(next, () => {
+        key.writeTo(this.#store.key, keys, record => encodeKeyRecord(record, this.#room));
+        lease.writeTo(this.#store.lease, leases, encodeLeaseRecord);
+        attachment.writeTo(this.#store.attachment, attachments, () => PRESENT);
+      });
+    }
+    this.#metas.splice(0, count);
+    if (this.#metas.length === 0) this.#authBytes = 0;
+    await key.drop(keys);
+    await lease.drop(leases);
+    await attachment.drop(attachments);
+    this.#flushSoon();
+  }
+
+  *#writes(keys: number, leases: number, attachments: number): Generator<TableWrite> {
+    const { key, lease, attachment } = this.#overlay;
+    yield* key.toWrites(
+      'key',
+      keys,
+      record => encodeKeyRecord(record),
+      gone => this.#deletes(gone),
+    );
+    yield* lease.toWrites('lease', leases, encodeLeaseRecord);
+    yield* attachment.toWrites('attachment', attachments, () => PRESENT);
+  }
+
+  /** Yields at least one write for each key, so that none of the turns has to look through very many. */
+  *#deletes(keys: readonly ByteString[]): Generator<TableWrite> {
+    for (const key of keys) {
+      yield { table: 'key', key, value: undefined };
+      const lease = this.confirmedReader.getKeyHead(key)?.lease ?? 0n;
+      if (lease !== 0n) {
+        yield { table: 'attachment', key: attachmentKey(lease, key), value: undefined };
+      }
+    }
+  }
+
+  /** Follows the store's own flushes, which come after each commit. */
+  #flushSoon(): void {
+    if (this.#flushing) return;
+    this.#flushing = true;
+    const reached = this.confirmed;
+    this.#store
+      .flushed()
+      .then(() => {
+        this.#durable = reached;
+      })
+      // A failed flush fails the next commit as well, which reports it; `durable` just stays.
+      .catch(() => undefined)
+      .finally(() => {
+        this.#flushing = false;
+        if (this.confirmed.index > reached.index) this.#flushSoon();
+      });
+  }
+}
+
+const PRESENT = Buffer.from(EMPTY_BYTES);
+
+/** Most bytes of changes that the destination already has and that wait in memory to be confirmed. */
+export const MAX_SILENT_BYTES = 8 * 1024 * 1024;

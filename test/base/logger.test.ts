@@ -1,0 +1,68 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { openSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { expect, test } from 'vitest';
+
+/** Runs TypeScript in a process of its own. */
+const EVALUATE = ['--import=tsx', '--input-type=module', '--eval'];
+const LOGGER = fileURLToPath(new URL('../../src/base/logger.ts', import.meta.url));
+
+test('a disk that has no room for the log ends nothing', () => {
+  const script = `
+    import { createLogger } from ${JSON.stringify(LOGGER)};
+    const logger = createLogger({ level: 'info', format: 'json' });
+    for (let line = 0; line < 20_000; line += 1) logger.info({ line }, 'x'.repeat(200));
+    process.stderr.write('went on');
+  `;
+  const { stderr, status } = spawnSync(process.execPath, [...EVALUATE, script], {
+    stdio: ['ignore', openSync('/dev/full', 'w'), 'pipe'],
+    encoding: 'utf8',
+  });
+  expect([stderr, status]).toEqual(['went on', 0]);
+});
+
+test('a reader that stands still holds up nothing, and gets what was kept when it goes on', async () => {
+  const script = `
+    import { createLogger } from ${JSON.stringify(LOGGER)};
+    const logger = createLogger({ level: 'info', format: 'json' });
+    for (let line = 0; line < 2_000; line += 1) logger.info({ line }, 'x'.repeat(200));
+    process.stderr.write('went on');
+    process.stdin.once('data', () => process.exit(3));
+  `;
+  const child = spawn(process.execPath, [...EVALUATE, script], { stdio: 'pipe' });
+  const exit = once(child, 'close');
+  const [said] = await once(child.stderr, 'data');
+  expect(String(said)).toBe('went on');
+  let text = '';
+  child.stdout.on('data', chunk => {
+    text += chunk;
+  });
+  child.stdin.write('end');
+  expect(await exit).toEqual([3, null]);
+  const lines = text.trimEnd().split('\n');
+  expect(lines.map(line => JSON.parse(line).line)).toEqual(
+    Array.from({ length: 2_000 }, (_, i) => i),
+  );
+});
+
+test('what Node.js and gRPC have to say are lines of the log', () => {
+  const script = `
+    import { log } from '@grpc/grpc-js/build/src/logging.js';
+    import { createLogger } from ${JSON.stringify(LOGGER)};
+    import { logStrayWords } from ${JSON.stringify(LOGGER.replace('logger.ts', 'stray-words.ts'))};
+    logStrayWords(createLogger({ level: 'info', format: 'json' }));
+    process.emitWarning('too many listeners');
+    log(2, 'too many pings');
+  `;
+  const { stdout, stderr } = spawnSync(process.execPath, [...EVALUATE, script], {
+    encoding: 'utf8',
+    cwd: fileURLToPath(new URL('../..', import.meta.url)),
+  });
+  expect(stderr).toBe('');
+  const said = stdout
+    .trimEnd()
+    .split('\n')
+    .map(line => JSON.parse(line).msg);
+  expect(said.sort()).toEqual(['too many listeners', 'too many pings']);
+});

@@ -1,0 +1,16 @@
+import { once } from 'node:events';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { expect, test } from 'vitest';
+import { withTimeout } from '../../src/base/util/pause.ts';
+
+test('a time limit fires though garbage was collected meanwhile', async () => {
+  setFlagsFromString('--expose-gc');
+  const late = withTimeout(new AbortController().signal, 200);
+  const aborted = once(late, 'abort');
+  await nextTurn();
+  runInNewContext('gc')();
+  await aborted;
+  expect(late.aborted).toBe(true);
+});

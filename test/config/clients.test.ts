@@ -1,0 +1,54 @@
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { createLogger } from '../../src/base/logger.ts';
+import { openDestinationClient } from '../../src/config/destination-client.ts';
+import { loadConfig } from '../../src/config/load.ts';
+import { openSourceClient } from '../../src/config/source-client.ts';
+import { openSource } from '../../src/sources/raft/source-access.ts';
+import { Authority, CertificateFolder } from '../kit/certs.ts';
+
+const logger = createLogger({ level: 'silent', format: 'json' });
+
+/** How many watch over certificate files: each has a timer. */
+function watchers(): number {
+  return vi.getTimerCount();
+}
+
+async function withFiles(use: (ca: string) => Promise<void>): Promise<void> {
+  using certs = new CertificateFolder();
+  const ca = certs.write('ca.crt', (await Authority.create('the authority')).pem);
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  await use(ca);
+}
+
+test('a client that is closed leaves its certificate files alone, one for another user does not', async () => {
+  await withFiles(async ca => {
+    const config = loadConfig({ sourceCacert: ca, destCacert: ca }, {});
+    for (const open of [openSourceClient, openDestinationClient]) {
+      const client = await open(config, {}, logger);
+      client.as('alice', 'password').close();
+      expect(watchers()).toBe(1);
+      client.close();
+      expect(watchers()).toBe(0);
+    }
+  });
+});
+
+test('all that was opened of a source is closed with it, also when a part cannot be opened', async () => {
+  await withFiles(async ca => {
+    const flags = {
+      sourceEndpoints: ['https://127.0.0.1:1'],
+      referenceMember: 'https://127.0.0.1:1',
+      sourceCacert: ca,
+      peerTrustedCaFile: ca,
+    };
+    const source = await openSource(loadConfig(flags, {}), {}, logger);
+    // Its own client, that of the reference member, the peers, and what asks for the size of databases.
+    expect(watchers()).toBe(4);
+    source.close();
+    expect(watchers()).toBe(0);
+    const broken = loadConfig({ ...flags, sourceCacert: '/nowhere/ca.crt' }, {});
+    await expect(openSource(broken, {}, logger)).rejects.toMatchObject({ code: 'TLS_FILES' });
+    expect(watchers()).toBe(0);
+  });
+});

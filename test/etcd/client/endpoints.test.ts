@@ -1,0 +1,104 @@
+import { createServer } from 'node:http2';
+import { type AddressInfo, createServer as createTcpServer, type Socket } from 'node:net';
+import type { Client } from '@grpc/grpc-js';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { Endpoints } from '../../../src/etcd/client/endpoints.ts';
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['performance'] });
+});
+
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+/** Answers nothing, and counts who connects. */
+async function silentServer() {
+  let connections = 0;
+  const server = createServer();
+  server.on('session', () => {
+    connections += 1;
+  });
+  server.on('stream', () => undefined);
+  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  return { url: `http://127.0.0.1:${port}`, connections: () => connections };
+}
+
+async function connected(client: Client): Promise<void> {
+  await new Promise<void>((resolve, reject) =>
+    client.waitForReady(Date.now() + 5_000, error => (error ? reject(error) : resolve())),
+  );
+}
+
+test('one name may stand for several members: after a failure it is connected to anew, not for each call', async () => {
+  const { url, connections } = await silentServer();
+  const endpoints = new Endpoints([url], undefined);
+  onTestFinished(() => endpoints.disconnect());
+  const first = endpoints.client;
+  await connected(first);
+  endpoints.failOver(url);
+  expect(endpoints.client).toBe(first);
+  vi.advanceTimersByTime(10_000);
+  // A batch and a keepalive fail together.
+  for (const _ of [1, 2]) {
+    endpoints.failOver(url);
+    await connected(endpoints.client);
+  }
+  expect(connections()).toBe(2);
+});
+
+test('of several endpoints the next one is taken at once, unless another call has turned to it', async () => {
+  const [a, b] = [await silentServer(), await silentServer()];
+  const endpoints = new Endpoints([a.url, b.url], undefined);
+  onTestFinished(() => endpoints.disconnect());
+  await connected(endpoints.client);
+  vi.advanceTimersByTime(10_000);
+  endpoints.failOver(a.url);
+  endpoints.failOver(a.url);
+  expect(endpoints.current).toBe(b.url);
+  await connected(endpoints.client);
+  endpoints.failOver(b.url);
+  await connected(endpoints.client);
+  expect([a.connections(), b.connections()]).toEqual([2, 1]);
+});
+
+test('a connection that takes longer than a call has is not begun anew', async () => {
+  const { url, connections } = await silentServer();
+  const endpoints = new Endpoints([url], undefined);
+  onTestFinished(() => endpoints.disconnect());
+  const first = endpoints.client;
+  vi.advanceTimersByTime(10_000);
+  endpoints.failOver(url);
+  expect(endpoints.client).toBe(first);
+  await connected(first);
+  expect(connections()).toBe(1);
+});
+
+test('a connection that a member took and never answered on is given up, for one to whoever is there now', async () => {
+  const member = createServer();
+  const taken: Socket[] = [];
+  const listener = createTcpServer(socket => {
+    // The first one hangs, and nothing tells that it is gone.
+    if (taken.push(socket) > 1) member.emit('connection', socket);
+  });
+  await new Promise<void>(resolve => listener.listen(0, '127.0.0.1', resolve));
+  const url = `http://127.0.0.1:${(listener.address() as AddressInfo).port}`;
+  const endpoints = new Endpoints([url], undefined);
+  onTestFinished(() => {
+    endpoints.disconnect();
+    for (const socket of taken) socket.destroy();
+    listener.close();
+  });
+  const first = endpoints.client;
+  first.getChannel().getConnectivityState(true);
+  await vi.waitFor(() => expect(taken.length).toBe(1));
+  vi.advanceTimersByTime(15_000);
+  endpoints.failOver(url);
+  expect(endpoints.client).toBe(first);
+  vi.advanceTimersByTime(5_000);
+  endpoints.failOver(url);
+  await connected(endpoints.client);
+  expect(taken.length).toBe(2);
+});

@@ -1,0 +1,71 @@
+import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
+import { expect, test } from 'vitest';
+import { fromGrpcError, isConnectionTrouble } from '../../../src/etcd/client/grpc-errors.ts';
+import { ETCD_TEXTS } from './etcd-texts.ts';
+
+function refusal(code: status, details: string): ServiceError {
+  return Object.assign(new Error(details), { code, details, metadata: new Metadata() });
+}
+
+test.each([
+  // What etcd gives no status of its own comes as UNKNOWN.
+  [status.UNKNOWN, 'raft proposal dropped', false],
+  [status.UNKNOWN, 'raft: stopped', false],
+  [status.UNKNOWN, 'etcdserver: request timed out, leader transfer took too long', false],
+  [status.FAILED_PRECONDITION, 'etcdserver: not capable', false],
+  [status.RESOURCE_EXHAUSTED, 'Received message larger than max (140000000 vs 134217728)', false],
+  [status.UNAVAILABLE, 'etcdserver: leader changed', true],
+  [status.FAILED_PRECONDITION, 'etcdserver: rpc not supported for learner', true],
+])('%i %s passes: tried again, elsewhere: %s', (code, details, isElsewhere) => {
+  const error = refusal(code, details);
+  expect(fromGrpcError(error, 'KV/Txn', 'http://one').code).toBe('DEST_UNREACHABLE');
+  expect(isConnectionTrouble(error)).toBe(isElsewhere);
+});
+
+test.each([
+  [status.DATA_LOSS, 'etcdserver: corrupt cluster', 'DEST_CORRUPT'],
+  [status.FAILED_PRECONDITION, 'etcdserver: role name not found', 'DEST_REFUSED'],
+])('%i %s: %s, and SOURCE_REFUSED at the source', (code, details, ours) => {
+  const error = refusal(code, details);
+  expect(fromGrpcError(error, 'KV/Txn', 'http://one').code).toBe(ours);
+  expect(fromGrpcError(error, 'KV/Txn', 'http://one', 'source').code).toBe('SOURCE_REFUSED');
+});
+
+test.each(ETCD_TEXTS)('%s %j %s: the same when a proxy says it', (ours, statuses, text) => {
+  for (const name of [...statuses, 'UNKNOWN'] as const) {
+    const error = refusal(status[name], text);
+    expect(fromGrpcError(error, 'KV/Txn', 'http://proxy').code, name).toBe(ours);
+  }
+});
+
+test.each([
+  // Members say these without a status of their own.
+  [status.UNKNOWN, 'etcdserver: request cancelled', 'DEST_UNREACHABLE'],
+  [status.UNKNOWN, 'not a primary lessor', 'DEST_UNREACHABLE'],
+  // The client inside `etcd grpc-proxy`, and balancers of HTTP.
+  [status.UNKNOWN, 'etcdclient: no available endpoints', 'DEST_UNREACHABLE'],
+  [status.UNKNOWN, 'Received HTTP status code 500', 'DEST_UNREACHABLE'],
+  [status.UNKNOWN, 'Received HTTP status code 413', 'DEST_LIMITS', 'client_max_body_size'],
+  [
+    status.RESOURCE_EXHAUSTED,
+    'trying to send message larger than max (2500123 vs. 1572864)',
+    'DEST_LIMITS',
+    '--max-send-bytes',
+  ],
+])('%i %s on the way to the members: %s', (code, text, ours, hint = '') => {
+  const error = fromGrpcError(refusal(code, text), 'KV/Txn', 'http://proxy');
+  expect(error.code).toBe(ours);
+  expect(error.message).toContain(hint);
+});
+
+test.each([
+  [
+    'Error: connect ECONNREFUSED 127.0.0.1:1. Resolution note: ',
+    'connect ECONNREFUSED 127.0.0.1:1',
+  ],
+  ['timed out. Resolution note: no such name', 'timed out (no such name)'],
+])('why there is no connection stands there without the frame of grpc-js: %s', (reason, said) => {
+  const details = `No connection established. Last error: ${reason}`;
+  const error = refusal(status.UNAVAILABLE, details);
+  expect(fromGrpcError(error, 'KV/Txn', 'http://one').message).toBe(`http://one KV/Txn: ${said}`);
+});

@@ -1,0 +1,82 @@
+import { describe, expect, test } from 'vitest';
+import { Reader, WireError, Writer } from '../../../src/etcd/wire/cursor.ts';
+import { decodeMessage } from '../../../src/etcd/wire/raft-message.ts';
+import { SnapshotFront } from '../../../src/etcd/wire/snapshot-front.ts';
+import type { Message } from '../../../src/etcd/wire/types.ts';
+
+const KIB = 1024;
+const LIMITS = { maxKeptBytes: 100 * KIB, maxBytes: 10_000 * KIB };
+
+/** A MsgSnap as 3.5 writes it, with a v2 store of so many bytes. */
+function snapshotOf(dataBytes: number): Uint8Array {
+  const data = Uint8Array.from({ length: dataBytes }, (_, i) => i % 251);
+  const confState = new Writer().uintField(1, 7).finish();
+  const metadata = new Writer().bytesField(1, confState).uintField(2, 9).uintField(3, 2).finish();
+  const snapshot = new Writer().bytesField(1, data).bytesField(2, metadata).finish();
+  const head = new Writer().uintField(1, 7).uintField(2, 5).uintField(3, 1).uintField(4, 2);
+  return head.bytesField(9, snapshot).boolField(10, false).uintField(11, 0).finish();
+}
+
+/** Gives the front of a message and four bytes of a database in pieces. */
+function take(body: Uint8Array, pieceBytes: number): { message?: Message; rest: number[] } {
+  const front = new SnapshotFront(LIMITS);
+  const length = Buffer.alloc(8);
+  length.writeBigUInt64BE(BigInt(body.length));
+  const bytes = Buffer.concat([length, body, Buffer.from([1, 2, 3, 4])]);
+  for (let at = 0; at < bytes.length; at += pieceBytes) {
+    const message = front.take(Uint8Array.from(bytes.subarray(at, at + pieceBytes)));
+    if (message !== undefined) {
+      const behind = bytes.subarray(at + pieceBytes);
+      return { message, rest: [...(front.rest() ?? []), ...behind] };
+    }
+  }
+  return { rest: [] };
+}
+
+describe('the message in front of a database', () => {
+  const edge = LIMITS.maxKeptBytes - snapshotOf(0).length;
+  test.each([0, 10, edge - 10, edge, edge + 1, edge + 64 * KIB, 1_000 * KIB])(
+    'with a v2 store of %d bytes is read, if only the beginning of that',
+    dataBytes => {
+      const body = snapshotOf(dataBytes);
+      const whole = decodeMessage(new Reader(body));
+      for (const pieceBytes of [999, 64 * KIB, 10_000 * KIB]) {
+        const { message, rest } = take(body, pieceBytes);
+        expect(rest).toEqual([1, 2, 3, 4]);
+        const data = message?.snapshot?.data ?? new Uint8Array(0);
+        expect(data.length).toBeLessThanOrEqual(LIMITS.maxKeptBytes);
+        expect(data.length).toBeGreaterThanOrEqual(Math.min(dataBytes, 35 * KIB));
+        expect(Buffer.compare(data, whole.snapshot?.data.subarray(0, data.length) ?? data)).toBe(0);
+        expect({ ...message, snapshot: { ...message?.snapshot, data: 0 } }).toEqual({
+          ...whole,
+          snapshot: { ...whole.snapshot, data: 0 },
+        });
+      }
+    },
+  );
+
+  test.each([
+    ['something else that is long', new Writer().bytesField(12, new Uint8Array(200 * KIB))],
+    ['a snapshot without data', new Writer().bytesField(9, new Uint8Array(200 * KIB).fill(0x10))],
+    [
+      'data that goes past the end',
+      new Writer().raw(Buffer.alloc(200 * KIB, '4affff7f0affff7f', 'hex')),
+    ],
+    [
+      'much behind the data',
+      new Writer().bytesField(9, Uint8Array.of(10, 0)).raw(new Uint8Array(200 * KIB)),
+    ],
+    ['tiny fields', new Writer().raw(Buffer.alloc(200 * KIB, '0801', 'hex'))],
+    [
+      'tiny fields, though all of it is kept',
+      new Writer().raw(Buffer.alloc(90 * KIB, '0801', 'hex')),
+    ],
+    [
+      'a group of tiny fields',
+      new Writer().raw(Buffer.from([0x7b])).raw(Buffer.alloc(90 * KIB, 8)),
+    ],
+    ['random bytes', new Writer().raw(Buffer.alloc(200 * KIB, 0xff))],
+  ])('a long message with %s is refused', (_, writer) => {
+    expect(() => take(writer.finish(), 64 * KIB)).toThrow(WireError);
+  });
+});

@@ -1,0 +1,38 @@
+import { readFileSync } from 'node:fs';
+import { gunzipSync } from 'node:zlib';
+import { expect, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import { Bootstrap } from '../../../src/mirror/bootstrap/bootstrap.ts';
+import { meetSource } from '../../../src/sources/raft/source-access.ts';
+import { freePort } from '../../kit/ports.ts';
+import { within } from '../../kit/within.ts';
+import { Folder, SAVED_BY_ETCD } from '../../storage/snapshot/file.ts';
+
+test.each([false, true])(
+  'stopped while the file is checked, it ends before the destination is asked (dry run: %s)',
+  async dryRun => {
+    using folder = new Folder();
+    const config = loadConfig(
+      {
+        dataDir: folder.path('data'),
+        // Nobody is there: it would be tried for ever.
+        destEndpoints: [`127.0.0.1:${await freePort()}`],
+        httpListen: `127.0.0.1:${await freePort()}`,
+      },
+      {},
+    );
+    const bootstrap = new Bootstrap({
+      config,
+      environment: {},
+      logger: createLogger({ level: 'fatal', format: 'json' }),
+      snapshot: folder.write(gunzipSync(readFileSync(SAVED_BY_ETCD))),
+      clusterId: 0xf00dn,
+      meet: meetSource,
+      dryRun,
+    });
+    const running = bootstrap.run();
+    bootstrap.stop();
+    await expect(within(10_000, running)).rejects.toMatchObject({ code: 'INTERRUPTED' });
+  },
+);

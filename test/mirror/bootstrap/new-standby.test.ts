@@ -1,0 +1,184 @@
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { pino } from 'pino';
+import { describe, expect, test } from 'vitest';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import { NewStandby } from '../../../src/mirror/bootstrap/new-standby.ts';
+import { decodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
+import { meetSource } from '../../../src/sources/raft/source-access.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
+import { Folder, readAll } from '../../storage/snapshot/file.ts';
+import { etcdImage, field, lease, row, tombstone, uint64 } from '../../storage/snapshot/records.ts';
+
+const CLUSTER = 0xabcn;
+const CHECKPOINT = '__etcd_syncer__/abc';
+
+/** Rows with all that can happen to a key, and leases of which one has ended. */
+const image = etcdImage({
+  key: [
+    row(2, '/a/often'),
+    row(3, '/a/once', { value: 'x', lease: 7n }),
+    row(4, '/b/other', { lease: 8n }),
+    row(5, '/a/often', { create: 2, version: 2, value: 'new' }),
+    row(6, '/a/gone'),
+    tombstone(7, '/a/gone'),
+    row(8, '__etcd_syncer__/123', { value: 'of another pair' }),
+    row(9, '/a/back'),
+    tombstone(10, '/a/back'),
+    row(11, '/a/back', { value: 'again' }),
+  ],
+  lease: [lease(7n, 5), lease(-2n, 10_000, 20)],
+  auth: [
+    { key: 'authEnabled', value: Buffer.from([1]) },
+    { key: 'authRevision', value: uint64(9) },
+  ],
+  authUsers: [
+    { key: 'ann', value: Buffer.concat([field(1, 'ann'), field(2, 'hash'), field(3, 'reader')]) },
+    { key: 'root', value: Buffer.concat([field(1, 'root'), field(2, 'hash'), field(3, 'root')]) },
+  ],
+  authRoles: [
+    {
+      key: 'reader',
+      value: Buffer.concat([field(1, 'reader'), field(2, Buffer.concat([field(2, '/a/once')]))]),
+    },
+  ],
+});
+
+function standbyOf(
+  folder: Folder,
+  flags: Readonly<Record<string, unknown>> = {},
+  data: Buffer = image.build(),
+): NewStandby {
+  const environment = { ETCD_SYNCER_DEST_PASSWORD: 'ours' };
+  return new NewStandby({
+    config: loadConfig({ dataDir: folder.path('data'), ...flags }, environment),
+    environment,
+    logger: pino({ level: 'silent' }),
+    snapshot: folder.write(data, 'source.db'),
+    clusterId: CLUSTER,
+    meet: meetSource,
+    out: folder.path('standby.db'),
+    revision: undefined,
+  });
+}
+
+/** What became of it: keys with their numbers, values and leases; the checkpoint apart. */
+async function made(folder: Folder) {
+  const { meta, rows, leases } = await readAll(folder.path('standby.db'));
+  const keys = rows.map(({ key, revision, record }) => {
+    const { createRevision, version, value, lease: id } = record ?? {};
+    return [key, revision, createRevision, version, String(value), id];
+  });
+  const last = rows.at(-1);
+  const checkpoint = decodeCheckpoint(last?.record?.value ?? new Uint8Array(0));
+  return { meta, keys: keys.slice(0, -1), last, checkpoint, leases };
+}
+
+describe('the file of a new standby', () => {
+  test('has each key with its own revisions, and all before the first of its own is to be compacted', async () => {
+    using folder = new Folder();
+    const report = await standbyOf(folder).run();
+    const { meta, keys, last, checkpoint, leases } = await made(folder);
+    const gone = [undefined, undefined, 'undefined', undefined];
+    expect(keys).toEqual([
+      ['/a/often', 2, 2, 1, 'v', 0n],
+      ['/a/once', 3, 3, 1, 'x', 7n],
+      // Its lease has ended.
+      ['/b/other', 4, 4, 1, 'v', 0n],
+      ['/a/often', 5, 2, 2, 'new', 0n],
+      ['/a/gone', 6, 6, 1, 'v', 0n],
+      ['/a/gone', 7, ...gone],
+      ['/a/back', 9, 9, 1, 'v', 0n],
+      ['/a/back', 10, ...gone],
+      ['/a/back', 11, 11, 1, 'again', 0n],
+    ]);
+    expect([last?.key, last?.revision]).toEqual([CHECKPOINT, 2e12]);
+    expect(checkpoint).toMatchObject({ clusterId: CLUSTER, index: 99, term: 3, revision: 11 });
+    expect(meta).toMatchObject({ revision: 2e12, compactRevision: 2e12, hasHash: true });
+    expect(leases).toEqual([
+      [7n, { ttl: 600, remainingTtl: 0 }],
+      [-2n, { ttl: 10_000, remainingTtl: 0 }],
+    ]);
+    expect(report).toMatchObject({ revision: 2e12, sourceRevision: 11 });
+    expect(statSync(folder.path('standby.db')).mode & 0o777).toBe(0o600);
+  });
+
+  test('has the keys that are chosen, under their new names, and so have the roles', async () => {
+    using folder = new Folder();
+    await standbyOf(folder, { prefix: '/a/', excludePrefix: '/a/b', destPrefix: '/z/' }).run();
+    const { keys, meta } = await made(folder);
+    const names = ['/z/often', '/z/once', '/z/often', '/z/gone', '/z/gone'];
+    expect(keys.map(([key]) => key)).toEqual(names);
+    const role = meta.auth.roles.get('reader' as ByteString);
+    expect(role?.permissions).toEqual([{ permType: 0, key: '/z/once', rangeEnd: '' }]);
+  });
+
+  test('has users, with auth on where we can log in; what it lacks is held', async () => {
+    using folder = new Folder();
+    const report = await standbyOf(folder, { destUser: 'root' }).run();
+    const { auth } = (await made(folder)).meta;
+    expect([auth.enabled, [...auth.users.keys()]]).toEqual([true, ['ann', 'root']]);
+    expect(report).toMatchObject({
+      isAuthOn: true,
+      held: ["user root is kept: the source's is not replicated"],
+    });
+    expect(readdirSync(folder.path('data/auth-held'))).toHaveLength(1);
+  });
+
+  test('has none with --auth=skip, and its checkpoint says so', async () => {
+    using folder = new Folder();
+    await standbyOf(folder, { auth: 'skip' }).run();
+    const { meta, checkpoint } = await made(folder);
+    expect([meta.auth.enabled, meta.auth.users.size]).toEqual([false, 0]);
+    expect(checkpoint.skipsAuth).toBe(true);
+  });
+
+  test('of a source without keys has the checkpoint alone', async () => {
+    using folder = new Folder();
+    await standbyOf(folder, {}, etcdImage({}).build()).run();
+    const { keys, last } = await made(folder);
+    expect([keys, last?.key]).toEqual([[], CHECKPOINT]);
+  });
+});
+
+describe('a run that broke off', () => {
+  test('before the file had its name is made up for by the next', async () => {
+    using folder = new Folder();
+    const stopped = standbyOf(folder);
+    const running = stopped.run();
+    stopped.stop();
+    await expect(running).rejects.toMatchObject({ code: 'INTERRUPTED' });
+    expect(readdirSync(folder.dir).filter(name => name.includes('standby'))).toEqual([]);
+    await standbyOf(folder).run();
+    const first = await made(folder);
+
+    // All was done but the last step.
+    expect(readdirSync(folder.path('data/snapshot')).sort()).toEqual(['99-3.db', '99-3.json']);
+    rmSync(folder.path('standby.db'));
+    await standbyOf(folder).run();
+    const second = await made(folder);
+    expect(second.keys).toEqual(first.keys);
+    expect(second.leases).toEqual(first.leases);
+  });
+
+  test('replaces no file, and takes no snapshot that the data directory is past', async () => {
+    using folder = new Folder();
+    await standbyOf(folder).run();
+    await expect(standbyOf(folder).run()).rejects.toMatchObject({ code: 'SNAPSHOT_WRITE' });
+
+    const storage = await openStorage(
+      new DataDir(folder.path('data')),
+      CLUSTER,
+      2 ** 30,
+      () => undefined,
+    );
+    storage.state.advance({ index: 100, term: 3 }, []);
+    await storage.state.confirmResolved();
+    await closeStorage(storage);
+    rmSync(folder.path('standby.db'));
+    const late = standbyOf(folder).run();
+    await expect(late).rejects.toMatchObject({ code: 'SNAPSHOT_OLD' });
+    expect(existsSync(folder.path('standby.db'))).toBe(false);
+  });
+});

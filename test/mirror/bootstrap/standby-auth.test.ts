@@ -1,0 +1,75 @@
+import { describe, expect, test } from 'vitest';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
+import type { AuthState, User } from '../../../src/base/model/changes.ts';
+import { standbyAuth } from '../../../src/mirror/bootstrap/standby-auth.ts';
+
+const name = (text: string): ByteString => text as ByteString;
+
+function user(text: string, ...roles: string[]): [ByteString, User] {
+  const password = Buffer.from(`hash of ${text}`);
+  return [name(text), { name: name(text), password, roles: roles.map(name), noPassword: false }];
+}
+
+function authOf(enabled: boolean, ...users: [ByteString, User][]): AuthState {
+  const roles = new Map([[name('reader'), { name: name('reader'), permissions: [] }]]);
+  return { enabled, revision: 7, users: new Map(users), roles };
+}
+
+const own = { user: 'root', hash: 'hash of ours' };
+const source = authOf(true, user('root', 'root'), user('ann', 'reader'));
+
+describe('the users that a standby is born with', () => {
+  test('are those of the source, our own with its own password, and auth is on', () => {
+    const { auth, held } = standbyAuth(source, own, []);
+    expect(auth.enabled).toBe(true);
+    expect(auth.users.get(name('ann'))).toEqual(source.users.get(name('ann')));
+    expect(auth.users.get(name('root'))).toMatchObject({
+      password: Buffer.from(own.hash),
+      roles: ['root'],
+    });
+    expect(auth.roles).toEqual(source.roles);
+    expect(held).toEqual([
+      {
+        code: 'AUTH_HELD',
+        what: "user root is kept: the source's is not replicated",
+        subject: 'root',
+      },
+    ]);
+  });
+
+  test('have ours as root, also when the source has no such user', () => {
+    const { auth, held } = standbyAuth(source, { ...own, user: 'syncer' }, []);
+    expect(auth.users.get(name('syncer'))?.roles).toEqual(['root']);
+    expect(auth.users.get(name('root'))).toEqual(source.users.get(name('root')));
+    expect([auth.enabled, held]).toEqual([true, []]);
+  });
+
+  test('leave auth off when we could not log in, and hold it', () => {
+    const { auth, held } = standbyAuth(source, undefined, []);
+    expect(auth.enabled).toBe(false);
+    expect([...auth.users.keys()]).toEqual(['root', 'ann']);
+    expect(held.map(({ subject }) => subject)).toEqual(['auth']);
+  });
+
+  test('are without those that the standby is to keep, of which there are none yet', () => {
+    const { auth, held } = standbyAuth(source, { ...own, user: 'syncer' }, ['root', 'ann']);
+    expect([...auth.users.keys()]).toEqual(['syncer']);
+    // etcd starts with auth on only where there is a root.
+    expect(auth.enabled).toBe(false);
+    expect(held.map(({ subject }) => subject)).toEqual(['root', 'ann', 'auth']);
+  });
+
+  test('have auth off where the source has', () => {
+    const off = authOf(false, user('ann', 'reader'));
+    const { auth, held } = standbyAuth(off, undefined, []);
+    expect([auth.enabled, held]).toEqual([false, []]);
+  });
+
+  test('leave out names that no text is equal to', () => {
+    const odd = authOf(false, user('\xff', 'reader'), user('ann', 'reader', '\xff'));
+    const { auth, held } = standbyAuth(odd, undefined, []);
+    expect([...auth.users.keys()]).toEqual(['ann']);
+    expect(auth.users.get(name('ann'))?.roles).toEqual(['reader']);
+    expect(held).toHaveLength(1);
+  });
+});

@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest';
+import { availableReleases } from '../../kit/binaries.ts';
+import { Pair } from '../../kit/pair.ts';
+import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { OperatorToken } from './operator-token.ts';
+import { checkPair } from './run-check.ts';
+
+const all = await availableReleases();
+const newest = all.at(-1);
+if (newest === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+const current = all.find(({ version }) => version === '3.5.30') ?? newest;
+/** Each release on either side once. */
+const round = all.map((source, i) => ({
+  source,
+  destination: all[(i + 1) % all.length] ?? source,
+}));
+const pairs = [
+  { source: current, destination: newest },
+  ...(RUNS_ALL_LINES ? [{ source: newest, destination: newest }, ...round] : []),
+];
+
+test.each(pairs)(
+  'bindings are compared without values, too, source $source.version to destination $destination.version',
+  async releases => {
+    using token = new OperatorToken();
+    await using pair = await Pair.start({ ...releases, syncerArgs: [token.flag] });
+    pair.syncer.start();
+    const { source, destination } = pair;
+    const granted = await source.etcdctl(['lease', 'grant', '3600']);
+    // It is printed with leading zeros.
+    const [, lease = ''] = /^lease 0*([0-9a-f]+) /.exec(granted) ?? [];
+    for (const key of ['bound/1', 'bound/2']) {
+      await source.etcdctl(['put', key, 'value', `--lease=${lease}`]);
+    }
+    await source.etcdctl(['put', 'free', 'value']);
+    await pair.syncer.caughtUp();
+    expect(await pair.settledDifferences()).toEqual([]);
+    const modes = [[], ['--sample=50'], ['--keys-only']];
+    for (const mode of modes) {
+      const { code, report, stderr } = await checkPair(pair, mode);
+      expect([code, report.first], `${mode} ${stderr}`).toEqual([0, []]);
+    }
+
+    await destination.etcdctl(['put', 'bound/1', 'value']);
+    await destination.etcdctl(['put', 'free', 'value', `--lease=${lease}`]);
+    for (const mode of modes) {
+      const { report } = await checkPair(pair, mode);
+      expect(report.first, String(mode)).toEqual([
+        { kind: 'binding', subject: 'bound/1', source: `lease ${lease}`, destination: 'no lease' },
+        { kind: 'binding', subject: 'free', source: 'no lease', destination: `lease ${lease}` },
+      ]);
+    }
+    const repaired = await checkPair(pair, ['--keys-only', '--repair', '--yes', token.flag]);
+    expect([repaired.code, repaired.report.differences], repaired.stderr).toEqual([0, 0]);
+  },
+  120_000,
+);

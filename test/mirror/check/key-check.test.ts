@@ -1,0 +1,64 @@
+import { expect, test } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { utf8ToByteString as bytes, EMPTY_BYTES } from '../../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
+import { KeyCheck, type KeyCheckOptions } from '../../../src/mirror/check/key-check.ts';
+import { paceOf } from '../../../src/mirror/check/pace.ts';
+import { Findings } from '../../../src/mirror/check/report.ts';
+import { Patience } from '../../../src/mirror/check/retry-budget.ts';
+
+const signal = new AbortController().signal;
+const key = bytes('only at the source');
+
+const noPrefix = () => Promise.reject(new Error('no prefix to look under'));
+
+/** Compares a source of one key with an empty destination. */
+async function compare(count: KeyCheckOptions['count']): Promise<KeyCheck> {
+  const check = new KeyCheck({
+    source: {
+      pages: async function* () {
+        yield [[key, { value: EMPTY_BYTES, lease: 0n }]];
+      },
+      value: async () => EMPTY_BYTES,
+      isLive: async () => true,
+      isKnown: () => true,
+    },
+    count,
+    destination: {
+      range: noPrefix,
+      status: noPrefix,
+      memberList: async () => ({}) as unknown as pb.MemberListResponse,
+    },
+    pairs: { take: async () => ({ index: 1, sourceRevision: 1, destinationRevision: 1 }) },
+    filter: new KeyFilter({
+      prefixes: [],
+      excludePrefixes: [],
+      destPrefix: undefined,
+      checkpointPrefix: bytes('cp/'),
+    }),
+    prefixes: [],
+    withValues: true,
+    share: 1,
+    seed: 0,
+    keepsForeign: false,
+    pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
+    patience: new Patience(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
+    findings: new Findings(1),
+  });
+  await check.run();
+  return check;
+}
+
+test.each([
+  ['is there', async () => 5, 5],
+  ['is not asked for', undefined, 0],
+  [
+    'takes too long',
+    () => Promise.reject(new SyncerError('SOURCE_UNREACHABLE', 'Deadline exceeded')),
+    0,
+  ],
+])('the number of all keys %s: the comparison goes on', async (_, count, total) => {
+  expect((await compare(count)).progress).toMatchObject({ compared: 1, total });
+});

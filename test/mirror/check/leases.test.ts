@@ -1,0 +1,79 @@
+import type Long from 'long';
+import { expect, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
+import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
+import { lookAtLeases } from '../../../src/mirror/check/leases.ts';
+import { paceOf } from '../../../src/mirror/check/pace.ts';
+import { Patience } from '../../../src/mirror/check/retry-budget.ts';
+
+/** A member that has applied no more than the lease 1 until something is read of it that has to be true by now. */
+function lagging(readable: string) {
+  let applied = [1n];
+  return {
+    range: async ({ key, serializable }: pb.RangeRequest.$Properties) => {
+      expect([Buffer.from(key ?? []).toString(), serializable]).toEqual([readable, undefined]);
+      applied = [1n, 2n];
+      return new pb.RangeResponse();
+    },
+    leases: async () =>
+      new pb.LeaseLeasesResponse({ leases: applied.map(id => ({ ID: toLong(id) })) }),
+    leaseTimeToLive: async () =>
+      new pb.LeaseTimeToLiveResponse({ TTL: toLong(9n), grantedTTL: toLong(9n) }),
+  };
+}
+
+test('with a filter, only leases that carry a replicated key have to be there with their TTL', async () => {
+  const signal = new AbortController().signal;
+  const cluster = (ids: readonly bigint[], ttl: bigint) => ({
+    range: async () => new pb.RangeResponse(),
+    leases: async () => new pb.LeaseLeasesResponse({ leases: ids.map(id => ({ ID: toLong(id) })) }),
+    leaseTimeToLive: async (id: Long) => {
+      const keys = [Buffer.from(id.isOdd() ? 'a/k' : 'b/k')];
+      return new pb.LeaseTimeToLiveResponse({ TTL: toLong(ttl), grantedTTL: toLong(ttl), keys });
+    },
+  });
+  const { differences } = await lookAtLeases({
+    source: cluster([1n, 2n, 3n, 4n], 60n),
+    sourcePrefix: bytes('b/'),
+    destination: cluster([3n, 4n], 10n),
+    checkpointPrefix: bytes('cp/'),
+    keepsForeign: true,
+    replicates: key => key.startsWith('b/'),
+    share: 1,
+    seed: 0,
+    pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
+    patience: new Patience(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
+  });
+  expect(differences.map(({ kind, subject }) => `${kind} ${subject}`)).toEqual([
+    'lease-missing 2',
+    'lease-ttl 4',
+  ]);
+});
+
+test.each([
+  ['/a/', '/a/'],
+  ['', '\0'],
+])('members that lag lack no lease (source prefix %j)', async (prefix, readable) => {
+  const signal = new AbortController().signal;
+  const told: number[][] = [];
+  const look = await lookAtLeases({
+    source: lagging(readable),
+    sourcePrefix: bytes(prefix),
+    destination: lagging('cp/'),
+    checkpointPrefix: bytes('cp/'),
+    keepsForeign: false,
+    share: 1,
+    seed: 0,
+    pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
+    patience: new Patience(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
+    onProgress: (done, total) => told.push([done, total]),
+  });
+  expect(look).toEqual({ differences: [], compared: 2, foreign: 0 });
+  expect(told).toEqual([
+    [0, 2],
+    [1, 2],
+    [2, 2],
+  ]);
+});

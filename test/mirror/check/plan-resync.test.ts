@@ -1,0 +1,92 @@
+import { describe, expect, test } from 'vitest';
+import { planResync, type ResyncFacts } from '../../../src/mirror/check/plan-resync.ts';
+import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
+
+const OURS = { clusterId: 1n, index: 90, term: 2, revision: 50, writer: 'w', partsDone: 0 };
+const PROMOTED = {
+  atMs: 1,
+  isComplete: true,
+  highestRevision: 5,
+  openMs: 2,
+  bumpTo: undefined,
+  leaseGrace: 0,
+  areLeasesSettled: true,
+};
+
+function facts(checkpoints: readonly Checkpoint[], more: Partial<ResyncFacts> = {}): ResyncFacts {
+  const found = checkpoints.map(checkpoint => ({ checkpoint, version: 7 }));
+  const known = { sourceRevision: 60, filter: 'all', noted: undefined, isForced: false };
+  return { clusterId: 1n, ...known, found, nowMs: 1_000, ...more };
+}
+
+const code = (name: string) => expect.objectContaining({ code: name });
+
+describe('resync of a source with its cluster ID', () => {
+  test.each<[string, Partial<Checkpoint>, Partial<ResyncFacts>]>([
+    ['a replica has noted it at the destination', { diverged: 'entry 5 differs' }, {}],
+    ['a replica could note it only on its disk', {}, { noted: 'entry 5 differs' }],
+    ['the source is behind the standby', {}, { sourceRevision: 49 }],
+    ['somebody knows better', {}, { isForced: true }],
+  ])('is done when %s: from nothing, comparing all', (_, change, more) => {
+    const { next } = planResync(facts([{ ...OURS, ...change }], more));
+    const seeding = { index: 0, term: 0, reached: '', base: 'destination' };
+    const from = { clusterId: 1n, index: 0, term: 0, revision: 1, partsDone: 0 };
+    expect(next).toEqual({ ...from, history: 1_000, seeding });
+  });
+
+  test('keeps what holds whatever the position is, and is later than the one before by any clock', () => {
+    const scope = { filter: 'some', skipsAuth: true, keepsForeign: true };
+    const before = { ...OURS, ...scope, history: 5_000, diverged: 'again' };
+    expect(planResync(facts([before])).next).toMatchObject({ ...scope, history: 5_001 });
+  });
+
+  test('is refused while both are of one history, as far as anybody knows', () => {
+    expect(() => planResync(facts([OURS]))).toThrow(code('RESYNC_NOT_NEEDED'));
+    const unknown = facts([OURS], { sourceRevision: undefined });
+    expect(() => planResync(unknown)).toThrow(code('RESYNC_NOT_NEEDED'));
+  });
+
+  test('is refused after a cut-over, whoever asks', () => {
+    const promoted = facts([{ ...OURS, promoted: PROMOTED }], { isForced: true });
+    expect(() => planResync(promoted)).toThrow(code('DEST_PROMOTED'));
+  });
+
+  test('asked for twice changes nothing, unless the source was lost again meanwhile', () => {
+    const { next } = planResync(facts([{ ...OURS, diverged: 'entry 5 differs' }]));
+    if (next === undefined) throw new Error('nothing was planned');
+    const begun = { ...next, writer: 'w' };
+    expect(planResync(facts([begun], { isForced: true })).next).toBeUndefined();
+    const again = planResync(facts([{ ...begun, diverged: 'once more' }]));
+    expect(again.next?.history).toBe(1_001);
+  });
+});
+
+describe('resync of a source that is another cluster by now', () => {
+  const former = { ...OURS, clusterId: 2n, filter: 'all', keepsForeign: true };
+
+  test('goes on from what the former one has left', () => {
+    const { before, next } = planResync(facts([former]));
+    expect(before).toEqual(former);
+    expect(next).toMatchObject({ clusterId: 1n, index: 0, filter: 'all', keepsForeign: true });
+  });
+
+  test('and back, when that was a mistake', () => {
+    const left = { ...OURS, filter: 'all', history: 3_000, successor: 2n };
+    expect(planResync(facts([left, former])).next).toMatchObject({ history: 3_001 });
+  });
+
+  test.each<[string, string, readonly Checkpoint[]]>([
+    ['nothing is there', 'RESYNC_NOT_NEEDED', []],
+    ['it has other prefixes', 'RESYNC_NOT_NEEDED', [{ ...former, filter: 'some' }]],
+    ['it was left before', 'RESYNC_NOT_NEEDED', [{ ...former, successor: 3n }]],
+    ['the destination was cut over to', 'DEST_PROMOTED', [{ ...former, promoted: PROMOTED }]],
+    ['it may be either of two', 'DEST_CHECKPOINT_FOREIGN', [former, { ...former, clusterId: 3n }]],
+  ])('is refused when %s: %s', (_, name, found) => {
+    expect(() => planResync(facts(found))).toThrow(code(name));
+  });
+
+  test('begins with what --on-nonempty says where no checkpoint tells what is there', () => {
+    const { before, next } = planResync(facts([], { isForced: true }));
+    expect([before, next?.history]).toEqual([undefined, 1_000]);
+  });
+});

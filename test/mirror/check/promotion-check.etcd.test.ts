@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import { availableReleases } from '../../kit/binaries.ts';
+import { PromotePair } from '../../kit/promote-pair.ts';
+
+const all = await availableReleases();
+const release = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
+if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+const programs = release;
+
+test('promote --check: users of the destination are no hindrance, one that is missing is, and for certain', async () => {
+  await using promotion = await PromotePair.start({ source: programs, destination: programs });
+  const { source, destination, syncer } = promotion.pair;
+  syncer.start();
+  await syncer.caughtUp();
+  await source.etcdctl(['user', 'add', 'ann:secret']);
+  await syncer.caughtUp();
+  await destination.etcdctl(['user', 'add', 'operator:secret']);
+  const look = ['--check', '--dry-run'];
+  expect((await promotion.promote(look)).status).toMatchObject({ ready: true, hindrances: [] });
+
+  await destination.etcdctl(['user', 'delete', 'ann']);
+  const { status } = await promotion.promote(look);
+  expect(status.hindrances).toMatchObject([{ code: 'PROMOTE_DIFFERENT' }]);
+  const compared = syncer.output.split('\n').findLast(line => line.includes('compared for the'));
+  expect(JSON.parse(compared ?? '')).toMatchObject({ differences: 1, unsettled: 0 });
+}, 300_000);

@@ -1,0 +1,249 @@
+import { describe, expect, test } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import {
+  type ByteString,
+  utf8ToByteString as bytes,
+  EMPTY_BYTES,
+} from '../../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { toLong, toNumber } from '../../../src/etcd/client/int64.ts';
+import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
+import { AlignedPairs } from '../../../src/mirror/check/pair.ts';
+import { Patience } from '../../../src/mirror/check/retry-budget.ts';
+import { SnapshotPairs, SnapshotSource } from '../../../src/mirror/check/snapshot-check.ts';
+import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
+import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
+import { MemoryState } from '../../apply/memory-state.ts';
+
+const KEY = bytes('__etcd_syncer__/a');
+const logger = createLogger({ level: 'error', format: 'json' });
+const patience = new Patience(logger, new AbortController().signal, 0);
+
+const promoted = {
+  atMs: 1,
+  isComplete: true,
+  highestRevision: 6_000,
+  openMs: undefined,
+  bumpTo: undefined,
+  leaseGrace: 0,
+  areLeasesSettled: false,
+};
+
+type Writes = readonly (readonly [destinationRevision: number, checkpoint: Partial<Checkpoint>])[];
+
+/** A destination that holds only its checkpoint, with history from `compacted` on. */
+class Destination {
+  now: number;
+  readonly #writes: Writes;
+  readonly #compacted: number;
+  reads = 0;
+
+  constructor(writes: Writes, now: number, compacted = 0) {
+    this.#writes = writes;
+    this.now = now;
+    this.#compacted = compacted;
+  }
+
+  async range(request: pb.RangeRequest.$Properties): Promise<pb.RangeResponse> {
+    this.reads += 1;
+    const asked = toNumber(request.revision);
+    const at = asked === 0 ? this.now : asked;
+    if (at < this.#compacted) {
+      const etcd = 'etcdserver: mvcc: required revision has been compacted';
+      throw new SyncerError('DEST_REFUSED', etcd, { etcd });
+    }
+    const write = this.#writes.findLast(([revision]) => revision <= at);
+    const header = { revision: toLong(BigInt(this.now)) };
+    if (write === undefined) return new pb.RangeResponse({ header });
+    const [revision, part] = write;
+    const checkpoint: Checkpoint = {
+      clusterId: 10n,
+      index: 100 + revision,
+      term: 2,
+      revision: 0,
+      writer: 'w',
+      partsDone: 0,
+      ...part,
+    };
+    const kv = {
+      key: Buffer.from(KEY),
+      value: encodeCheckpoint(checkpoint),
+      mod_revision: toLong(BigInt(revision)),
+    };
+    return new pb.RangeResponse({ header, kvs: [kv] });
+  }
+}
+
+function pairsOf(destination: Destination, waitMs = 0): AlignedPairs {
+  return new AlignedPairs({
+    destination,
+    checkpointKey: KEY,
+    waitMs,
+    patience,
+    confirmedIndex: async () => 50,
+  });
+}
+
+describe('aligned pairs', () => {
+  test("the destination counts at the answer's revision, not at the checkpoint's", async () => {
+    const pairs = pairsOf(new Destination([[7, { revision: 4 }]], 9));
+    expect(await pairs.take()).toEqual({ index: 107, sourceRevision: 4, destinationRevision: 9 });
+  });
+
+  test.each([
+    ['none', [], 0, 'CHECK_NO_CHECKPOINT', 'has no key'],
+    ['half an entry', [[2, { revision: 4, partsDone: 1 }]], 0, 'CHECK_NO_PAIR', 'partly'],
+    [
+      'seeding',
+      [
+        [
+          2,
+          { revision: 4, seeding: { index: 9, term: 1, reached: '' as ByteString, base: 'state' } },
+        ],
+      ],
+      0,
+      'CHECK_NO_PAIR',
+      'snapshot',
+    ],
+    ['gone at the source', [[2, { revision: 4 }]], 4, 'CHECK_NO_PAIR', 'has compacted revision 4'],
+  ] as const)('%s: no pair, and why', async (_, writes, beyond, code, text) => {
+    const taken = pairsOf(new Destination(writes as Writes, 9)).take(beyond);
+    await expect(taken).rejects.toMatchObject({ code, message: expect.stringContaining(text) });
+  });
+
+  test('promoted: no pair, and nothing is waited for', async () => {
+    const pairs = pairsOf(new Destination([[7, { revision: 4, promoted }]], 9), 60_000);
+    const message = expect.stringMatching(/promoted.*--snapshot/);
+    await expect(pairs.take()).rejects.toMatchObject({ code: 'CHECK_NO_PAIR', message });
+  });
+
+  test('what has arrived is told by the checkpoint or by the replicator', async () => {
+    const pairs = pairsOf(new Destination([[7, { revision: 4, index: 40 }]], 9));
+    expect([await pairs.reaches(40), await pairs.reaches(50), await pairs.reaches(51)]).toEqual([
+      true,
+      true,
+      false,
+    ]);
+  });
+});
+
+describe('replication', () => {
+  // The replicator has confirmed entry 50.
+  const pairs = pairsOf(new Destination([[7, { revision: 4, index: 40 }]], 9));
+  test.each([
+    ['has stopped, and the source has written more', 40, { index: 51, revision: 5 }, false],
+    ['lags, and moves', 39, { index: 900, revision: 800 }, true],
+    ['has nothing to write: later entries changed no key', 40, { index: 60, revision: 4 }, true],
+    ['has confirmed what the filter leaves out', 40, { index: 50, revision: 9 }, true],
+  ])('%s', async (_, from, stand, goesOn) => {
+    expect(await pairs.goesOn(from, stand)).toBe(goesOn);
+  });
+});
+
+describe('pairs of a snapshot', () => {
+  // The checkpoint is written at every third revision, and stands for twice that of the source.
+  const writes: Writes = Array.from({ length: 1_000 }, (_, i) => [
+    3 * (i + 1),
+    { revision: 6 * (i + 1) },
+  ]);
+  const take = (destination: Destination, sourceRevision: number) =>
+    new SnapshotPairs({ destination, checkpointKey: KEY, sourceRevision, patience }).take();
+
+  test.each([
+    [6_000, 6_000, 3_005],
+    [9_999, 6_000, 3_005],
+    [5_999, 5_994, 2_999],
+    [600, 600, 302],
+    [605, 600, 302],
+    [6, 6, 5],
+  ])('snapshot at %i: stood at %i up to %i', async (snapshot, source, until) => {
+    const destination = new Destination(writes, 3_005);
+    expect(await take(destination, snapshot)).toMatchObject({
+      sourceRevision: source,
+      destinationRevision: until,
+    });
+    expect(destination.reads).toBeLessThan(20);
+  });
+
+  test('half way to what came behind the snapshot: where it stood whole before', async () => {
+    const seeding = { index: 900, term: 1, reached: '' as ByteString, base: 'state' } as const;
+    const crossed = (flaw: Partial<Checkpoint>): Writes => [
+      ...writes.slice(0, 100),
+      ...Array.from(
+        { length: 50 },
+        (_, i) => [301 + i, { revision: 600, index: 400, ...flaw }] as const,
+      ),
+      [400, { revision: 5_000 }],
+    ];
+    for (const flaw of [{ seeding }, { partsDone: 1 }]) {
+      const taken = await take(new Destination(crossed(flaw), 405), 700);
+      expect(taken).toEqual({ index: 400, sourceRevision: 600, destinationRevision: 300 });
+    }
+    const first = new Destination([[7, { revision: 1, index: 0, seeding }]], 9);
+    await expect(take(first, 5)).rejects.toMatchObject({ code: 'CHECK_NO_PAIR' });
+  });
+
+  test('after a promotion: where it stood before the mark, which is written several times', async () => {
+    const index = 3_100;
+    const marked: Writes = [
+      ...writes,
+      [3_002, { revision: 6_000, index, promoted }],
+      [3_050, { revision: 6_000, index, promoted: { ...promoted, openMs: 2 } }],
+      [3_090, { revision: 6_000, index, promoted: { ...promoted, areLeasesSettled: true } }],
+    ];
+    for (const snapshot of [6_000, 9_999]) {
+      const taken = await take(new Destination(marked, 4_000), snapshot);
+      expect(taken).toMatchObject({ sourceRevision: 6_000, destinationRevision: 3_001 });
+    }
+    expect(await take(new Destination(marked, 4_000), 600)).toMatchObject({
+      destinationRevision: 302,
+    });
+    const message = expect.stringMatching(/promoted.*before/);
+    const compacted = new Destination(marked, 4_000, 3_002);
+    await expect(take(compacted, 6_000)).rejects.toMatchObject({ code: 'CHECK_NO_PAIR', message });
+  });
+
+  test('before the first checkpoint, or where history is gone', async () => {
+    const lacking = { code: 'CHECK_NO_PAIR', message: expect.stringContaining('compacted') };
+    await expect(take(new Destination(writes, 3_005), 5)).rejects.toMatchObject(lacking);
+    await expect(take(new Destination(writes, 3_005, 303), 605)).rejects.toMatchObject(lacking);
+    expect((await take(new Destination(writes, 3_005, 302), 605)).destinationRevision).toBe(302);
+    await expect(take(new Destination([], 9), 5)).rejects.toMatchObject({
+      code: 'CHECK_NO_CHECKPOINT',
+    });
+  });
+});
+
+test('what can be told of a key: not what changed or was deleted behind the pair', () => {
+  const state = new MemoryState();
+  const put = (name: string, modRevision: number): void => {
+    const record = { createRevision: 1, modRevision, version: 1, lease: 0n, value: EMPTY_BYTES };
+    state.advance([{ kind: 'put', key: bytes(name), record, previousLease: 0n }]);
+  };
+  put('/a/old', 10);
+  put('/a/new', 11);
+  state.advance([{ kind: 'revision', revision: 12 }]);
+  const deleted = new Map([
+    [bytes('/a/long-gone'), 9],
+    [bytes('/a/gone'), 12],
+  ]);
+  const filter = new KeyFilter({
+    prefixes: [bytes('/a/')],
+    excludePrefixes: [],
+    destPrefix: bytes('/z/'),
+    checkpointPrefix: bytes('__etcd_syncer__/'),
+  });
+  const known = (sourceRevision: number, deletionsAfter = 0) => {
+    const contents = { state, deletedAt: (key: ByteString) => deleted.get(key), deletionsAfter };
+    const source = new SnapshotSource(contents, filter, [bytes('/a/')]);
+    return ['old', 'new', 'long-gone', 'gone', 'never'].filter(name =>
+      source.isKnown(bytes(`/z/${name}`), { index: 0, sourceRevision, destinationRevision: 0 }),
+    );
+  };
+  expect(known(12)).toEqual(['old', 'new', 'long-gone', 'gone', 'never']);
+  expect(known(10)).toEqual(['old', 'long-gone', 'never']);
+  expect(known(10, 11)).toEqual(['old', 'long-gone']);
+  state.advance([{ kind: 'compact', revision: 11 }]);
+  expect(known(10)).toEqual(['old', 'long-gone']);
+});

@@ -1,0 +1,72 @@
+import { expect, test } from 'vitest';
+import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
+import type { Change } from '../../../src/base/model/changes.ts';
+import { UpstreamWatch } from '../../../src/mirror/guards/upstream-watch.ts';
+import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
+import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
+
+const DESTINATION = 0xbn;
+const promoted = {
+  atMs: 1,
+  isComplete: true,
+  highestRevision: 1,
+  openMs: 1,
+  bumpTo: undefined,
+  leaseGrace: 1,
+  areLeasesSettled: true,
+};
+
+function checkpointOf(clusterId: bigint, more: Partial<Checkpoint> = {}): Uint8Array {
+  const position = { index: 9, term: 1, revision: 9, writer: 'w', partsDone: 0 };
+  return encodeCheckpoint({ clusterId, ...position, ...more });
+}
+
+/** A watch over the keys of a source, and what it tells. */
+function watched(keys: Map<string, Uint8Array>) {
+  const upstream: (readonly bigint[])[] = [];
+  const rows = [...keys].map(([key, value]) => [bytes(key), { value }] as const);
+  const record = (key: ByteString) => rows.find(([found]) => found === key)?.[1];
+  const state = {
+    getKey: record,
+    scanKeys: (start: ByteString, end: ByteString = '\xff' as ByteString) =>
+      rows.filter(([key]) => key >= start && key < end),
+  };
+  const watch = new UpstreamWatch({
+    checkpointPrefix: 'sync/',
+    destinationId: DESTINATION,
+    state: state as never,
+    isCurrent: () => true,
+    onUpstream: ids => upstream.push(ids),
+  });
+  const changes = [...keys.keys()].map(key => ({ kind: 'put', key: bytes(key) }));
+  watch.applied(changes as unknown as Change[]);
+  return { watch, upstream };
+}
+
+test.each([
+  ['the destination', 'sync/b', checkpointOf(DESTINATION), '"sync/b"'],
+  ['the destination, with another prefix', 'other/b', checkpointOf(DESTINATION), '"other/b"'],
+  ['one behind which it is', 'sync/c', checkpointOf(0xcn, { upstream: [DESTINATION] }), '"sync/c"'],
+])('the source gets changes of %s: they come back', (_, key, value, named) => {
+  const { watch, upstream } = watched(new Map([[key, value]]));
+  expect(watch.look()).toMatchObject({
+    code: 'PAIR_REVERSED',
+    message: expect.stringContaining(named),
+  });
+  expect(upstream).toEqual([]);
+});
+
+test('what is over, was ended by hand or only ends alike does not come back; who is behind the source is told', () => {
+  const { watch, upstream } = watched(
+    new Map([
+      ['sync/b', Buffer.from('ended')],
+      ['sync/b/seat', Buffer.from('{}')],
+      ['sync/c', checkpointOf(0xcn, { upstream: [0xdn] })],
+      ['sync/e', checkpointOf(0xen, { promoted })],
+      ['web', Buffer.from('1')],
+      ['old/b', checkpointOf(DESTINATION, { promoted })],
+    ]),
+  );
+  expect(watch.look()).toBeUndefined();
+  expect(upstream).toEqual([[0xcn, 0xdn]]);
+});

@@ -1,0 +1,59 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import { Challenge, standBackRoute } from '../../../src/mirror/ha/challenge.ts';
+import { HttpServer } from '../../../src/server/http/server.ts';
+import { until } from '../../kit/until.ts';
+
+test('a writer that hears the source and is doubted all the same is asked ever more rarely', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-challenge-'));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const httpTokenFile = join(dataDir, 'token');
+  writeFileSync(httpTokenFile, 'correct-horse-battery-staple\n');
+  let answers = 0;
+  const logger = createLogger({
+    level: 'info',
+    format: 'json',
+    destination: {
+      write: line => {
+        if (line.includes('asked the writer')) answers += 1;
+      },
+    },
+  });
+  const tls = { ca: undefined, cert: undefined, key: undefined };
+  const http = new HttpServer({ listen: '127.0.0.1:0', tls, tokenFile: httpTokenFile }, logger);
+  http.add(standBackRoute(() => false));
+  await http.listen();
+  onTestFinished(() => http.close());
+
+  let second = 0;
+  vi.spyOn(performance, 'now').mockImplementation(() => second * 1_000);
+  onTestFinished(() => void vi.restoreAllMocks());
+  let met: number[] = [];
+  const challenge = new Challenge({
+    config: loadConfig({ dataDir, httpTokenFile }, {}),
+    logger,
+    signal: new AbortController().signal,
+    meetSource: async () => met.push(second),
+  });
+  const url = `http://127.0.0.1:${http.port}`;
+  /** When the source is asked while the writer is doubted, in seconds from now. */
+  const doubted = async (seconds: number): Promise<number[]> => {
+    const [start, before] = [second, answers];
+    met = [];
+    for (; second < start + seconds; second += 1) {
+      challenge.consider(url);
+      await until(async () => answers - before === met.length, 'the writer answers');
+      await setImmediate();
+    }
+    return met.map(at => at - start);
+  };
+
+  expect(await doubted(200)).toEqual([0, 1, 3, 7, 15, 31, 63, 123, 183]);
+  challenge.consider(undefined);
+  expect(await doubted(10)).toEqual([1, 2, 4, 8]);
+});

@@ -1,0 +1,137 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, test, vi } from 'vitest';
+import { ErrorLog } from '../../../src/base/errors/error-log.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { Metrics } from '../../../src/base/metrics.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
+import { Contender } from '../../../src/mirror/ha/contender.ts';
+import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
+import { HttpServer } from '../../../src/server/http/server.ts';
+import { positionsFrame } from '../../../src/sources/raft/ha/feed-frames.ts';
+import { LOG_PATH } from '../../../src/sources/raft/ha/log-feed.ts';
+import { Standby } from '../../../src/sources/raft/ha/passive-follower.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
+import { until } from '../../kit/until.ts';
+
+const CLUSTER = 0xf00dn;
+const LEASE_SECONDS = 10;
+
+const logger = createLogger({ level: 'silent', format: 'json' });
+const tls = { ca: undefined, cert: undefined, key: undefined };
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+/** A destination at which another replica leads until `leader` is undefined. */
+class Destination {
+  leader: string | undefined;
+  looks = 0;
+  /** undefined = none. */
+  checkpoint: Uint8Array | undefined;
+
+  readonly client = {
+    range: async ({ key }: { key: Uint8Array }) => {
+      const isLeaderKey = Buffer.from(key).toString().endsWith('/leader');
+      if (isLeaderKey && this.leader === undefined) this.looks += 1;
+      if (!isLeaderKey && this.checkpoint !== undefined)
+        return { kvs: [{ value: this.checkpoint }] };
+      if (!isLeaderKey || this.leader === undefined) return { kvs: [] };
+      const value = Buffer.from(JSON.stringify({ id: 'w', name: 'w', url: this.leader }));
+      return { kvs: [{ value, create_revision: toLong(5n), lease: toLong(7n) }] };
+    },
+    leaseGrant: async () => ({ ID: toLong(9n), TTL: toLong(BigInt(LEASE_SECONDS)) }),
+    leaseRevoke: async () => ({}),
+    txn: async () => ({ succeeded: true, header: { revision: toLong(6n) } }),
+    failOver: () => undefined,
+  } as unknown as EtcdClient;
+}
+
+test.each([
+  ['has followed it goes first', LEASE_SECONDS, true],
+  ['lost it long before waits for the others', 60, false],
+])('the writer dies and its lease lasts: a standby that %s', async (_, seconds, isFirst) => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-replica-'));
+  const httpTokenFile = join(dataDir, 'token');
+  writeFileSync(httpTokenFile, 'correct-horse-battery-staple\n');
+  const http = new HttpServer({ listen: '127.0.0.1:0', tls, tokenFile: httpTokenFile }, logger);
+  const told = { commit: 0, confirmed: 0, checkpoint: 0, term: 1, versions: ['3.5.30'], voters: 3 };
+  http.add({
+    method: 'GET',
+    path: LOG_PATH,
+    access: 'operator',
+    handle: (_, response) => void response.write(positionsFrame(told)),
+  });
+  await http.listen();
+  const config = loadConfig({ dataDir, httpTokenFile, haLeaseTtl: `${LEASE_SECONDS}s` }, {});
+  const errors = new ErrorLog(logger, new Metrics());
+  const destination = new Destination();
+  destination.leader = `http://127.0.0.1:${http.port}`;
+  const replica = new Contender({
+    config,
+    clusterId: CLUSTER,
+    replicaId: 'r',
+    client: destination.client,
+    logger,
+    errors,
+    signal: new AbortController().signal,
+    standBy: async () => {
+      const storage = await openStorage(new DataDir(dataDir), CLUSTER, 2 ** 20, () => undefined);
+      return new Standby({ config, storage, logger, errors });
+    },
+    close: closeStorage,
+    heardEachMs: 1_000,
+    meetSource: async () => undefined,
+    finishesPromotion: () => false,
+    isPromoting: () => false,
+  });
+  const leading = replica.run(async ({ has }) => await closeStorage(has));
+  await until(() => replica.isWarm, 'it follows the writer');
+  await http.close();
+  const now = performance.now.bind(performance);
+  vi.spyOn(performance, 'now').mockImplementation(() => now() + seconds * 1_000);
+  destination.leader = undefined;
+  await leading;
+  expect(destination.looks === 1).toBe(isFirst);
+  rmSync(dataDir, { recursive: true });
+});
+
+test('nobody leads while the source has another history; whoever is asked to promote does', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-replica-'));
+  const errors = new ErrorLog(logger, new Metrics());
+  const destination = new Destination();
+  const ours = { clusterId: CLUSTER, index: 0, term: 0, revision: 1, writer: 'w', partsDone: 0 };
+  destination.checkpoint = encodeCheckpoint({ ...ours, diverged: 'entry 5 differs from ours' });
+  let isPromoting = false;
+  const replica = new Contender({
+    config: loadConfig({ dataDir }, {}),
+    clusterId: CLUSTER,
+    replicaId: 'r',
+    client: destination.client,
+    logger,
+    errors,
+    signal: new AbortController().signal,
+    standBy: async () => {
+      const storage = await openStorage(new DataDir(dataDir), CLUSTER, 2 ** 20, () => undefined);
+      return new Standby({ config: loadConfig({ dataDir }, {}), storage, logger, errors });
+    },
+    close: closeStorage,
+    heardEachMs: 1_000,
+    meetSource: async () => undefined,
+    finishesPromotion: () => false,
+    isPromoting: () => isPromoting,
+  });
+  const leading = replica.run(async ({ has }) => await closeStorage(has));
+  await until(() => replica.status.halted !== undefined, 'it has seen why');
+  expect(replica.status).toMatchObject({ role: 'candidate', halted: 'entry 5 differs from ours' });
+  expect(errors.recent.map(({ code }) => code)).toEqual(['SOURCE_HISTORY_DIVERGED']);
+  isPromoting = true;
+  await leading;
+  expect([replica.status.takeovers, replica.status.halted]).toEqual([1, undefined]);
+  rmSync(dataDir, { recursive: true });
+});

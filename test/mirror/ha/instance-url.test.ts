@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest';
+import { loadConfig } from '../../../src/config/load.ts';
+import { isReplicaReached, replicaUrl } from '../../../src/config/own-urls.ts';
+
+const ELSEWHERE = 'http://10.0.0.9:2390';
+
+test.each([
+  { what: 'what is the default', flags: {} },
+  { what: '[::1]', flags: { httpListen: '[::1]:9380' } },
+  { what: 'all addresses', flags: { httpListen: '0.0.0.0:9380' } },
+])('standbys on other hosts do not reach $what', ({ flags }) => {
+  const config = loadConfig({ initialAdvertisePeerUrls: ELSEWHERE, ...flags }, {});
+  expect(isReplicaReached(config)).toBe(false);
+});
+
+test.each([
+  {
+    what: 'an address of the host',
+    flags: { initialAdvertisePeerUrls: ELSEWHERE, httpListen: '10.0.0.9:9380' },
+    url: 'http://10.0.0.9:9380',
+  },
+  {
+    what: 'whatever is named',
+    flags: { initialAdvertisePeerUrls: ELSEWHERE, replicaUrl: 'http://127.0.0.1:9381' },
+    url: 'http://127.0.0.1:9381',
+  },
+  {
+    what: 'the default on one host',
+    flags: { listenPeerUrls: 'http://127.0.0.1:2390' },
+    url: 'http://127.0.0.1:9380',
+  },
+])('they reach $what', ({ flags, url }) => {
+  const config = loadConfig(flags, {});
+  expect(replicaUrl(config)).toBe(url);
+  expect(isReplicaReached(config)).toBe(true);
+});

@@ -1,0 +1,74 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';
+import { isWarm, isWriting } from '../../kit/replicas.ts';
+import { Syncer } from '../../kit/syncer.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../sources/zookeeper/kit/jars.ts';
+import { Churn } from '../../sources/zookeeper/kit/java-client.ts';
+import { RegistryPair } from '../../sources/zookeeper/kit/registry-pair.ts';
+
+const isMissing = whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined;
+const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-token-'));
+const token = join(dir, 'token');
+writeFileSync(token, `${'0123456789abcdef'.repeat(2)}\n`, { mode: 0o600 });
+const args = ['--ha', `--http-token-file=${token}`];
+
+afterAll(() => rmSync(dir, { recursive: true, force: true }));
+
+test.skipIf(isMissing)(
+  'replicas of a ZooKeeper ensemble: who takes over has its nodes and sessions, and asks for no snapshot',
+  async () => {
+    await using pair = await RegistryPair.start({ size: 3, tickTime: 500, args });
+    await using watch = await CheckpointWatch.start(pair.destination.endpoints);
+    const { ensemble } = pair;
+    await using other = await Syncer.create([...pair.args, '--replica-name=other']);
+    await using churn = new Churn(ensemble, { seed: 22 });
+    let [writer, standby] = [pair.syncer, other];
+    writer.start();
+    await writer.caughtUp();
+    standby.start();
+    for (const signal of ['SIGKILL', 'SIGTERM', 'SIGKILL'] as const) {
+      await standby.until(isWarm);
+      await churn.wrote(100);
+      await writer.kill(signal);
+      await churn.wrote(50);
+      await standby.until(isWriting);
+      expect((await standby.status()).zookeeper?.snapshots).toBe(1);
+      writer.start();
+      [writer, standby] = [standby, writer];
+    }
+    await churn.end();
+    await writer.caughtUp();
+    await pair.equal();
+    await watch.complete();
+    expect(watch.faults()).toEqual([]);
+    expect(watch.writers).toBe(4);
+  },
+  300_000,
+);
+
+test.skipIf(isMissing)(
+  'the ensemble is gone together with the writer: whoever takes over keeps all sessions alive',
+  async () => {
+    await using pair = await RegistryPair.start({ tickTime: 500, args });
+    await using standby = await Syncer.create([...pair.args, '--replica-name=other']);
+    await using churn = new Churn(pair.ensemble, { seed: 23 });
+    await churn.wrote(100);
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    standby.start();
+    await standby.until(isWarm);
+    await Promise.all(pair.ensemble.servers.map(server => server.stop()));
+    await pair.syncer.until(({ lag }) => lag.entries === 0);
+    const { leases } = (await pair.syncer.status()).destination;
+    expect(leases).toBeGreaterThan(0);
+    const keys = await pair.keys();
+    await pair.syncer.kill('SIGKILL');
+    await standby.until(({ ha, destination }) => ha?.role === 'writer' && destination.leases > 0);
+    expect((await standby.status()).destination.leases).toBe(leases);
+    expect(await pair.keys()).toEqual(keys);
+  },
+  120_000,
+);

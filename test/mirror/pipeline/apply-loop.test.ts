@@ -1,0 +1,451 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, test } from 'vitest';
+import { sourceProfile } from '../../../src/apply/semantics.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
+import type { Entry } from '../../../src/etcd/wire/types.ts';
+import { ApplyLoop, type ApplyLoopOptions } from '../../../src/mirror/pipeline/apply-loop.ts';
+import type { Checkpoint, EntryEffects } from '../../../src/mirror/writer/types.ts';
+import { toCompare } from '../../../src/mirror/writer/validate-checkpoint.ts';
+import {
+  RaftSteps,
+  type RaftStepsOptions,
+} from '../../../src/sources/raft/entries/raft-entries.ts';
+import { ReferenceMember } from '../../../src/sources/raft/entries/reference-member.ts';
+import { Settler } from '../../../src/sources/raft/entries/settler.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { SettledReadings } from '../../../src/storage/data-dir/resolved-entries.ts';
+import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
+import { State } from '../../../src/storage/state/state.ts';
+import { ambiguousPut } from '../../kit/ambiguous.ts';
+
+const CLUSTER = 0xf00dn;
+const dirs: string[] = [];
+const logger = createLogger({ level: 'error', format: 'json' });
+
+afterEach(() => {
+  for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true });
+});
+
+/** InternalRaftRequest with lease_grant (8) or lease_revoke (9). */
+const granted = (id: number): number[] => [0x42, 4, 0x08, 60, 0x10, id];
+const revoked = (id: number): number[] => [0x4a, 2, 0x08, id];
+const ENTRIES: readonly Entry[] = [granted(5), granted(6), revoked(5), granted(7)].map(
+  (data, i) => ({ type: 0, term: 1, index: i + 1, data: Buffer.from(data) }),
+);
+const CHECKPOINT: Checkpoint = {
+  clusterId: CLUSTER,
+  index: 4,
+  term: 1,
+  revision: 1,
+  writer: 'before',
+  partsDone: 0,
+};
+
+function loop(
+  state: State,
+  writer: Partial<ApplyLoopOptions['writer']>,
+  entries = ENTRIES,
+  more: Partial<ApplyLoopOptions & RaftStepsOptions> = {},
+): ApplyLoop {
+  const log: Pick<SegmentedLog, 'base' | 'read'> = {
+    base: { index: 0, term: 0 },
+    read: async (from, to) => entries.slice(from - 1, to),
+  };
+  const steps = new RaftSteps({
+    log: log as SegmentedLog,
+    state,
+    profile: () => sourceProfile(['3.5.30'], 1, 2),
+    settler: new Settler({
+      reference: undefined,
+      settled: new SettledReadings(new DataDir('/never-written').settledReadings),
+      logger,
+    }),
+    ...more,
+  });
+  const options = {
+    steps,
+    state,
+    writer: { keepLeases: async () => undefined, ...writer } as ApplyLoopOptions['writer'],
+    filter: new KeyFilter({
+      prefixes: [],
+      excludePrefixes: [],
+      destPrefix: undefined,
+      checkpointPrefix: utf8ToByteString('__etcd_syncer__/'),
+    }),
+    onApplied: () => undefined,
+    install: { isDue: false, run: async () => undefined, compareWithState: async () => undefined },
+    sourceIndex: () => undefined,
+    sleep: async () => undefined,
+    ...more,
+  };
+  const made = new ApplyLoop(options);
+  if (more.sourceIndex === undefined) made.committed(ENTRIES.length);
+  return made;
+}
+
+test('what was revoked up to the checkpoint is revoked at the destination before the state moves past it', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  const revokedThere: bigint[][] = [];
+  // A destination that goes away just then: the process is killed while it waits.
+  const dying = loop(state, {
+    revokeLeftOver: async ids => {
+      revokedThere.push([...ids]);
+      throw new Error('killed');
+    },
+  });
+  await expect(dying.run(CHECKPOINT)).rejects.toThrow('killed');
+  expect(revokedThere).toEqual([[5n]]);
+  await state.close();
+
+  const again = await State.open(dir, CLUSTER);
+  const reconciled: bigint[][] = [];
+  const next = loop(again, {
+    revokeLeftOver: async ids => {
+      revokedThere.push([...ids]);
+    },
+    reconcileLeases: async confirmed => {
+      reconciled.push([...confirmed.leases()].map(([id]) => id));
+      next.stop();
+    },
+  });
+  await next.run(CHECKPOINT);
+  expect(revokedThere).toEqual([[5n], [5n]]);
+  expect(reconciled).toEqual([[6n, 7n]]);
+  expect(again.confirmed.index).toBe(4);
+  await again.close();
+});
+
+test('where the destination is further than the log, the state moves to the end of the log, and nothing is written', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  // A writer without any call: each would fail.
+  await loop(state, {}).moveState(3, CHECKPOINT);
+  expect([...state.confirmedReader.leases()].map(([id]) => id)).toEqual([6n]);
+  expect(state.confirmed.index).toBe(3);
+  await state.close();
+});
+
+test('how a replica that is gone has settled an entry is asked again, not guessed', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  const key = utf8ToByteString('a');
+  const profile = () => sourceProfile(['3.5.30'], 3, 2);
+  const reference = new ReferenceMember({
+    status: async () => ({ raftAppliedIndex: toLong(1n) }) as never,
+    range: async () => ({ kvs: [] }) as never,
+  });
+  const settled = await SettledReadings.open(new DataDir(dir).settledReadings);
+  const settler = new Settler({ reference, settled, logger });
+  await loop(state, {}, [ambiguousPut(key, 1)], { profile, settler }).moveState(1, CHECKPOINT);
+  // The member has refused it.
+  expect(state.getKey(key)).toBeUndefined();
+  await state.close();
+});
+
+test('a state that is older than the checkpoint, and a log that no longer reaches back to it', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  const log = { base: { index: 3, term: 1 }, read: async () => [] } as unknown as SegmentedLog;
+  const broken = loop(state, {}, [], { log });
+  await expect(broken.run(CHECKPOINT)).rejects.toMatchObject({ code: 'STATE_BEHIND_CHECKPOINT' });
+  expect(state.confirmed.index).toBe(0);
+  await state.close();
+});
+
+test('what the checkpoint says is there is not sent again, and nothing behind it is left out', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  // InternalRaftRequest with put (4): each its own key.
+  const entries = [1, 2, 3, 4].map(index => ({
+    type: 0,
+    term: 1,
+    index,
+    data: Buffer.from([0x22, 3, 0x0a, 1, 0x60 + index]),
+  }));
+  const sent: EntryEffects[] = [];
+  const resumed = loop(
+    state,
+    {
+      revokeLeftOver: async () => undefined,
+      reconcileLeases: async () => undefined,
+      room: async () => undefined,
+      submit: entry => {
+        sent.push(entry);
+        if (entry.position.index === 4) resumed.stop();
+      },
+    },
+    entries,
+  );
+  await resumed.run({ ...CHECKPOINT, index: 2, revision: 3 });
+  expect(sent.map(({ position }) => position.index)).toEqual([3, 4]);
+  expect(sent.map(({ effects }) => effects)).toMatchObject([[{ key: 'c' }], [{ key: 'd' }]]);
+  // Two were sent: no more can be named.
+  expect([1, 9].map(count => resumed.writtenKeys(count))).toEqual([['d'], ['d', 'c']]);
+  expect(state.confirmed.index).toBe(2);
+  expect(state.revision).toBe(5);
+  await state.close();
+});
+
+test('entries that come in quick succession are left to gather, a lone one and a backlog are not', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  const entries = Array.from({ length: 60 }, (_, i) => ({
+    type: 0,
+    term: 1,
+    index: i + 1,
+    data: Buffer.from([0x22, 3, 0x0a, 1, 0x20 + i]),
+  }));
+  const waits: [number, number][] = [];
+  const gathering = loop(
+    state,
+    {
+      revokeLeftOver: async () => undefined,
+      reconcileLeases: async () => undefined,
+      room: async () => undefined,
+      submit: ({ position: { index } }) => {
+        // The first four come as a backlog in pieces of two, then a lone one, then three, then all the others.
+        if (index === 4) setImmediate(() => gathering.committed(5));
+        if (index === 5) setImmediate(() => gathering.committed(8));
+        if (index === 8) setImmediate(() => gathering.committed(60));
+        if (index === 60) setImmediate(() => gathering.stop());
+      },
+    },
+    entries,
+    {
+      log: {
+        base: { index: 0, term: 0 },
+        read: async (from: number, to: number) =>
+          entries.slice(from - 1, from <= 4 ? Math.min(to, from + 1) : to),
+      } as Partial<SegmentedLog> as SegmentedLog,
+      sleep: async waitMs => waits.push([state.resolved.index, waitMs]),
+    },
+  );
+  await gathering.run({ ...CHECKPOINT, index: 0, term: 0 });
+  expect(waits).toEqual([
+    [8, 1],
+    [60, 20],
+  ]);
+  expect(gathering.writes).toBe(60);
+  expect(gathering.writtenKeys(60)).toEqual(['[', 'Z', 'Y']);
+  await state.close();
+});
+
+test('the writer is asked for room in the midst of what was read, for entries that lead to much', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  const done: (string | number)[] = [];
+  const asking = loop(
+    state,
+    {
+      revokeLeftOver: async () => undefined,
+      reconcileLeases: async () => undefined,
+      room: async () => {
+        if (done.at(-1) !== 'room') done.push('room');
+      },
+      submit: ({ position }) => {
+        done.push(position.index);
+        if (position.index === 4) asking.stop();
+      },
+    },
+    ENTRIES,
+    {
+      profile: () => {
+        // As long as an entry takes that copies very many users.
+        const start = performance.now();
+        while (performance.now() - start < 5);
+        return sourceProfile(['3.5.30'], 1, 2);
+      },
+    },
+  );
+  await asking.run({ ...CHECKPOINT, index: 0, term: 0 });
+  expect(done.slice(0, 8)).toEqual(['room', 1, 'room', 2, 'room', 3, 'room', 4]);
+  await state.close();
+});
+
+test('a log that skips an entry ends it before anything behind the gap is applied', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  const holed = loop(state, {}, ENTRIES.toSpliced(1, 1));
+  await expect(holed.run(CHECKPOINT)).rejects.toThrow('entry 3 in place of 2');
+  expect(state.resolved.index).toBe(0);
+  await state.close();
+});
+
+test('a destination that may have lost keys is compared with the state at its checkpoint, and later entries are sent', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  const there = { ...CHECKPOINT, index: 2 };
+  let checkpoint: Checkpoint = { ...there, seeding: toCompare(there) };
+  const done: string[] = [];
+  const comparing = loop(
+    state,
+    {
+      get checkpoint() {
+        return checkpoint;
+      },
+      revokeLeftOver: async () => undefined,
+      reconcileLeases: async () => undefined,
+      room: async () => undefined,
+      submit: ({ position }: EntryEffects) => {
+        done.push(`sent ${position.index}`);
+        if (position.index === 4) comparing.stop();
+      },
+    },
+    ENTRIES,
+    {
+      sourceIndex: () => 4,
+      install: {
+        isDue: false,
+        run: async () => undefined,
+        compareWithState: async () => {
+          done.push(`compared at ${state.confirmed.index}`);
+          checkpoint = there;
+        },
+      },
+    },
+  );
+  comparing.committed(4);
+  await comparing.run(checkpoint);
+  expect(done).toEqual(['compared at 2', 'sent 3', 'sent 4']);
+  await state.close();
+});
+
+test('a destination that has to be compared waits for the state of where the source stands, and keeps its leases until then', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  const seeding = {
+    index: 0,
+    term: 0,
+    reached: utf8ToByteString(''),
+    base: 'destination' as const,
+  };
+  let checkpoint: Checkpoint = { ...CHECKPOINT, index: 0, term: 0, seeding };
+  const compared: number[] = [];
+  const revokedLate: bigint[] = [];
+  let source: number | undefined;
+  const comparing = loop(
+    state,
+    {
+      get checkpoint() {
+        return checkpoint;
+      },
+      revokeLeftOver: async ids => void revokedLate.push(...ids),
+      reconcileLeases: async () => comparing.stop(),
+    },
+    ENTRIES,
+    {
+      sourceIndex: () => source,
+      install: {
+        isDue: false,
+        run: async () => undefined,
+        compareWithState: async () => {
+          compared.push(state.confirmed.index);
+          expect(revokedLate).toEqual([]);
+          const { seeding: _, ...done } = checkpoint;
+          checkpoint = done;
+        },
+      },
+    },
+  );
+  const running = comparing.run(checkpoint);
+  const turn = () => new Promise(resolve => setTimeout(resolve, 20));
+  await turn();
+  // Entries come in pieces; where the source stands is known in between.
+  comparing.committed(2);
+  await turn();
+  expect(compared).toEqual([]);
+  source = 4;
+  comparing.committed(3);
+  await turn();
+  expect(compared).toEqual([]);
+  comparing.committed(4);
+  await running;
+  expect(compared).toEqual([4]);
+  expect(revokedLate).toEqual([5n]);
+  await state.close();
+});
+
+test('leases are kept alive before a snapshot is waited for, which may take longer than they last', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+  dirs.push(dir);
+  const state = await State.open(dir, CLUSTER);
+  await loop(state, {}).moveState(2, CHECKPOINT);
+  const kept: bigint[] = [];
+  const installing = loop(
+    state,
+    {
+      keepLeases: async confirmed => void kept.push(...[...confirmed.leases()].map(([id]) => id)),
+      revokeLeftOver: async () => undefined,
+    },
+    ENTRIES,
+    {
+      install: {
+        isDue: true,
+        run: async () => {
+          expect(kept).toEqual([5n, 6n]);
+          throw new Error('installed');
+        },
+        compareWithState: async () => undefined,
+      },
+    },
+  );
+  await expect(installing.run(CHECKPOINT)).rejects.toThrow('installed');
+  await state.close();
+});
+
+test.each<[string, Partial<Checkpoint>]>([
+  ['ID', { known: { index: 2, id: 77n } }],
+  ['term', { term: 9 }],
+])(
+  'a log that has another entry than the destination has, by its %s, is not gone on with',
+  async (_, other) => {
+    const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+    dirs.push(dir);
+    const state = await State.open(dir, CLUSTER);
+    // InternalRaftRequest with its ID (1) and put (4).
+    const entries = [1, 2, 3, 4].map(index => ({
+      type: 0,
+      term: 1,
+      index,
+      data: Buffer.from([0x08, 10 + index, 0x22, 3, 0x0a, 1, 0x60 + index]),
+    }));
+    const sent: number[] = [];
+    const writer: Partial<ApplyLoopOptions['writer']> = {
+      revokeLeftOver: async () => undefined,
+      reconcileLeases: async () => undefined,
+      room: async () => undefined,
+      submit: ({ position }) => {
+        sent.push(position.index);
+        if (position.index === 4) same.stop();
+      },
+    };
+    const checkpoint = { ...CHECKPOINT, index: 3, known: { index: 2, id: 12n } };
+    const refused = loop(state, writer, entries).run({ ...checkpoint, ...other });
+    await expect(refused).rejects.toMatchObject({ code: 'SOURCE_HISTORY_DIVERGED' });
+    expect(sent).toEqual([]);
+    await state.close();
+    const anew = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
+    dirs.push(anew);
+    const empty = await State.open(anew, CLUSTER);
+    const same = loop(empty, writer, entries);
+    await same.run(checkpoint);
+    expect(sent).toEqual([4]);
+    await empty.close();
+  },
+);

@@ -1,0 +1,95 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { ErrorLog } from '../../../src/base/errors/error-log.ts';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { Metrics } from '../../../src/base/metrics.ts';
+import { openDestinationClient } from '../../../src/config/destination-client.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
+import { closeKeptState, openKeptState } from '../../../src/storage/data-dir/storage.ts';
+import { binariesFor } from '../../kit/binaries.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { until } from '../../kit/until.ts';
+import { NOOP_CLUSTER, NoopSource } from '../source/noop-source.ts';
+
+const programs = await binariesFor('3.5');
+const logger = createLogger({ level: 'silent', format: 'json' });
+
+/** Runs a pipeline with a new data directory while `work` lasts; rejects with what has ended it. */
+async function replicate(
+  { endpoints }: EtcdCluster,
+  work: (source: NoopSource, pipeline: Pipeline) => Promise<void>,
+): Promise<void> {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-pipeline-'));
+  const config = loadConfig({ dataDir, destEndpoints: endpoints }, {});
+  const storage = await openKeptState(config.dataDir, NOOP_CLUSTER, 'watch');
+  const client = await openDestinationClient(config, {}, logger);
+  const metrics = new Metrics();
+  const pipeline = new Pipeline({
+    ...{ config, logger, metrics, storage, client },
+    errors: new ErrorLog(logger, metrics),
+    openSource: context => new NoopSource(storage.state, context),
+    refuseReversed: async () => undefined,
+  });
+  const source = pipeline.source as NoopSource;
+  try {
+    const running = pipeline.run(new AbortController().signal);
+    await Promise.all([running, work(source, pipeline).finally(() => pipeline.stop())]);
+  } finally {
+    client.close();
+    metrics.close();
+    await closeKeptState(storage);
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+  expect(source.isStopped).toBe(true);
+}
+
+test('steps that a source gives again are not written again', async () => {
+  await using destination = await EtcdCluster.start({ programs });
+  for (const puts of [['a=1'], ['a=1', 'b=2']]) {
+    await replicate(destination, async (source, pipeline) => {
+      source.commit(...puts);
+      await until(() => pipeline.phase === 'replicating', 'all steps');
+    });
+  }
+  expect(await destination.etcdctl(['get', 'a', 'c'])).toBe('a\n1\nb\n2\n');
+  expect(await destination.etcdctl(['get', 'a', '-w', 'fields'])).toContain('"Version" : 1\n');
+});
+
+test('a new ZooKeeper epoch does not count as four billion confirmed entries', async () => {
+  await using destination = await EtcdCluster.start({ programs });
+  await replicate(destination, async (source, pipeline) => {
+    source.commit('a=1');
+    await until(() => pipeline.confirmed === 1, 'the first entry');
+    source.nextIndex = 2 ** 32 + 1;
+    source.commit('a=2');
+    await until(() => pipeline.confirmed > 1, 'the entry of the next epoch');
+    expect(pipeline.confirmedEntries).toBe(2);
+  });
+});
+
+test('a frozen pipeline takes no further step', async () => {
+  await using destination = await EtcdCluster.start({ programs });
+  await replicate(destination, async (source, pipeline) => {
+    source.commit('a=1');
+    await until(() => pipeline.confirmed === 1, 'the first step');
+    await pipeline.freeze();
+    source.commit('a=2');
+  });
+  expect(await destination.etcdctl(['get', 'a'])).toBe('a\n1\n');
+});
+
+test('a source that fails ends it with its error, and takes no key along', async () => {
+  await using destination = await EtcdCluster.start({ programs });
+  const failure = new SyncerError('SOURCE_PERMISSION', 'no right');
+  const running = replicate(destination, async (source, pipeline) => {
+    source.commit('a=1');
+    await until(() => pipeline.confirmed === 1, 'the first step');
+    source.fail(failure);
+  });
+  await expect(running).rejects.toBe(failure);
+  expect(await destination.etcdctl(['get', 'a'])).toBe('a\n1\n');
+});

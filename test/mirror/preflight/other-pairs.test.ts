@@ -1,0 +1,109 @@
+import { expect, test } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
+import { lookAtOtherPairs } from '../../../src/mirror/preflight/destination.ts';
+import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
+import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
+
+const SOURCE = 0xan;
+const DESTINATION = 0xbn;
+const config = { checkpointPrefix: 'sync/', destIsClone: false };
+const promoted = {
+  atMs: 1,
+  isComplete: true,
+  highestRevision: 1,
+  openMs: 1,
+  bumpTo: undefined,
+  leaseGrace: 1,
+  areLeasesSettled: true,
+};
+
+function checkpointOf(clusterId: bigint, more: Partial<Checkpoint> = {}): Checkpoint {
+  return { clusterId, index: 9, term: 1, revision: 9, writer: 'w', partsDone: 0, ...more };
+}
+
+/** A cluster with these checkpoints, and what replicas keep beside them. */
+function clusterOf(id: bigint, checkpoints: readonly Checkpoint[]): Pick<EtcdClient, 'range'> {
+  const kvs = checkpoints.flatMap(checkpoint => {
+    const key = `sync/${checkpoint.clusterId.toString(16)}`;
+    return [
+      { key: Buffer.from(key), value: encodeCheckpoint(checkpoint) },
+      { key: Buffer.from(`${key}/seat`), value: Buffer.from('{}') },
+    ];
+  });
+  const range = async ({ key, range_end }: { key: Buffer; range_end?: Buffer }) => ({
+    header: { cluster_id: toLong(id) },
+    kvs: kvs.filter(kv => range_end !== undefined || kv.key.equals(key)),
+  });
+  return { range } as unknown as Pick<EtcdClient, 'range'>;
+}
+
+test.each([
+  ['nobody else', [], [checkpointOf(SOURCE)], { state: 'ok' }],
+  [
+    'another source',
+    [],
+    [checkpointOf(SOURCE), checkpointOf(0xcn)],
+    { code: 'DEST_SHARED', state: 'warning', text: expect.stringContaining('cluster c') },
+  ],
+  ['one that was cut over', [], [checkpointOf(0xcn, { promoted })], { state: 'ok' }],
+  ['the way back', [checkpointOf(DESTINATION)], [], { code: 'PAIR_REVERSED', state: 'error' }],
+  [
+    'the way back after a cut-over',
+    [checkpointOf(DESTINATION)],
+    [checkpointOf(SOURCE, { promoted })],
+    { state: 'ok' },
+  ],
+  ['a way back that is over', [checkpointOf(DESTINATION, { promoted })], [], { state: 'ok' }],
+  [
+    'a way back through a third cluster',
+    [checkpointOf(0xcn, { upstream: [0xdn, DESTINATION] })],
+    [],
+    { code: 'PAIR_REVERSED', state: 'error', text: expect.stringContaining('through cluster c') },
+  ],
+  [
+    'a chain whose first cluster is another one',
+    [checkpointOf(0xcn, { upstream: [0xdn] })],
+    [],
+    { state: 'ok' },
+  ],
+] as const)('who else replicates there: %s', async (_, atSource, atDestination, finding) => {
+  const source = clusterOf(SOURCE, atSource);
+  const destination = clusterOf(DESTINATION, atDestination);
+  expect(await lookAtOtherPairs(config, source, destination, SOURCE)).toMatchObject([finding]);
+});
+
+test('what was put there by hand, or by a later release, is no etcd-syncer', async () => {
+  const key = Buffer.from('sync/b');
+  const range = async () => ({
+    header: { cluster_id: toLong(DESTINATION) },
+    kvs: [{ key, value: Buffer.from('used by hand') }],
+  });
+  const both = { range } as unknown as Pick<EtcdClient, 'range'>;
+  expect(await lookAtOtherPairs(config, both, both, SOURCE)).toMatchObject([{ state: 'ok' }]);
+});
+
+test('a chain that ends at a clone of its first cluster may be declared', async () => {
+  const source = clusterOf(SOURCE, [checkpointOf(DESTINATION)]);
+  const destination = clusterOf(DESTINATION, []);
+  const found = await lookAtOtherPairs(
+    { ...config, destIsClone: true },
+    source,
+    destination,
+    SOURCE,
+  );
+  expect(found).toMatchObject([{ state: 'ok' }]);
+});
+
+test.each(['SOURCE_PERMISSION', 'SOURCE_UNAUTHORISED'] as const)(
+  'a user that may not read at the source is no fault, and is told: %s',
+  async code => {
+    const refused = async () => {
+      throw new SyncerError(code, 'refused');
+    };
+    const source = { range: refused } as unknown as Pick<EtcdClient, 'range'>;
+    const found = await lookAtOtherPairs(config, source, clusterOf(DESTINATION, []), SOURCE);
+    expect(found).toMatchObject([{ state: 'ok' }, { state: 'unknown' }]);
+  },
+);

@@ -1,0 +1,325 @@
+import { describe, expect, test } from 'vitest';
+import type { Finding } from '../../../src/base/errors/finding.ts';
+import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { patchFirst } from '../../../src/etcd/client/supported-releases.ts';
+import { lookAtContents } from '../../../src/mirror/preflight/destination.ts';
+import { maxRequestBytes, maxTxnOps } from '../../../src/mirror/preflight/limits.ts';
+import { lookAtEnvironment, lookAtOperators } from '../../../src/mirror/preflight/local.ts';
+import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
+import { lookAtPeerPort } from '../../../src/sources/raft/preflight/certificate.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { GrpcProxy } from '../../kit/grpc-proxy.ts';
+import { Pair } from '../../kit/pair.ts';
+import { freePort } from '../../kit/ports.ts';
+import { Program } from '../../kit/program.ts';
+import { releasesForLongSuites } from '../../kit/releases.ts';
+import { both } from '../../replication/bad-input-helpers.ts';
+import { FakeDestination } from '../writer/fake-destination.ts';
+
+const releases = await releasesForLongSuites(2);
+
+/** Runs the command with a pair's clusters and ports; its findings by their checks. */
+async function preflight({ source, destination, syncer }: Pair, ...args: string[]) {
+  const given = new Set(args.map(flagName));
+  const defaults = [
+    `--source-endpoints=${source.endpoints.join(',')}`,
+    `--dest-endpoints=${destination.endpoints.join(',')}`,
+    `--listen-peer-urls=${syncer.peerUrl}`,
+    `--http-listen=${syncer.httpAddress}`,
+    `--data-dir=${syncer.dataDir}`,
+    '--log-max-size=64MiB',
+    '--json',
+  ].filter(arg => !given.has(flagName(arg)));
+  await using program = new Program(['preflight', ...defaults, ...args]);
+  const code = await program.exited();
+  expect(program.stderr).toBe('');
+  const { findings } = JSON.parse(program.stdout) as { findings: Finding[] };
+  const states = Object.fromEntries(
+    findings.map(({ check, state, code: name }) => [check, name ?? state]),
+  );
+  return { code, findings, states };
+}
+
+/** Runs another command to its end, with the same clusters and ports. */
+async function done({ source, destination, syncer }: Pair, ...args: string[]): Promise<void> {
+  await using program = new Program([
+    ...args,
+    `--source-endpoints=${source.endpoints.join(',')}`,
+    `--listen-peer-urls=${syncer.peerUrl}`,
+    `--data-dir=${syncer.dataDir}`,
+    ...(args[0] === 'leave' ? [] : [`--dest-endpoints=${destination.endpoints.join(',')}`]),
+  ]);
+  expect(await program.exited(), program.stderr).toBe(0);
+}
+
+function flagName(arg: string): string {
+  return arg.split('=', 1)[0] ?? arg;
+}
+
+async function revisionOf(cluster: EtcdCluster): Promise<unknown> {
+  const [member] = JSON.parse(
+    await cluster.etcdctl(['endpoint', 'status', '--write-out=json']),
+  ) as { Status: { header: { revision: number } } }[];
+  return member?.Status.header.revision;
+}
+
+test('certificates for a peer port that speaks no TLS are no protection, which is said', () => {
+  const states = (flags: GivenFlags) =>
+    lookAtPeerPort(loadConfig(flags, {})).map(({ code }) => code);
+  const files = { peerTrustedCaFile: '/tls/ca.pem' };
+  expect(states({ ...files, listenPeerUrls: 'http://a:1' })).toEqual(['PEER_PORT_PLAIN']);
+  expect(states({ ...files, listenPeerUrls: 'http://a:1,https://a:2' })).toEqual([]);
+  expect(states({ listenPeerUrls: 'http://a:1' })).toEqual([]);
+});
+
+test('that nobody may ask for a cut-over is said long before one', () => {
+  const codes = (flags: GivenFlags) =>
+    lookAtOperators(loadConfig(flags, {})).map(({ code }) => code);
+  expect(codes({})).toEqual(['HTTP_FORBIDDEN']);
+  expect(codes({ httpTokenFile: '/token' })).toEqual([]);
+  expect(codes({ httpClientCaFile: '/ca.pem' })).toEqual([]);
+});
+
+test('a mistyped variable is named without its value; what Kubernetes sets for a Service is not', () => {
+  const environment = {
+    ETCD_SYNCER_DEST_PASWORD: 'secret',
+    ETCD_SYNCER_DEST_PASSWORD: 'secret',
+    ETCD_SYNCER_DEST_ENDPOINTS: 'a:1',
+    ETCD_SYNCER_PORT: 'tcp://10.0.0.1:9380',
+    ETCD_SYNCER_SERVICE_HOST: '10.0.0.1',
+    ETCD_SYNCER_SERVICE_PORT: '9380',
+    ETCD_SYNCER_SERVICE_PORT_HTTP: '9380',
+    ETCD_SYNCER_PORT_9380_TCP: 'tcp://10.0.0.1:9380',
+    ETCD_SYNCER_PORT_9380_TCP_ADDR: '10.0.0.1',
+    ETCD_SYNCER_PEER_SERVICE_HOST: '10.0.0.2',
+  };
+  expect(lookAtEnvironment(environment)).toEqual([
+    {
+      check: 'environment',
+      state: 'warning',
+      text: 'there is no option for ETCD_SYNCER_DEST_PASWORD',
+    },
+  ]);
+});
+
+test('a source that 3.6 would not start from beside our seat is told to take a later 3.5 first', () => {
+  expect(patchFirst(['3.5.30', '3.5.25'])?.code).toBe('SOURCE_PATCH_FIRST');
+  expect(patchFirst(['3.4.23', '3.5.26', '3.6.14', '3.7.1'])).toBeUndefined();
+});
+
+test('a start that prunes what an earlier one has merged is told that keys of others go', async () => {
+  const merged = { clusterId: 1n, index: 1, term: 1, revision: 1, writer: 'w', partsDone: 0 };
+  const destination = new FakeDestination();
+  destination.version = 1;
+  destination.checkpoint = encodeCheckpoint({ ...merged, keepsForeign: true });
+  const look = (onNonempty: string): Promise<Finding> =>
+    lookAtContents(loadConfig({ onNonempty }, {}), destination as unknown as EtcdClient, 1n);
+  expect(await look('prune')).toMatchObject({ state: 'warning', code: 'DEST_NOT_EMPTY' });
+  for (const mode of ['refuse', 'merge']) expect((await look(mode)).state).toBe('ok');
+});
+
+describe('preflight', () => {
+  test('all that a start needs is there, and nothing is changed; then beside the running one', async () => {
+    await using pair = await Pair.start(both);
+    await pair.destination.etcdctl(['del', 'nothing']);
+    const before = [await revisionOf(pair.source), await revisionOf(pair.destination)];
+    const first = await preflight(pair);
+    expect(first.states).toEqual({
+      operators: 'HTTP_FORBIDDEN',
+      'http port': 'ok',
+      'disk space': 'ok',
+      disk: expect.stringMatching(/^(ok|DISK_SLOW)$/),
+      'source members': 'ok',
+      'source clocks': 'ok',
+      seat: 'ok',
+      'data directory': 'ok',
+      'source rights': 'ok',
+      'source v2 API': 'ok',
+      'source space': 'ok',
+      'snapshot space': 'ok',
+      'source reaches us': 'ok',
+      'without a seat': 'ok',
+      'destination members': 'ok',
+      'destination clocks': 'ok',
+      'destination health': 'ok',
+      'destination rights': 'ok',
+      'destination contents': 'ok',
+      revisions: 'DEST_REVISION_LOW',
+      'other etcd-syncers': 'ok',
+      'limit of operations': 'ok',
+      'limit of bytes': 'ok',
+    });
+    expect(first.code).toBe(0);
+    expect([await revisionOf(pair.source), await revisionOf(pair.destination)]).toEqual(before);
+    const bytes = first.findings.find(({ check }) => check === 'limit of bytes');
+    expect(bytes?.text).toContain('destination takes 1.5 MiB, the source takes 1.5 MiB');
+
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    const second = await preflight(pair);
+    expect(second.code).toBe(0);
+    expect(second.states).toMatchObject({
+      'http port': 'unknown',
+      'source reaches us': 'unknown',
+    });
+    const contents = second.findings.find(({ check }) => check === 'destination contents');
+    expect(contents?.text).toMatch(/checkpoint of this source at index \d/);
+
+    expect(await pair.syncer.kill('SIGTERM')).toBe(0);
+    await done(pair, 'leave');
+    const left = await preflight(pair, '--join');
+    expect(left.states['data directory']).toBe('SEAT_LEFT');
+    const http = `127.0.0.1:${await freePort()}`;
+    await done(pair, 'promote', '--accept-loss', `--http-listen=${http}`);
+    const promoted = await preflight(pair);
+    expect(promoted.states['destination contents']).toBe('DEST_PROMOTED');
+    const waiting = await preflight(pair, '--after-promote');
+    expect(waiting.states['destination contents']).toBe('ok');
+  });
+
+  test('a destination whose client port serves gRPC alone is looked at, too', async () => {
+    const http = `http://127.0.0.1:${await freePort()}`;
+    const destinationFlags = [`--listen-client-http-urls=${http}`];
+    await using pair = await Pair.start({ ...both, destinationFlags });
+    const { code, findings, states } = await preflight(pair);
+    expect(states).toMatchObject({ 'destination members': 'ok', 'destination contents': 'ok' });
+    const members = findings.find(({ check }) => check === 'destination members');
+    expect(members?.text).toContain(both.destination.version);
+    expect(code).toBe(0);
+  });
+
+  test('what a start would fail on has the code that it would fail with', async () => {
+    await using pair = await Pair.start({
+      ...both,
+      destinationFlags: ['--max-txn-ops=100', '--max-request-bytes=1048576'],
+    });
+    await pair.destination.etcdctl(['put', 'foreign', 'value']);
+    await pair.source.etcdctl(['put', 'rke2/apiaddresses', '[]']);
+    const taken = await preflight(pair, '--listen-peer-urls=http://127.0.0.1:1');
+    expect(taken.code).toBe(3);
+    expect(taken.states).toMatchObject({
+      'source managed by': 'SEAT_PROMOTED',
+      seat: 'SEAT_SLOT_TAKEN',
+      'source reaches us': 'unknown',
+      'destination contents': 'DEST_NOT_EMPTY',
+      'limit of operations': 'DEST_LIMITS',
+      'limit of bytes': 'DEST_LIMITS',
+    });
+    const lowered = await preflight(
+      pair,
+      '--max-txn-ops=100',
+      '--max-request-bytes=1MiB',
+      '--on-nonempty=merge',
+    );
+    expect(lowered.code).toBe(0);
+    expect(lowered.states).toMatchObject({
+      'destination contents': 'DEST_NOT_EMPTY',
+      'limit of operations': 'ok',
+      'limit of bytes': 'LIMITS_DIFFER',
+    });
+    const self = await preflight(pair, `--dest-endpoints=${pair.source.endpoints[0]}`);
+    expect(self.states['destination health']).toBe('SAME_CLUSTER');
+    const away = await preflight(
+      pair,
+      '--dest-endpoints=127.0.0.1:1',
+      '--source-endpoints=127.0.0.1:1',
+    );
+    expect(away.code).toBe(3);
+    expect(away.states).toMatchObject({
+      source: 'SOURCE_UNREACHABLE',
+      'destination members': 'PEER_UNREACHABLE',
+      destination: 'unknown',
+    });
+  });
+
+  test('rights: a user without the role root is told what will not work', async () => {
+    await using pair = await Pair.start(both);
+    const { source, destination } = pair;
+    const asRoot = [
+      ['user', 'add', 'root:root-password'],
+      ['user', 'grant-role', 'root', 'root'],
+      ['auth', 'enable'],
+    ];
+    for (const args of asRoot) await source.etcdctl(args);
+    for (const args of [
+      ['user', 'add', 'root:root-password'],
+      ['user', 'grant-role', 'root', 'root'],
+      ['user', 'add', 'some:some-password'],
+      ['role', 'add', 'some'],
+      ['role', 'grant-permission', '--prefix=true', 'some', 'readwrite', ''],
+      ['user', 'add', 'none:none-password'],
+      ['user', 'grant-role', 'some', 'some'],
+      ['auth', 'enable'],
+    ]) {
+      await destination.etcdctl(args);
+    }
+    const atSource = async (...args: string[]) =>
+      (await preflight(pair, ...args)).states['source rights'];
+    expect(await atSource('--source-user=root:root-password')).toBe('ok');
+    const refused = await preflight(pair, '--source-user=root:wrong');
+    expect(refused.states.source).toBe('SOURCE_UNAUTHORISED');
+    const anonymous = await preflight(pair, '--dest-user=root:root-password');
+    // This release lists its members to users only, which `run` would stop at, too.
+    expect(anonymous.states.source).toBe('SOURCE_UNAUTHORISED');
+    const as = async (login: string) =>
+      (await preflight(pair, `--dest-user=${login}`)).states['destination rights'];
+    expect(await as('root:root-password')).toBe('ok');
+    {
+      const { programs, endpoints } = destination;
+      await using proxy = await GrpcProxy.start({ programs, endpoints });
+      const login = '--dest-user=root:root-password';
+      const behind = await preflight(pair, login, `--dest-endpoints=${proxy.url}`);
+      expect(behind.states['destination rights']).toBe('DEST_LEASES_END');
+    }
+    expect(await as('some:some-password')).toBe('DEST_PERMISSION');
+    expect(await as('none:none-password')).toBe('DEST_PERMISSION');
+    expect(await as('root:wrong-password')).toBe('DEST_UNAUTHORISED');
+    expect((await preflight(pair)).states['destination rights']).toBe('DEST_UNAUTHORISED');
+  });
+});
+
+describe('limits of a server', () => {
+  test.each(releases)('$version tells them', async programs => {
+    await using plain = await EtcdCluster.start({ programs });
+    await using other = await EtcdCluster.start({
+      programs,
+      flags: ['--max-txn-ops=517', '--max-request-bytes=3000000'],
+    });
+    const found = async ({ endpoints }: { readonly endpoints: readonly string[] }) => {
+      const login = { tls: undefined, user: undefined, password: undefined };
+      const client = new EtcdClient({ endpoints, ...login });
+      try {
+        return [await maxRequestBytes(client), await maxTxnOps(client)];
+      } finally {
+        client.close();
+      }
+    };
+    await using large = await EtcdCluster.start({
+      programs,
+      flags: ['--max-txn-ops=20000', '--max-request-bytes=33554432'],
+    });
+    expect(await found(large)).toEqual([
+      { value: 15.5 * 1024 * 1024, isExact: false },
+      { value: 8_192, isExact: false },
+    ]);
+    expect(await found(plain)).toEqual([
+      { value: 1_572_864, isExact: true },
+      { value: 128, isExact: true },
+    ]);
+    expect(await found(other)).toEqual([
+      { value: 3_000_000, isExact: true },
+      { value: 517, isExact: true },
+    ]);
+
+    const behind = async ({ endpoints }: EtcdCluster, ...flags: string[]) => {
+      await using proxy = await GrpcProxy.start({ programs, endpoints, flags });
+      return await found({ endpoints: [proxy.url] });
+    };
+    const [bytes, ops] = await behind(other);
+    expect(bytes).toEqual({ value: 1_572_864, isExact: true });
+    expect(ops).toEqual({ value: 517, isExact: true });
+    const [raised] = await behind(other, '--max-send-bytes=4000000');
+    expect(raised).toEqual({ value: 3_000_000, isExact: true });
+  });
+});

@@ -1,0 +1,59 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { Command } from 'commander';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { promoteCommand } from '../../../src/cli/promote.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
+import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
+import { statusOf } from '../../../src/mirror/status.ts';
+import { DEAD, fakeMember } from '../check/fake-member.ts';
+
+/** Replicates into cluster b; tells what it was asked to do. */
+async function runningSyncer(): Promise<{ readonly url: string; readonly posts: string[] }> {
+  const posts: string[] = [];
+  const status = statusOf('replicating', 7, [], undefined);
+  const server = createServer((request, response) => {
+    if (request.method === 'POST') posts.push(request.url ?? '');
+    const promotion = posts.length === 0 ? undefined : { step: 'done', ready: true };
+    const source = { ...status.source, cluster_id: 'a' };
+    const destination = { ...status.destination, cluster_id: 'b', endpoint: 'b:2379' };
+    const answer = request.method === 'POST' ? {} : { ...status, source, destination, promotion };
+    response.setHeader('content-type', 'application/json');
+    response.end(JSON.stringify(answer));
+  });
+  server.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  onTestFinished(() => void server.close());
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, posts };
+}
+
+function memberOf(clusterId: bigint): Promise<string> {
+  const header = { cluster_id: toLong(clusterId) };
+  return fakeMember({ 'KV/Range': () => pb.RangeResponse.encode({ header }).finish() });
+}
+
+async function promote(url: string, destination: string): Promise<unknown> {
+  const written = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  onTestFinished(() => written.mockRestore());
+  const program = new Command();
+  promoteCommand(program);
+  const flags = [`--http-url=${url}`, `--dest-endpoints=${destination}`, '--log-level=error'];
+  await program.parseAsync(['promote', '--json', ...flags], { from: 'user' });
+  return JSON.parse(String(written.mock.lastCall?.[0]));
+}
+
+test('one that replicates into another cluster than the command names is not asked to promote', async () => {
+  const { url, posts } = await runningSyncer();
+  const refusal = { code: 'CONFIG_INVALID', message: expect.stringContaining('b:2379') };
+  await expect(promote(url, await memberOf(0xdn))).rejects.toMatchObject(refusal);
+  expect(posts).toEqual([]);
+});
+
+test('the same cluster by another name, one that cannot be asked, and none, do not stand in the way', async () => {
+  for (const destination of [`${DEAD},${await memberOf(0xbn)}`, DEAD, '']) {
+    const { url, posts } = await runningSyncer();
+    expect(await promote(url, destination)).toMatchObject({ url, step: 'done' });
+    expect(posts).toEqual(['/v1/promote']);
+  }
+});

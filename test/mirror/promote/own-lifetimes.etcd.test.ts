@@ -1,0 +1,189 @@
+import { pino } from 'pino';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { txnLimits } from '../../../src/config/txn-limits.ts';
+import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { toLong, toNumber } from '../../../src/etcd/client/int64.ts';
+import { refreshRevisions } from '../../../src/mirror/promote/fresh-revisions.ts';
+import { OwnLifetimes } from '../../../src/mirror/promote/own-lifetimes.ts';
+import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
+import { availableReleases } from '../../kit/binaries.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+
+const [release] = await availableReleases();
+if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+
+const CHECKPOINT = 'of-ours/checkpoint';
+const signal = new AbortController().signal;
+const retry = <T>(_: string, attempt: () => Promise<T>): Promise<T> => attempt();
+
+let cluster: EtcdCluster;
+let client: EtcdClient;
+let keeper: LeaseKeeper;
+beforeAll(async () => {
+  cluster = await EtcdCluster.start({ programs: release });
+  const login = { tls: undefined, user: undefined, password: undefined };
+  client = new EtcdClient({ endpoints: cluster.endpoints, ...login });
+  keeper = new LeaseKeeper(client, 600, pino({ level: 'silent' }), () => undefined);
+  await client.put({ key: Buffer.from(CHECKPOINT), value: Buffer.from('{}') });
+});
+afterAll(async () => {
+  keeper?.stop();
+  client?.close();
+  await cluster?.[Symbol.asyncDispose]();
+});
+
+/** @param changed methods of the client that behave in another way */
+function lifetimes(
+  changed: Partial<EtcdClient> = {},
+  ownsKeys?: (keys: readonly string[]) => boolean,
+): OwnLifetimes {
+  const options = { leases: keeper, limits: txnLimits(128, 1024 * 1024), retry, signal };
+  const checkpointKey = utf8ToByteString(CHECKPOINT);
+  const kept = ['txn', 'range', 'deleteRange', 'leaseGrant', 'leaseRevoke', 'leaseTimeToLive'];
+  const methods = kept.map(name => [name, client[name as 'txn'].bind(client)]);
+  const made = { ...Object.fromEntries(methods), ...changed } as EtcdClient;
+  return new OwnLifetimes({ client: made, checkpointKey, ownsKeys, ...options });
+}
+
+async function leaseWith(id: bigint, count: number): Promise<void> {
+  await client.leaseGrant(toLong(id), 600);
+  for (let i = 0; i < count; i += 1) {
+    const key = Buffer.from(`key/${id}/${i}`);
+    await client.put({ key, value: Buffer.from(`value ${i}`), lease: toLong(id) });
+  }
+}
+
+async function seen(id: bigint): Promise<{ ttl: number; keys: number }> {
+  const { grantedTTL, keys } = await client.leaseTimeToLive(toLong(id), true);
+  return { ttl: toNumber(grantedTTL), keys: keys?.length ?? 0 };
+}
+
+test('a lease has its own TTL again, under its ID and with all its keys', async () => {
+  await leaseWith(11n, 3);
+  await leaseWith(12n, 0);
+  // More than lie flat in a transaction.
+  await leaseWith(-13n, 300);
+  const own = lifetimes();
+  // One without keys comes first.
+  const raised = [12n, 11n, -13n].map(id => [id, 30] as const);
+  await own.give(raised, Number.POSITIVE_INFINITY);
+  expect(await seen(11n)).toEqual({ ttl: 30, keys: 3 });
+  expect(await seen(12n)).toEqual({ ttl: 30, keys: 0 });
+  expect(await seen(-13n)).toEqual({ ttl: 30, keys: 300 });
+  expect([...own.own.keys()].toSorted()).toEqual([-13n, 11n, 12n].toSorted());
+  expect(await cluster.etcdctl(['get', 'key/11/2', '--print-value-only'])).toBe('value 2\n');
+  await own.clear();
+  expect(await cluster.etcdctl(['get', 'of-ours/', '--prefix', '--keys-only'])).toBe(
+    `${CHECKPOINT}\n\n`,
+  );
+});
+
+test.each(['leaseRevoke', 'leaseGrant'])(
+  'a crash before %s: another process binds the keys again',
+  async step => {
+    const id = step === 'leaseRevoke' ? 21n : 22n;
+    await leaseWith(id, 2);
+    const crash = () => Promise.reject(new Error('crash'));
+    const broken = lifetimes({ [step]: crash });
+    await expect(broken.give([[id, 30]], Number.POSITIVE_INFINITY)).rejects.toThrow('crash');
+    expect((await seen(id)).keys).toBe(0);
+    const next = lifetimes();
+    await next.finish();
+    expect((await seen(id)).keys).toBe(2);
+    // The one that had not been revoked yet lives as long as before, and is made anew now.
+    if (!next.own.has(id)) await next.give([[id, 30]], Number.POSITIVE_INFINITY);
+    expect(await seen(id)).toEqual({ ttl: 30, keys: 2 });
+  },
+);
+
+test('a lease stays as it is when it carries a foreign key, also one that is bound after its keys were listed', async () => {
+  const bindForeign = (id: bigint) =>
+    client.put({ key: Buffer.from(`foreign/${id}`), value: Buffer.from('x'), lease: toLong(id) });
+  for (const id of [51n, 52n, 53n]) await leaseWith(id, 1);
+  await bindForeign(51n);
+  const txn: EtcdClient['txn'] = async request => {
+    await bindForeign(52n);
+    return await client.txn(request);
+  };
+  const own = lifetimes({ txn }, keys => keys.every(key => key.startsWith('key/')));
+  await own.give(
+    [51n, 52n, 53n].map(id => [id, 30]),
+    Number.POSITIVE_INFINITY,
+  );
+  expect(await Promise.all([51n, 52n, 53n].map(seen))).toEqual([
+    { ttl: 600, keys: 2 },
+    { ttl: 600, keys: 2 },
+    { ttl: 30, keys: 1 },
+  ]);
+  await cluster.etcdctl(['del', 'foreign/', '--prefix']);
+  await own.clear();
+});
+
+test('a request that arrives late changes nothing any more', async () => {
+  await leaseWith(31n, 2);
+  const requests: Uint8Array[] = [];
+  const own = lifetimes({
+    txn: request => {
+      requests.push(request as Uint8Array);
+      return client.txn(request);
+    },
+  });
+  await own.give([[31n, 30]], Number.POSITIVE_INFINITY);
+  for (const request of requests) await client.txn(request);
+  expect(await seen(31n)).toEqual({ ttl: 30, keys: 2 });
+  // Clients are let in, which changes the checkpoint, and the notes go.
+  await client.put({ key: Buffer.from(CHECKPOINT), value: Buffer.from('{"open":1}') });
+  await own.clear();
+  for (const request of requests) await client.txn(request);
+  expect(await seen(31n)).toEqual({ ttl: 30, keys: 2 });
+});
+
+test('keys are written once more where their revision is not above the limit, and stay as they are', async () => {
+  await leaseWith(41n, 200);
+  const { header } = await client.range({ key: Buffer.from('key/41/199') });
+  const limit = toNumber(header?.revision);
+  await client.put({ key: Buffer.from('key/41/new'), value: Buffer.from('v') });
+  const filter = new KeyFilter({
+    prefixes: [],
+    excludePrefixes: [],
+    destPrefix: undefined,
+    checkpointPrefix: utf8ToByteString('of-ours/'),
+  });
+  // Two that the source has not written since: who knows their revisions knows their values.
+  const known = new Map([
+    ['key/41/3', 1],
+    ['key/41/4', limit + 1],
+  ]);
+  const options = {
+    client,
+    filter,
+    maxTxnOps: 128,
+    sourceRevision: limit,
+    sourceRevisionOf: (key: string) => known.get(key),
+    bytesOf: () => 20,
+    retry,
+    signal,
+  };
+  const written: number[] = [];
+  let compactions = 0;
+  const compact = async () => {
+    compactions += 1;
+  };
+  await refreshRevisions(limit, options, done => written.push(done), compact);
+  const all = await client.range({ key: Buffer.from('key/'), range_end: Buffer.from('key0') });
+  const old = (all.kvs ?? []).filter(kv => toNumber(kv.mod_revision) <= limit);
+  expect(old.map(({ key }) => String(key))).toEqual(['key/41/3']);
+  expect([written.at(-1), compactions]).toEqual([(all.kvs?.length ?? 0) - 2, 1]);
+  const fresh = all.kvs?.find(({ key }) => Buffer.from(key ?? []).toString() === 'key/41/new');
+  expect(toNumber(fresh?.version)).toBe(1);
+  expect(await seen(41n)).toEqual({ ttl: 600, keys: 200 });
+  expect(await cluster.etcdctl(['get', 'key/41/7', '--print-value-only'])).toBe('value 7\n');
+  // Large values are not all kept twice: 64 MiB at the most.
+  const large = { ...options, sourceRevisionOf: () => undefined, bytesOf: () => 1024 * 1024 };
+  compactions = 0;
+  await refreshRevisions(Number.MAX_SAFE_INTEGER, large, done => written.push(done), compact);
+  expect(written.at(-1)).toBe(all.kvs?.length);
+  expect(compactions).toBe(1 + Math.floor((all.kvs?.length ?? 0) / 64));
+});

@@ -1,0 +1,231 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { ErrorLog } from '../../../src/base/errors/error-log.ts';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { Metrics } from '../../../src/base/metrics.ts';
+import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import type { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
+import { CutOverQueue } from '../../../src/mirror/promote/promotion-queue.ts';
+import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
+import { RaftLeftOver } from '../../../src/sources/raft/offline-source.ts';
+import { FakeDestination } from '../writer/fake-destination.ts';
+
+const request = {
+  dryRun: true,
+  acceptLoss: true,
+  check: false,
+  bumpMargin: undefined,
+  bumpLimit: 0,
+  leaseGrace: 0,
+  leaseLimit: 30,
+};
+
+const logger = createLogger({ level: 'fatal', format: 'json' });
+
+function promotionsOf(
+  flags: GivenFlags = {},
+  replication?: Partial<Pipeline>,
+  errors = new ErrorLog(logger, new Metrics()),
+  log = logger,
+): CutOverQueue {
+  return new CutOverQueue({
+    config: loadConfig({ dataDir: '/srv/empty', ...flags }, {}),
+    environment: {},
+    logger: log,
+    errors,
+    openLeftOver: RaftLeftOver.open,
+    isAnswering: async () => false,
+    pipeline: () => replication as Pipeline | undefined,
+    ha: () => undefined,
+  });
+}
+
+test('a promotion that has neither a seat nor data names the directory that it looked into', async () => {
+  const promotions = promotionsOf();
+  promotions.beginAtStart(request);
+  const { signal } = new AbortController();
+  const reason = await promotions.limitSeatSearch(signal, async search => search.reason);
+  expect(promotions.explainEmptyDataDir(reason)).toMatchObject({
+    code: 'DATA_DIR',
+    message: expect.stringMatching(/\/srv\/empty .*--data-dir/),
+  });
+});
+
+test('`promote` that works by itself does not ask to be stopped, nor call a dry run a promotion', async () => {
+  const lines: string[] = [];
+  const destination = { write: (line: string) => lines.push(line) };
+  const log = createLogger({ level: 'info', format: 'json', destination });
+  const promotions = promotionsOf({}, undefined, undefined, log);
+  promotions.beginAtStart(request);
+  await promotions.waitForStop(AbortSignal.abort());
+  expect(lines).toEqual([]);
+});
+
+test('a process that only promotes wants data before it looks for a seat: that may be of one that runs', () => {
+  const promotions = promotionsOf();
+  promotions.refuseEmptyDataDir();
+  promotions.beginAtStart({ ...request, dryRun: false });
+  expect(() => promotions.refuseEmptyDataDir()).toThrow(
+    expect.objectContaining({ code: 'DATA_DIR', message: expect.stringContaining('--http-url') }),
+  );
+});
+
+test('a promotion that waits here when another replica takes over is refused, and not done when we lead again', async () => {
+  const promotions = promotionsOf();
+  promotions.begin({ ...request, dryRun: false });
+  promotions.onDeposed();
+  expect(promotions.status).toMatchObject({ step: 'refused', error: { code: 'PROMOTE_STANDBY' } });
+  const { signal } = new AbortController();
+  expect(await promotions.limitSeatSearch(signal, async search => search.aborted)).toBe(false);
+  const away = new SyncerError('SOURCE_UNREACHABLE', 'away');
+  expect(promotions.beginWithoutSeat(away, 1n)).toBeUndefined();
+});
+
+test('called off while the search for a seat ends for it: the search begins anew', async () => {
+  const promotions = promotionsOf();
+  const asked = { ...request, dryRun: false };
+  const { signal } = new AbortController();
+  const look = (search: AbortSignal): Promise<never> =>
+    new Promise((_, reject) => search.addEventListener('abort', () => reject(search.reason)));
+  const ended = promotions.limitSeatSearch(signal, look).catch((error: unknown) => error);
+  promotions.begin(asked);
+  expect(() => promotions.begin({ ...asked, check: true })).toThrow(
+    expect.objectContaining({ code: 'PROMOTE_UNDER_WAY' }),
+  );
+  const status = await promotions.callOff(asked);
+  expect(status).toMatchObject({ step: 'refused', error: { code: 'PROMOTE_CALLED_OFF' } });
+  expect(promotions.shouldSeekSeatAgain(await ended)).toBe(true);
+});
+
+test('a promotion that was asked for before the seat was had, and refused: another seat can be taken later', async () => {
+  const promotions = promotionsOf();
+  promotions.begin({ ...request, dryRun: false });
+  const { signal } = new AbortController();
+  const readIndex = () => Promise.reject(new SyncerError('DEST_PERMISSION', 'refused'));
+  const replication = { source: { clusterId: 1n }, ending: signal, readIndex };
+  promotions.onWriting(replication as unknown as Pipeline);
+  await promotions.idle();
+  expect(promotions.status?.step).toBe('refused');
+  expect(await promotions.limitSeatSearch(signal, async search => search.aborted)).toBe(false);
+});
+
+test('what a promotion has left to do cannot be called off: the destination is marked', async () => {
+  const promotions = promotionsOf({ afterPromote: true });
+  const error = new SyncerError('DEST_PROMOTED', 'marked');
+  expect(promotions.beginWithoutSeat(error, 1n)).toBeDefined();
+  const status = await promotions.callOff({ ...request, dryRun: false, acceptLoss: true });
+  expect(status?.step).not.toBe('refused');
+});
+
+test('a destination that takes no writes yet is not called a silent source: nobody is to accept a loss', () => {
+  const ended = new AbortController();
+  const promotions = promotionsOf({}, { isWriting: false, ending: ended.signal });
+  const begin = () => promotions.begin({ ...request, dryRun: false, acceptLoss: false });
+  expect(begin).toThrow(expect.objectContaining({ code: 'DEST_UNREACHABLE' }));
+  // A seat is looked for again.
+  ended.abort();
+  expect(begin).toThrow(expect.objectContaining({ code: 'PROMOTE_SOURCE_SILENT' }));
+});
+
+test('a dry run that fails does not end a replication that another promotion has frozen', async () => {
+  const ended: unknown[] = [];
+  const replication = {
+    isWriting: true,
+    isFrozen: true,
+    source: { clusterId: 1n },
+    ending: new AbortController().signal,
+    readIndex: () => Promise.reject(new SyncerError('DATA_DIR', 'full')),
+    abandon: (error: unknown) => ended.push(error),
+  };
+  const promotions = promotionsOf({}, replication as unknown as Partial<Pipeline>);
+  promotions.begin(request);
+  await promotions.idle();
+  expect(promotions.status).toMatchObject({ error: { code: 'DATA_DIR' } });
+  expect(ended).toEqual([]);
+});
+
+test('a log that is lost costs the seat and no promotion: it waits for the next seat', () => {
+  const promotions = promotionsOf();
+  promotions.beginAtStart({ ...request, dryRun: false });
+  expect(promotions.beginWithoutSeat(new SyncerError('LOG_LOST', 'lost'), 1n)).toBeUndefined();
+  expect(promotions.beginWithoutSeat(new SyncerError('SEAT_REMOVED', 'gone'), 1n)).toBeDefined();
+});
+
+test('without the source it can be called off while the destination takes no writes', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-promotions-'));
+  const promotions = promotionsOf({ dataDir });
+  const asked = { ...request, dryRun: false };
+  promotions.begin(asked);
+  const promotion = promotions.beginWithoutSeat(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
+  if (promotion === undefined) throw new Error('nothing has begun');
+  const destination = new FakeDestination();
+  let attempts = 0;
+  destination.txn = async () => {
+    attempts += 1;
+    if (attempts === 2) void promotions.callOff(asked);
+    throw new SyncerError('DEST_NOSPACE', 'full');
+  };
+  const client = destination as unknown as EtcdClient;
+  const { signal } = new AbortController();
+  const without = { clusterId: 1n, client, fence: undefined, signal };
+  expect(await promotions.withoutSource(promotion, without)).toBe(false);
+  expect(promotion.status.error).toMatchObject({ code: 'PROMOTE_CALLED_OFF' });
+  rmSync(dataDir, { recursive: true });
+});
+
+test('started over a promotion of long ago: it says that nothing is replicated, and who promotes again hears it, too', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-promotions-'));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const errors = new ErrorLog(logger, new Metrics());
+  const promotions = promotionsOf({ dataDir, afterPromote: true }, undefined, errors);
+  const promotion = promotions.beginWithoutSeat(new SyncerError('DEST_PROMOTED', 'marked'), 1n);
+  if (promotion === undefined) throw new Error('nothing has begun');
+  const promoted = {
+    atMs: 0,
+    isComplete: true,
+    highestRevision: 9,
+    bumpTo: undefined,
+    openMs: 1,
+    leaseGrace: 0,
+    areLeasesSettled: true,
+  };
+  const found = { clusterId: 1n, index: 5, term: 1, revision: 9, writer: '', partsDone: 0 };
+  const destination = Object.assign(new FakeDestination(), {
+    version: 1,
+    checkpoint: encodeCheckpoint({ ...found, promoted }),
+  });
+  const client = destination as unknown as EtcdClient;
+  const { signal } = new AbortController();
+  await promotions.withoutSource(promotion, { clusterId: 1n, client, fence: undefined, signal });
+  expect(errors.recent).toMatchObject([
+    { code: 'DEST_PROMOTED', message: expect.stringContaining('1970-01-01') },
+  ]);
+  const status = promotions.begin({ ...request, dryRun: false });
+  expect(status).toMatchObject({ step: 'done', complete: true, promoted_before: true });
+});
+
+test('without the source the members of the destination are asked in turn: the first may be down', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-promotions-'));
+  const promotions = promotionsOf({ dataDir, destEndpoints: ['a:2379', 'b:2379'] });
+  promotions.beginAtStart(request);
+  const promotion = promotions.beginWithoutSeat(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
+  if (promotion === undefined) throw new Error('nothing has begun');
+  const asked: string[] = [];
+  const range = async (): Promise<never> => {
+    asked.push('asked');
+    throw asked.length === 1
+      ? new SyncerError('DEST_UNREACHABLE', 'down')
+      : new SyncerError('DEST_PERMISSION', 'refused');
+  };
+  const client = { range } as unknown as EtcdClient;
+  const { signal } = new AbortController();
+  const without = { clusterId: 1n, client, fence: undefined, signal };
+  await expect(promotions.withoutSource(promotion, without)).rejects.toMatchObject({
+    code: 'DEST_PERMISSION',
+  });
+  rmSync(dataDir, { recursive: true });
+});

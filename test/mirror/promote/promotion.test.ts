@@ -1,0 +1,429 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { ErrorLog } from '../../../src/base/errors/error-log.ts';
+import { SyncerError, toSyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { Metrics } from '../../../src/base/metrics.ts';
+import { promotionText } from '../../../src/cli/promote-report.ts';
+import { keyFilterOf } from '../../../src/config/key-filter.ts';
+import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import { CutOver } from '../../../src/mirror/promote/promotion.ts';
+import type { CutOverPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
+import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
+import { LateAuth, type LateAuthOptions } from '../../../src/mirror/writer/late-auth.ts';
+import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
+import type { PromotionRequest } from '../../../src/server/promotion/types.ts';
+import { MemoryState } from '../../apply/memory-state.ts';
+
+const logger = createLogger({ level: 'fatal', format: 'json' });
+
+const filter = keyFilterOf(loadConfig({}, {}));
+
+function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {}): CutOver {
+  return new CutOver({
+    request: {
+      dryRun: false,
+      acceptLoss: false,
+      check: false,
+      bumpMargin: undefined,
+      bumpLimit: 60,
+      leaseGrace: 0,
+      leaseLimit: 30,
+      ...request,
+    },
+    config: loadConfig(flags, {}),
+    environment: {},
+    clusterId: 1n,
+    logger,
+    errors: new ErrorLog(logger, new Metrics()),
+    compare: async () => 0,
+  });
+}
+
+/** Of a destination without a key. */
+const nothing = { range: async () => ({ kvs: [] }) };
+
+/** Of a destination whose revisions are all above those of the source. */
+function highClient(checkpoint: Checkpoint): object {
+  const kvs = [{ value: encodeCheckpoint(checkpoint), create_revision: 5_000 }];
+  return {
+    range: async ({ revision }: { revision?: unknown }) => {
+      const etcd = 'required revision has been compacted';
+      if (revision !== undefined) throw new SyncerError('DEST_REFUSED', etcd, { etcd });
+      return { kvs, header: { revision: 5_000 } };
+    },
+    compact: async () => ({}),
+    many: { txn: async () => ({}) },
+  };
+}
+
+test('--bump-revision comes too late when clients are in: it is said that the revision is as low as it was', async () => {
+  const promotion = promotionOf({ bumpMargin: 0 });
+  const client = { range: async () => ({ header: { revision: 70 } }) };
+  const replication = {
+    received: 5,
+    committed: 5,
+    storage: {
+      state: { confirmed: { index: 5, term: 1 }, confirmedReader: { leases: () => new Map() } },
+    },
+    destination: { client },
+  };
+  const promoted = {
+    atMs: 1,
+    isComplete: true,
+    highestRevision: 100,
+    bumpTo: undefined,
+    openMs: 2,
+    leaseGrace: 0,
+    areLeasesSettled: true,
+  };
+  const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
+  const { signal } = new AbortController();
+  await promotion.resume(replication as unknown as CutOverPipeline, { ...found, promoted }, signal);
+  const notes = promotion.status.warnings.map(({ text }) => text).join();
+  expect(notes).toContain("the destination's revision, 70, is not above the source's, 100");
+  expect(notes).not.toContain('--bump-revision');
+});
+
+test('a source that dies before anything of it has come: an empty destination is not promoted, whatever is accepted', async () => {
+  const checkpoint = { clusterId: 1n, index: 0, term: 0, revision: 0, writer: '', partsDone: 0 };
+  const replication = {
+    received: 0,
+    committed: 0,
+    sourceCommitted: 900,
+    isReady: true,
+    isDrained: true,
+    silentMs: 60_000,
+    writes: 0,
+    readIndex: async () => undefined,
+    storage: {
+      state: {
+        confirmed: { index: 0, term: 0 },
+        confirmedReader: { revision: 0, leases: () => new Map() },
+      },
+    },
+    destination: {
+      writer: { checkpoint, consistent: true },
+      client: highClient(checkpoint),
+    },
+  };
+  const { signal } = new AbortController();
+  const promotion = promotionOf({ acceptLoss: true, dryRun: true });
+  await promotion.run(replication as unknown as CutOverPipeline, signal);
+  const { ready, hindrances, warnings } = promotion.status;
+  expect([ready, hindrances.map(({ code }) => code)]).toEqual([false, ['PROMOTE_INCONSISTENT']]);
+  const notes = warnings.map(({ text }) => text).join();
+  expect(notes).toContain('900 entries that the source has committed never came');
+  expect(notes).toContain('nothing tells when all that it had was here');
+});
+
+/** A replication that lacks nothing. */
+function replicationOf(ways: {
+  readonly freeze: () => Promise<void>;
+  readonly promote: () => Promise<void>;
+}): CutOverPipeline {
+  const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 9, writer: '', partsDone: 0 };
+  const auth = { users: new Map(), roles: new Map(), enabled: false };
+  const replication = {
+    received: 5,
+    committed: 5,
+    isReady: true,
+    isDrained: true,
+    silentMs: 0,
+    writes: 0,
+    readIndex: async () => 5,
+    freeze: ways.freeze,
+    storage: {
+      state: {
+        confirmed: { index: 5, term: 1 },
+        confirmedReader: { revision: 9, auth, leases: () => new Map() },
+      },
+    },
+    destination: {
+      writer: { checkpoint, consistent: true, promote: ways.promote },
+      client: highClient(checkpoint),
+    },
+  };
+  return replication as unknown as CutOverPipeline;
+}
+
+test('users that a late request may have changed are looked at once more before the mark', async () => {
+  const done: string[] = [];
+  const replication = replicationOf({
+    freeze: async () => undefined,
+    promote: async () => {
+      done.push('mark');
+      throw new Error('stopped');
+    },
+  });
+  const { writer, client } = replication.destination;
+  const ended = new AbortController();
+  const late = new LateAuth({
+    signal: ended.signal,
+    onDue: () => undefined,
+  } as unknown as LateAuthOptions);
+  late.note('alice');
+  const none = async () => [];
+  const destination = {
+    client: { ...client, userNames: none, roleNames: none },
+    writer: { ...writer, unansweredAuth: late.subjects },
+    auth: { held: [], tryAgain: async (subject: string) => done.push(subject) },
+    filter: { renames: false },
+  };
+  const running = promotionOf({}).run(
+    { ...replication, destination } as unknown as CutOverPipeline,
+    new AbortController().signal,
+  );
+  await expect(running).rejects.toThrow('stopped');
+  ended.abort();
+  expect(done).toEqual(['alice', 'mark']);
+});
+
+test('stopped while the mark is on its way: nobody says that replication goes on', async () => {
+  const replication = replicationOf({
+    freeze: async () => undefined,
+    promote: () => Promise.reject(new Error('stopped')),
+  });
+  const { signal } = new AbortController();
+  const promotion = promotionOf({});
+  const running = promotion.run(replication, signal);
+  promotion.failed(toSyncerError(await running.catch((error: unknown) => error)));
+  expect(promotion.status.error).toMatchObject({ code: 'INTERRUPTED' });
+  expect(promotionText(promotion.status)).not.toContain('replication goes on');
+});
+
+test('called off while its last entries are waited for: it ends', async () => {
+  const promotion = promotionOf({});
+  const freeze = (): Promise<void> => {
+    promotion.callOff();
+    return new Promise(() => undefined);
+  };
+  const replication = replicationOf({ freeze, promote: async () => undefined });
+  await expect(promotion.run(replication, promotion.calledOff)).rejects.toMatchObject({
+    code: 'PROMOTE_CALLED_OFF',
+  });
+  expect(promotion.status.step).toBe('refused');
+});
+
+test('called off before the source has answered: the report says that, beside what was in the way', () => {
+  const promotion = promotionOf({});
+  promotion.callOff();
+  expect(promotionText(promotion.status)).toMatch(/PROMOTE_SOURCE_SILENT.*PROMOTE_CALLED_OFF/s);
+});
+
+test('once the mark is on its way it cannot be called off', async () => {
+  const promotion = promotionOf({});
+  let isCalledOff: boolean | undefined;
+  const promote = async (): Promise<void> => {
+    isCalledOff = promotion.callOff();
+    throw new Error('stopped');
+  };
+  const replication = replicationOf({ freeze: async () => undefined, promote });
+  await expect(promotion.run(replication, promotion.calledOff)).rejects.toThrow('stopped');
+  expect(isCalledOff).toBe(false);
+});
+
+test('a source that dies with what it said to be committed: that is not lost before loss is accepted', async () => {
+  const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 9, writer: '', partsDone: 0 };
+  const answers = [5, 6];
+  const confirmedReader = { revision: 9, leases: () => new Map() };
+  const replication = {
+    received: 5,
+    committed: 5,
+    isReady: true,
+    isDrained: true,
+    silentMs: 60_000,
+    writes: 0,
+    readIndex: async () => answers.shift(),
+    freeze: () => Promise.reject(new Error('replication was ended')),
+    storage: { state: { confirmed: { index: 5, term: 1 }, confirmedReader } },
+    destination: {
+      writer: { checkpoint, consistent: true },
+      client: highClient(checkpoint),
+    },
+  };
+  const { signal } = new AbortController();
+  await expect(
+    promotionOf({}).run(replication as unknown as CutOverPipeline, signal),
+  ).rejects.toMatchObject({
+    code: 'PROMOTE_SOURCE_SILENT',
+  });
+});
+
+test('leases that nobody has kept alive since a crash are renewed before the revision is raised', async () => {
+  const events: string[] = [];
+  const held = new Set<bigint>();
+  const leases = {
+    has: (id: bigint) => held.has(id),
+    isUnseen: () => true,
+    ttlOf: () => 600,
+    adopt: (id: bigint) => held.add(id),
+    renew: async (ids: readonly bigint[]) => void events.push(`renew ${ids}`),
+  };
+  const client = {
+    compact: async () => ({}),
+    range: async ({ range_end, count_only }: { range_end?: Uint8Array; count_only?: boolean }) => {
+      // No key is without its lease, and where the destination stands is asked, too.
+      if (range_end !== undefined || count_only === true) return { kvs: [] };
+      events.push('raise');
+      throw new SyncerError('DEST_PERMISSION', 'refused');
+    },
+  };
+  const replication = {
+    received: 5,
+    committed: 5,
+    giveUp: async () => ({ text: '', missed: 0 }),
+    storage: {
+      state: {
+        confirmed: { index: 5, term: 1 },
+        confirmedReader: { leases: () => new Map([[7n, { ttl: 60 }]]) },
+      },
+    },
+    destination: { client: { ...client, many: client }, leases, filter },
+  };
+  const promoted = {
+    atMs: 1,
+    isComplete: false,
+    highestRevision: 100,
+    bumpTo: 200,
+    openMs: undefined,
+    leaseGrace: 0,
+    areLeasesSettled: false,
+  };
+  const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
+  const { signal } = new AbortController();
+  const resumed = promotionOf({}).resume(
+    replication as unknown as CutOverPipeline,
+    { ...found, promoted },
+    signal,
+  );
+  await expect(resumed).rejects.toMatchObject({ code: 'DEST_PERMISSION' });
+  expect(events).toEqual(['renew 7', 'raise']);
+});
+
+test('leases that ran out while nobody kept them alive come back before clients are let in', async () => {
+  const events: string[] = [];
+  const held = new Set<bigint>();
+  const leases = {
+    has: (id: bigint) => held.has(id),
+    isUnseen: () => true,
+    adopt: (id: bigint) => held.add(id),
+    // Of two, one answers.
+    renew: async () => void held.delete(8n),
+    grant: async (grants: ReadonlyMap<bigint, number>) => {
+      events.push(`grant ${[...grants]}`);
+      throw new SyncerError('DEST_PERMISSION', 'enough');
+    },
+  };
+  const state = new MemoryState();
+  state.advance([7n, 8n].map(id => ({ kind: 'lease-grant', id, ttl: 60 })));
+  const replication = {
+    received: 5,
+    committed: 5,
+    giveUp: async () => ({ text: '', missed: 0 }),
+    storage: { state: { confirmed: { index: 5, term: 1 }, confirmedReader: state } },
+    destination: {
+      client: { ...nothing, many: nothing },
+      leases,
+      filter,
+    },
+  };
+  const promoted = {
+    atMs: 1,
+    isComplete: false,
+    highestRevision: 100,
+    bumpTo: undefined,
+    openMs: undefined,
+    leaseGrace: 0,
+    areLeasesSettled: false,
+  };
+  const found = { clusterId: 1n, index: 9, term: 1, revision: 100, writer: '', partsDone: 0 };
+  const resumed = promotionOf({}).resume(
+    replication as unknown as CutOverPipeline,
+    { ...found, promoted },
+    new AbortController().signal,
+  );
+  await expect(resumed).rejects.toMatchObject({ code: 'DEST_PERMISSION' });
+  expect(events).toEqual(['grant 8,60']);
+});
+
+test('leases are kept alive while the source is waited for to give up the seat', async () => {
+  const events: string[] = [];
+  const replication = {
+    received: 5,
+    committed: 5,
+    giveUp: async () => {
+      await sleep(50);
+      events.push('seat');
+      return { text: '', missed: 0 };
+    },
+    storage: {
+      state: {
+        confirmed: { index: 5, term: 1 },
+        confirmedReader: { leases: () => new Map([[7n, { ttl: 5 }]]) },
+      },
+    },
+    destination: {
+      client: { ...nothing, many: nothing },
+      filter,
+      leases: {
+        has: () => true,
+        forget: () => undefined,
+        isUnseen: () => false,
+        ttlOf: () => 5,
+        renew: async () => void events.push('renewed'),
+        pause: () => {
+          events.push('paused');
+          throw new Error('enough');
+        },
+      },
+    },
+  };
+  const promoted = {
+    atMs: 1,
+    isComplete: false,
+    highestRevision: 100,
+    bumpTo: undefined,
+    openMs: undefined,
+    leaseGrace: 0,
+    areLeasesSettled: false,
+  };
+  const found = { clusterId: 1n, index: 5, term: 1, revision: 100, writer: '', partsDone: 0 };
+  const { signal } = new AbortController();
+  const promotion = promotionOf({});
+  const resumed = promotion.resume(
+    replication as unknown as CutOverPipeline,
+    { ...found, promoted },
+    signal,
+  );
+  await expect(resumed).rejects.toThrow('enough');
+  expect(events).toEqual(['seat', 'renewed', 'paused']);
+});
+
+test('--lease-grace that the destination does not give is told of, whatever the floor is by now', async () => {
+  const replication = replicationOf({
+    freeze: async () => undefined,
+    promote: async () => undefined,
+  });
+  const there = new Map([
+    [1n, 60],
+    [2n, 60],
+    [3n, 3_600],
+  ]);
+  const leases = new Map([
+    [1n, { ttl: 15 }],
+    [2n, { ttl: 55 }],
+    [3n, { ttl: 3_600 }],
+  ]);
+  Object.assign(replication.storage.state.confirmedReader, { leases: () => leases });
+  Object.assign(replication.destination, { leases: { ttlOf: (id: bigint) => there.get(id) } });
+  const notesOf = async (leaseLimit: number): Promise<string> => {
+    const request = { dryRun: true, leaseGrace: 30, leaseLimit };
+    const promotion = promotionOf(request, { leaseTtlFloor: '10m' });
+    await promotion.run(replication, new AbortController().signal);
+    return promotion.status.warnings.map(({ text }) => text).join();
+  };
+  expect(await notesOf(0)).toContain('2 leases end before --lease-grace is over');
+  // Those that are made anew are kept alive for that time.
+  expect(await notesOf(30)).toContain('1 leases end before --lease-grace is over');
+});

@@ -1,0 +1,62 @@
+import { expect, test } from 'vitest';
+import { answerOf, promotionText } from '../../../src/cli/promote-report.ts';
+import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
+
+const DONE: PromotionStatus = {
+  step: 'done',
+  dry_run: false,
+  cluster_id: 'a',
+  destination: 'b:2379',
+  ready: true,
+  hindrances: [],
+  warnings: [],
+  source_answers: false,
+  received: 5,
+  committed: 5,
+  confirmed: 5,
+  unapplied: 0,
+  revision: 9,
+  highest_revision: 9,
+  destination_revision: 70,
+  promoted_at: '2026-01-02T03:04:05.000Z',
+  complete: true,
+  promoted_before: false,
+  seconds: 3,
+};
+const BEFORE =
+  /^The destination was promoted before, at 2026-01-02T.*: nothing has been replicated since then/;
+
+test('a promotion that was done when it was asked for: it is not said that nothing is lost', () => {
+  expect(promotionText(answerOf(DONE, {}, false))).toContain('nothing is lost');
+  const found = [
+    // By another process, and by the one that was asked, perhaps months ago.
+    answerOf({ ...DONE, promoted_before: true }, {}, false),
+    answerOf(DONE, DONE, false),
+  ];
+  for (const status of found) {
+    expect(promotionText(status)).toMatch(BEFORE);
+    expect(promotionText(status)).not.toContain('nothing is lost');
+    // The command may be repeated after its own success.
+    expect(status.ready).toBe(true);
+  }
+  const lossy = answerOf({ ...DONE, complete: false }, DONE, false);
+  expect(promotionText(lossy)).toMatch(/since then\. Writes .* may be missing/);
+});
+
+test('a dry run finds nothing to cut over to where that was done before', () => {
+  const status = answerOf(DONE, DONE, true);
+  expect(status).toMatchObject({ ready: false, hindrances: [{ code: 'DEST_PROMOTED' }] });
+  expect(promotionText(status)).toMatch(BEFORE);
+});
+
+test('refused: replication goes on only where somebody else was asked to promote', () => {
+  const { promoted_at, complete, promoted_before, ...rest } = DONE;
+  const refused: PromotionStatus = { ...rest, step: 'refused', ready: false };
+  const asked = promotionText(refused, 'http://c:9380');
+  expect(asked).toContain('Not promoted; replication goes on.');
+  // So that nobody takes it for another pair's.
+  expect(asked).toMatch(/asked +http:\/\/c:9380\n +source +cluster a, .*\n +destination +b:2379\n/);
+  const alone = promotionText(refused);
+  expect(alone).toContain('Nothing replicates now');
+  expect(alone).not.toContain('goes on');
+});

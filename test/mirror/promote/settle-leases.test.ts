@@ -1,0 +1,100 @@
+import { expect, test } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { toBigInt, toLong } from '../../../src/etcd/client/int64.ts';
+import { settleLeases } from '../../../src/mirror/promote/settle-leases.ts';
+
+test('a new leader of the destination before the first lease is due: nobody is said to have refreshed it', async () => {
+  let term = 0n;
+  // Each look meets another leader, which has begun all TTLs anew.
+  const leaseTimeToLive = async () => {
+    term += 1n;
+    const [header, ttl] = [{ raft_term: toLong(term) }, toLong(600n)];
+    return { header, ID: toLong(7n), TTL: ttl, grantedTTL: ttl, keys: [] };
+  };
+  const counts = await settleLeases({
+    client: { leaseTimeToLive, leaseRevoke: () => Promise.reject(new Error('it may live')) },
+    leases: [[7n, { ttl: 1 }]],
+    own: new Map(),
+    floorSeconds: 600,
+    graceSeconds: 0,
+    openMs: performance.now() - 5_000,
+    now: () => performance.now(),
+    retry: (_, attempt) => attempt(),
+    signal: new AbortController().signal,
+    onProgress: () => undefined,
+  });
+  expect(counts).toMatchObject({ watched: 1, alive: 0, unknown: 1 });
+});
+
+test('a lease that an earlier, higher floor has raised ends at its time; one with a long TTL of its own is not waited for', async () => {
+  const day = 86_400;
+  const granted = new Map([
+    [1n, 600],
+    [2n, day],
+  ]);
+  const revoked: bigint[] = [];
+  const openMs = performance.now() - 70_000;
+  const counts = await settleLeases({
+    client: {
+      // Nobody has refreshed them since a moment before clients were let in.
+      leaseTimeToLive: async id => {
+        const ttl = granted.get(toBigInt(id)) ?? 0;
+        return { ID: id, TTL: toLong(BigInt(ttl - 75)), grantedTTL: toLong(BigInt(ttl)), keys: [] };
+      },
+      leaseRevoke: async id => {
+        revoked.push(toBigInt(id));
+        return {};
+      },
+    },
+    leases: [
+      [1n, { ttl: 60 }],
+      [2n, { ttl: day }],
+    ],
+    own: new Map(),
+    floorSeconds: 60,
+    graceSeconds: 0,
+    openMs,
+    now: () => performance.now(),
+    retry: (_, attempt) => attempt(),
+    signal: new AbortController().signal,
+    onProgress: () => undefined,
+  });
+  expect(revoked).toEqual([1n]);
+  expect(counts).toMatchObject({ watched: 1, revoked: 1 });
+});
+
+test('a lease that no client has refreshed is not revoked when it carries a foreign key, or its keys cannot be listed', async () => {
+  const keys = new Map([
+    [1n, ['a/k']],
+    [2n, ['a/k', 'b/k']],
+  ]);
+  const revoked: bigint[] = [];
+  const counts = await settleLeases({
+    client: {
+      leaseTimeToLive: async (id, withKeys) => {
+        const bound = keys.get(toBigInt(id));
+        const etcd = 'etcdserver: permission denied';
+        if (withKeys && bound === undefined)
+          throw new SyncerError('DEST_PERMISSION', etcd, { etcd });
+        const times = { TTL: toLong(500n), grantedTTL: toLong(600n) };
+        return { ID: id, ...times, keys: (bound ?? []).map(key => Buffer.from(key)) };
+      },
+      leaseRevoke: async id => {
+        revoked.push(toBigInt(id));
+        return {};
+      },
+    },
+    leases: [1n, 2n, 3n].map(id => [id, { ttl: 10 }] as const),
+    own: new Map(),
+    ownsKeys: bound => bound.every(key => key.startsWith('a/')),
+    floorSeconds: 600,
+    graceSeconds: 0,
+    openMs: performance.now() - 70_000,
+    now: () => performance.now(),
+    retry: (_, attempt) => attempt(),
+    signal: new AbortController().signal,
+    onProgress: () => undefined,
+  });
+  expect(revoked).toEqual([1n]);
+  expect(counts).toMatchObject({ watched: 3, revoked: 1, unknown: 2 });
+});

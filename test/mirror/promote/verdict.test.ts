@@ -1,0 +1,224 @@
+import { describe, expect, test } from 'vitest';
+import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
+import {
+  highestRevision,
+  revisionTarget,
+  unapplied,
+} from '../../../src/mirror/promote/revisions.ts';
+import { judge } from '../../../src/mirror/promote/verdict.ts';
+import type {
+  PromotionRequest,
+  RevisionWork,
+  Standing,
+} from '../../../src/server/promotion/types.ts';
+
+const request: PromotionRequest = {
+  dryRun: false,
+  acceptLoss: false,
+  check: false,
+  bumpMargin: undefined,
+  bumpLimit: 60,
+  leaseGrace: 0,
+  leaseLimit: 30,
+};
+const fine: Standing = {
+  isSourceAnswering: true,
+  isWriting: true,
+  lateWrites: 0,
+  silentMs: 10,
+  sinceLevelMs: 10,
+  sourceCommitted: 100,
+  received: 100,
+  committed: 100,
+  endedAt: undefined,
+  missed: undefined,
+  confirmed: 100,
+  revision: 50,
+  destinationRevision: 51,
+  isWhole: true,
+  differences: undefined,
+  held: [],
+  leasesRaised: 0,
+  leasesCutShort: 0,
+};
+
+/** That takes so many seconds for revisions and for keys. */
+function work(revisionSeconds: number, keySeconds: number): RevisionWork {
+  const rates = { revisions: 10_000, keys: 1_000 };
+  return {
+    revisions: revisionSeconds * rates.revisions,
+    keys: keySeconds * rates.keys,
+    isPastKept: false,
+    rates,
+  };
+}
+
+function codes(standing: Partial<Standing>, asked: Partial<PromotionRequest> = {}) {
+  const { ready, hindrances } = judge({ ...fine, ...standing }, { ...request, ...asked });
+  expect(ready).toBe(hindrances.length === 0);
+  return hindrances.map(({ code }) => code);
+}
+
+function notes(standing: Partial<Standing>, asked: Partial<PromotionRequest> = {}): string {
+  const { warnings } = judge({ ...fine, ...standing }, { ...request, ...asked });
+  return warnings.map(({ code = '', text }) => `${code} ${text}`).join('\n');
+}
+
+describe('the verdict', () => {
+  test.each<[string, Partial<Standing>, Partial<PromotionRequest>, string[]]>([
+    ['all is well', {}, {}, []],
+    ['a dead source', { isSourceAnswering: false }, {}, ['PROMOTE_SOURCE_SILENT']],
+    ['a dead source, loss accepted', { isSourceAnswering: false }, { acceptLoss: true }, []],
+    ['entries that do not come', { sourceCommitted: 101 }, {}, ['PROMOTE_BEHIND']],
+    ['entries that do not come, loss accepted', { sourceCommitted: 101 }, { acceptLoss: true }, []],
+    [
+      'entries that came by another replica',
+      { sourceCommitted: 101, committed: 90, confirmed: 101 },
+      {},
+      [],
+    ],
+    ['no right to compact', { mayCompact: false }, {}, []],
+    [
+      'no right to compact, which raising the revision needs',
+      { mayCompact: false },
+      { bumpMargin: 0 },
+      ['DEST_PERMISSION'],
+    ],
+    ['a written source', { lateWrites: 1 }, {}, ['PROMOTE_SOURCE_WRITTEN']],
+    ['a written source, loss accepted', { lateWrites: 1 }, { acceptLoss: true }, []],
+    [
+      'half a snapshot, loss accepted',
+      { isWhole: false },
+      { acceptLoss: true },
+      ['PROMOTE_INCONSISTENT'],
+    ],
+    ['differences', { differences: 2 }, { acceptLoss: true }, ['PROMOTE_DIFFERENT']],
+    ['none', { differences: 0 }, {}, []],
+    ['a bump within the limit', { work: work(60, 9) }, { bumpMargin: 0 }, []],
+    ['a bump beyond it', { work: work(60.1, 0) }, { bumpMargin: 0 }, ['PROMOTE_BUMP_TOO_FAR']],
+    ['a bump beyond it that nobody asked for', { work: work(3_600, 0) }, {}, []],
+    [
+      'everything at once',
+      { isSourceAnswering: false, lateWrites: 1, isWhole: false },
+      {},
+      ['PROMOTE_INCONSISTENT', 'PROMOTE_SOURCE_SILENT', 'PROMOTE_SOURCE_WRITTEN'],
+    ],
+  ])('%s', (_, standing, asked, expected) => {
+    expect(codes(standing, asked)).toEqual(expected);
+  });
+
+  test.each([
+    [1, ['a'], '(1 write, to "a")'],
+    [4_000, ['a\n', 'b'.repeat(300)], `(4,000 writes, the last to "a\\x0a", "${'b'.repeat(80)}")`],
+    [2, [], '(2 writes)'],
+  ])('%i writes to %j are named: whose clients still run?', (lateWrites, lateKeys, words) => {
+    const [found] = judge(
+      { ...fine, lateWrites, lateKeys: lateKeys.map(utf8ToByteString) },
+      request,
+    ).hindrances;
+    expect(found?.text).toContain(words);
+  });
+
+  test('entries that were committed and never came may have made a revision each', () => {
+    const dead = { ...fine, isSourceAnswering: false, received: 107, sourceCommitted: 500_100 };
+    expect(highestRevision(dead)).toBe(500_050);
+    // The third transaction of ZooKeeper's next leader.
+    expect(highestRevision({ ...dead, sourceCommitted: 2 ** 32 + 3 })).toBe(60);
+  });
+
+  test('entries that are not known committed may have made a revision each, and are named', () => {
+    const dead = { ...fine, isSourceAnswering: false, sinceLevelMs: 4_000, received: 107 };
+    expect([unapplied(dead), highestRevision(dead)]).toEqual([7, 57]);
+    const text = notes(dead, { acceptLoss: true });
+    expect(text).toContain('entries 101 to 107');
+    expect(text).toContain('4 s ago');
+  });
+
+  test('a source with another history lives, and none of what it has written since is here', () => {
+    const other = { isSourceAnswering: false, diverged: 'entry 5 differs from ours' };
+    expect(codes(other)).toEqual(['SOURCE_HISTORY_DIVERGED']);
+    expect(codes(other, { acceptLoss: true })).toEqual([]);
+    const text = notes(other, { acceptLoss: true });
+    expect(text).toContain('entry 5 differs from ours');
+    expect(text).toContain('at its revision 50');
+  });
+
+  test('what came after the end is not applied either', () => {
+    const live = { ...fine, received: 110, committed: 110, endedAt: 104 };
+    expect([unapplied(live), highestRevision(live)]).toEqual([6, 56]);
+    expect(notes(live, { acceptLoss: true })).toContain('entries 105 to 110');
+  });
+
+  test('writes that came before the seat was given up are told', () => {
+    expect(notes({ missed: 0 })).toBe('');
+    expect(notes({ missed: 3 })).toContain('3 more writes');
+  });
+
+  test('a revision that is not above that of the source is raised where that is quick; if not, it is said for whom and what to do', () => {
+    const low = { destinationRevision: 50, work: work(3, 1) };
+    expect(notes({ destinationRevision: 51 })).toBe('');
+    expect(notes(low, { bumpLimit: 4 })).toMatch(
+      / 30,000 revisions .* 1,000 keys once more, in some 4 s/,
+    );
+    const left = notes(low, { bumpLimit: 3 });
+    expect(left).toMatch(/^DEST_REVISION_LOW .* 50, is not above the source's, 50: .*Kubernetes/);
+    expect(left).toContain('--bump-limit=8');
+    expect(left).toContain('restart all clients that keep revisions');
+    // So few that nobody has to wait for them, whatever was measured.
+    const few = { ...work(0.1, 1), rates: { revisions: 1, keys: 1 } };
+    expect(notes({ ...low, work: few })).toContain('are written before clients come');
+    // Nobody wants it, and nothing was looked at.
+    expect(notes({ destinationRevision: 50 }, { bumpLimit: 0 })).toContain('--bump-limit=0');
+    const ended = { ...low, endedAt: 100 };
+    expect(notes({ ...ended, isRaised: false })).toContain('What to do: restart all clients');
+    expect(notes({ ...ended, isRaised: true, destinationRevision: 900 })).toBe('');
+  });
+
+  test('a destination that is high, with keys of before: they are written once more, or named', () => {
+    const lifted = { destinationRevision: 1e12, work: work(0, 6) };
+    expect(notes(lifted, { bumpLimit: 7 })).toMatch(/ 0 revisions .* 6,000 keys once more/);
+    expect(notes(lifted, { bumpLimit: 2 })).toMatch(/^DEST_REVISION_LOW up to 6,000 keys/);
+    expect(notes({ ...lifted, work: work(0, 0) })).toBe('');
+  });
+
+  test('how long leases take is told once it was measured, and how many fit into the limit', () => {
+    const raised = { leasesRaised: 30_000 };
+    expect(notes(raised)).toMatch(/30,000 leases .* as many as can be done in 30 s/);
+    const rates = { revisions: 9_000, keys: 90_000 };
+    expect(notes({ ...raised, rates })).toMatch(/come, in some 10 s$/);
+    expect(notes({ ...raised, rates }, { leaseLimit: 5 })).toMatch(/some 15,000 of them within/);
+  });
+
+  test('without the right to compact a little is raised all the same, and what root has to do is said', () => {
+    const low = { destinationRevision: 50, mayCompact: false };
+    const few = work(0.1, 1);
+    expect(notes({ ...low, work: few })).toMatch(
+      /are written .*\nDEST_PERMISSION .*etcdctl compact/,
+    );
+    const many = { ...few, keys: 60_000, rates: undefined };
+    expect(notes({ ...low, work: many })).toMatch(
+      /^DEST_REVISION_LOW .*grant our user the role root/,
+    );
+  });
+
+  test('what a dead source gave out last, and never sent, is left out', () => {
+    expect(revisionTarget(fine, request)).toBe(50);
+    const dead = { ...fine, isSourceAnswering: false };
+    expect(revisionTarget(dead, request)).toBe(1_050);
+    const written = { ...dead, sourceRate: 200, sinceLevelMs: 10_000 };
+    expect(revisionTarget(written, request)).toBe(3_050);
+    const long = { ...written, sinceLevelMs: 3_600_000 };
+    expect(revisionTarget(long, request)).toBe(20_050);
+    const raised = { ...long, endedAt: 100, isRaised: true, destinationRevision: 20_060 };
+    expect(notes(raised, { acceptLoss: true })).toContain('revisions up to some 721,050');
+    expect(notes({ ...raised, destinationRevision: 1e12 }, { acceptLoss: true })).not.toContain(
+      '721',
+    );
+    expect(revisionTarget(dead, { ...request, bumpMargin: 1_000_000 })).toBe(1_000_050);
+  });
+
+  test('what is held of users and roles is listed with its code', () => {
+    const held = [{ code: 'AUTH_HELD' as const, what: 'auth enable: no user' }];
+    expect(notes({ held })).toBe('AUTH_HELD auth enable: no user');
+  });
+});

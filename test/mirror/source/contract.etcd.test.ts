@@ -1,0 +1,242 @@
+import { Etcd3 } from 'etcd3';
+import { describe, expect, test } from 'vitest';
+import { binariesFor } from '../../kit/binaries.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { Program } from '../../kit/program.ts';
+import { Syncer } from '../../kit/syncer.ts';
+import { until } from '../../kit/until.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../sources/zookeeper/kit/jars.ts';
+import { ZooKeeperRegistry } from '../../sources/zookeeper/kit/registry.ts';
+import { EtcdRegistry, type Registry } from './registries.ts';
+
+/*
+ * What every kind of source promises, whatever it is made of. A new kind adds a line to KINDS, and a Registry by which its own
+ * clients write.
+ */
+
+const release = await binariesFor('3.5');
+
+/** How each is started, and what this machine lacks for it. */
+const KINDS: Readonly<
+  Record<string, readonly [() => Promise<Registry>, missing?: string | undefined]>
+> = {
+  raft: [() => EtcdRegistry.start(release, 'raft')],
+  watch: [() => EtcdRegistry.start(release, 'watch')],
+  zookeeper: [() => ZooKeeperRegistry.start('observer'), whyNoZooKeeper(NEWEST_ZOOKEEPER)],
+  'zookeeper, as a client': [
+    () => ZooKeeperRegistry.start('client'),
+    whyNoZooKeeper(NEWEST_ZOOKEEPER),
+  ],
+};
+
+/** A source, the program that follows it, and its destination. */
+class Followed implements AsyncDisposable {
+  readonly registry: Registry;
+  readonly syncer: Syncer;
+  readonly #destination: EtcdCluster;
+  readonly client: Etcd3;
+
+  private constructor(registry: Registry, syncer: Syncer, destination: EtcdCluster) {
+    this.registry = registry;
+    this.syncer = syncer;
+    this.#destination = destination;
+    this.client = new Etcd3({ hosts: destination.endpoints });
+  }
+
+  static async start(open: () => Promise<Registry>): Promise<Followed> {
+    const [registry, destination] = await Promise.all([
+      open(),
+      EtcdCluster.start({ programs: release }),
+    ]);
+    const endpoints = `--dest-endpoints=${destination.endpoints.join(',')}`;
+    const syncer = await Syncer.create([...registry.flags, endpoints]);
+    const followed = new Followed(registry, syncer, destination);
+    await until(async () => {
+      await registry.prepare(syncer);
+      return true;
+    }, 'a source that lets us follow');
+    return followed;
+  }
+
+  /** What the destination holds, but for our own keys. */
+  async keys(): Promise<Record<string, string>> {
+    return await this.client.getAll().prefix('/').strings();
+  }
+
+  /** Runs `promote --accept-loss` with the options of `run`, while that is not running. */
+  async promote(): Promise<{ code: number | null; output: string }> {
+    const { dataDir, peerUrl, httpAddress } = this.syncer;
+    await using program = new Program([
+      'promote',
+      '--accept-loss',
+      ...this.registry.flags,
+      `--dest-endpoints=${this.#destination.endpoints.join(',')}`,
+      `--data-dir=${dataDir}`,
+      `--listen-peer-urls=${peerUrl}`,
+      `--http-listen=${httpAddress}`,
+    ]);
+    const code = await program.exited();
+    return { code, output: program.stdout + program.stderr };
+  }
+
+  /** Freezes or thaws the destination. */
+  signalDestination(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.#destination.members[0]?.signal(signal);
+  }
+
+  async holds(keys: Readonly<Record<string, string>>): Promise<void> {
+    await until(async () => {
+      expect(await this.keys()).toEqual(keys);
+      return true;
+    }, 'the destination to hold what the source does');
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.client.close();
+    await this.syncer[Symbol.asyncDispose]();
+    await this.registry[Symbol.asyncDispose]();
+    await this.#destination[Symbol.asyncDispose]();
+  }
+}
+
+for (const [kind, [open, missing]] of Object.entries(KINDS)) {
+  describe.skipIf(missing !== undefined)(`a source of the kind ${kind}`, () =>
+    contract(open, kind),
+  );
+}
+
+// These mostly wait, so they run side by side.
+for (const [kind, [open, missing]] of Object.entries(KINDS)) {
+  test
+    .skipIf(missing !== undefined)
+    .concurrent(`a source of the kind ${kind} never stalls silently`, async () => {
+      await using followed = await Followed.start(open);
+      const { registry, syncer } = followed;
+      await registry.set('/key', '1');
+      syncer.start();
+      await syncer.caughtUp();
+      followed.signalDestination('SIGSTOP');
+      await registry.set('/key', '2');
+      await syncer.until(({ phase }) => phase === 'stalled');
+      expect(await syncer.status()).toMatchObject({
+        stall: { side: 'destination' },
+        verdict: { state: 'bad', side: 'destination', code: 'DEST_UNREACHABLE' },
+      });
+      expect(await syncer.code('/readyz')).toBe(503);
+      expect(await syncer.get('/metrics')).toContain('etcd_syncer_phase{phase="stalled"} 1');
+      await until(
+        () => /REPLICATION_STALLED.*DEST_UNREACHABLE/.test(syncer.output),
+        'the log line',
+      );
+      followed.signalDestination('SIGCONT');
+      await followed.holds({ '/key': '2' });
+      await syncer.caughtUp();
+      expect(await syncer.code('/readyz')).toBe(200);
+    });
+}
+
+function contract(open: () => Promise<Registry>, kind: string): void {
+  test('is there whole, with what was written before and what went while we were away', async () => {
+    await using followed = await Followed.start(open);
+    const { registry, syncer } = followed;
+    await registry.set('/before', '1');
+    await registry.set('/goes', '1');
+    syncer.start();
+    await syncer.caughtUp();
+    await registry.set('/after', '2');
+    await followed.holds({ '/before': '1', '/goes': '1', '/after': '2' });
+    await syncer.kill('SIGKILL');
+    await registry.remove('/goes');
+    await registry.set('/before', '3');
+    syncer.start();
+    await followed.holds({ '/before': '3', '/after': '2' });
+  });
+
+  test('is never seen in a state that it was not in', async () => {
+    await using followed = await Followed.start(open);
+    const { registry, syncer, client } = followed;
+    await registry.set('/first', '0');
+    await registry.set('/second', '0');
+    syncer.start();
+    await syncer.caughtUp();
+    const seen = { '/first': 0, '/second': 0 };
+    const torn: string[] = [];
+    const watcher = await client.watch().prefix('/').create();
+    watcher.on('data', ({ events }) => {
+      for (const { kv } of events) {
+        seen[kv.key.toString() as keyof typeof seen] = Number(kv.value.toString());
+      }
+      // One message has whole revisions.
+      const ahead = seen['/first'] - seen['/second'];
+      if (ahead !== 0 && ahead !== 1) torn.push(JSON.stringify(seen));
+    });
+    for (let i = 1; i <= 200; i += 1) {
+      await registry.set('/first', String(i));
+      await registry.set('/second', String(i));
+      // A client of ZooKeeper reads a past moment only of nodes that come to rest within eight round trips.
+      if (kind === 'zookeeper, as a client' && i % 3 === 0) {
+        await until(() => seen['/second'] === i, 'the writes so far');
+      }
+    }
+    await until(() => seen['/second'] === 200, 'the last write');
+    await watcher.cancel();
+    expect(torn).toEqual([]);
+  });
+
+  test('has keys that live as long as their owners', async () => {
+    await using followed = await Followed.start(open);
+    const { registry, syncer } = followed;
+    const [stays, leaves] = [
+      await registry.own('/stays', 'here'),
+      await registry.own('/leaves', 'here'),
+    ];
+    syncer.start();
+    await followed.holds({ '/stays': 'here', '/leaves': 'here' });
+    await syncer.caughtUp();
+    await leaves.leave();
+    await followed.holds({ '/stays': 'here' });
+    await stays.leave();
+    await followed.holds({});
+  });
+
+  test('loses nothing by its silence, and is followed when it is back', async () => {
+    await using followed = await Followed.start(open);
+    const { registry, syncer } = followed;
+    await registry.set('/kept', '1');
+    syncer.start();
+    await syncer.caughtUp();
+    await registry.stop();
+    await syncer.until(({ source }) => source.silent_seconds > 1);
+    await syncer.kill('SIGTERM');
+    // Who begins without the source has not heard of any key.
+    syncer.start();
+    await syncer.until(({ last_errors }) => last_errors.length > 0);
+    expect(await followed.keys()).toEqual({ '/kept': '1' });
+    await registry.start();
+    await registry.set('/new', '2');
+    await followed.holds({ '/kept': '1', '/new': '2' });
+  });
+
+  test('is not followed into another history', async () => {
+    await using followed = await Followed.start(open);
+    const { registry, syncer } = followed;
+    await registry.set('/before', '1');
+    await registry.stop();
+    registry.backUp();
+    await registry.start();
+    syncer.start();
+    for (let i = 0; i < 20; i += 1) await registry.set('/lost', String(i));
+    await followed.holds({ '/before': '1', '/lost': '19' });
+    await registry.stop();
+    registry.restore();
+    await registry.start();
+    for (let i = 0; i < 30; i += 1) await registry.set('/other', String(i));
+    expect(await syncer.exited()).toBe(3);
+    expect(syncer.output).toContain('SOURCE_HISTORY_DIVERGED');
+    expect(await followed.keys()).toEqual({ '/before': '1', '/lost': '19' });
+    // The standby may be the better of the two.
+    const { code, output } = await followed.promote();
+    expect(code, output).toBe(0);
+    expect(await followed.keys()).toEqual({ '/before': '1', '/lost': '19' });
+  });
+}

@@ -1,0 +1,62 @@
+import { expect, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import { DatabaseSizes, sizeIn } from '../../../src/mirror/source/database-sizes.ts';
+import { MemberMetrics } from '../../../src/mirror/source/member-metrics.ts';
+import { availableReleases } from '../../kit/binaries.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+
+const releases = await availableReleases();
+const logger = createLogger({ level: 'silent', format: 'json' });
+const QUOTA_BYTES = 50_000_000;
+
+test.each(releases)(
+  '$version tells size and quota, to who has no login as well',
+  async programs => {
+    await using source = await EtcdCluster.start({
+      programs,
+      flags: [`--quota-backend-bytes=${QUOTA_BYTES}`],
+    });
+    const list = await source.etcdctl(['member', 'list']);
+    const id = BigInt(`0x${list.split(',', 1)[0]}`);
+    const sizes = await DatabaseSizes.open(loadConfig({}, {}), {}, logger);
+    try {
+      const found = {
+        memberId: id,
+        bytes: expect.toSatisfy((bytes: number) => bytes >= 16_384 && bytes < 1_000_000),
+        usedBytes: expect.toSatisfy((bytes: number) => bytes >= 16_384 && bytes < 1_000_000),
+        quotaBytes: QUOTA_BYTES,
+        entries: expect.toSatisfy((entries: number) => entries > 3),
+      };
+      const members = [{ id, clientUrls: source.endpoints }];
+      expect(await sizes.read(members)).toEqual([found]);
+      for (const args of [
+        ['user', 'add', 'root:root-password'],
+        ['user', 'grant-role', 'root', 'root'],
+        ['auth', 'enable'],
+      ]) {
+        await source.etcdctl(args);
+      }
+      expect(await sizes.read(members)).toEqual([found]);
+      // Another cluster may answer at the URL that a member names.
+      expect(await sizes.read([{ id: id + 1n, clientUrls: source.endpoints }])).toEqual([]);
+    } finally {
+      sizes.close();
+    }
+  },
+);
+
+test('what is no etcd tells no size', () => {
+  expect(sizeIn(new MemberMetrics('<html>'))).toBeUndefined();
+  expect(sizeIn(new MemberMetrics('etcd_server_id{server_id="a"} 1\n'))).toBeUndefined();
+});
+
+test('who does not answer is missing, and what is no URL of HTTP is not asked', async () => {
+  const sizes = await DatabaseSizes.open(loadConfig({}, {}), {}, logger);
+  try {
+    const clientUrls = ['http://127.0.0.1:1', 'unix:///nowhere', 'nonsense'];
+    expect(await sizes.read([{ id: 1n, clientUrls }])).toEqual([]);
+  } finally {
+    sizes.close();
+  }
+});

@@ -1,0 +1,98 @@
+import type { SyncerError } from '../../../src/base/errors/errors.ts';
+import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
+import type { StateReader } from '../../../src/base/model/changes.ts';
+import type { Position, Step } from '../../../src/base/model/position.ts';
+import { WriteTxn } from '../../../src/base/model/write-txn.ts';
+import type { SourceContext, SourceStream, Steps } from '../../../src/mirror/source/source.ts';
+
+export const NOOP_CLUSTER = 0x900bn;
+
+/** The least that the port asks for: a source without a server, whose steps are `key=value` as a test gives them. */
+export class NoopSource implements SourceStream {
+  readonly kind = 'watch';
+  readonly clusterId = NOOP_CLUSTER;
+  readonly seat = undefined;
+  readonly provenSeat = undefined;
+  readonly silentMs = 0;
+  readonly isPictureComing = false;
+  readonly receivedBytes = 0;
+  readonly sections = {};
+  readonly totals = [];
+  readonly backlog = { durableIndex: 0, sizeBytes: 0, bytesAfter: () => 0 };
+  readonly status = {
+    cluster_id: '',
+    member_id: '',
+    leader: '',
+    term: 0,
+    silent_seconds: 0,
+    peers: [],
+  };
+  readonly steps: Steps;
+  readonly #log: Step[] = [];
+  readonly #context: SourceContext;
+  isStopped = false;
+  nextIndex = 1;
+
+  constructor(state: StateReader, context: SourceContext) {
+    this.#context = context;
+    this.steps = {
+      read: async (from, to) => this.#log.filter(({ index }) => index >= from && index <= to),
+      decide: ({ data }) => {
+        const [key = '', value = ''] = Buffer.from(data).toString().split('=');
+        const txn = new WriteTxn(state);
+        txn.put(utf8ToByteString(key), Buffer.from(value), 0n);
+        return { outcome: { kind: 'applied' }, changes: txn.finish() };
+      },
+    };
+  }
+
+  commit(...puts: readonly string[]): void {
+    for (const put of puts) {
+      this.#log.push({ index: this.nextIndex, term: 0, type: 0, data: Buffer.from(put) });
+      this.nextIndex += 1;
+    }
+    this.#context.onCommitted(this.committed);
+    this.#context.onStand();
+  }
+
+  fail(error: SyncerError): void {
+    this.#context.onFailed(error);
+  }
+
+  get committed(): number {
+    return this.#log.at(-1)?.index ?? 0;
+  }
+
+  get received(): number {
+    return this.committed;
+  }
+
+  get stand(): SourceStream['stand'] {
+    return { index: this.committed, isMissing: false, sinceLevelMs: 0, rate: 0 };
+  }
+
+  holds({ index }: Position): boolean {
+    return index <= this.committed;
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+  }
+
+  async barrier(): Promise<number> {
+    return this.committed;
+  }
+
+  async writesAfter(index: number): Promise<number> {
+    return this.committed - index;
+  }
+
+  async giveUp(): ReturnType<SourceStream['giveUp']> {
+    return { text: '', missed: 0 };
+  }
+
+  async start(): Promise<void> {}
+  async meet(): Promise<void> {}
+  async confirmed(): Promise<void> {}
+  leftOut(): void {}
+}

@@ -1,0 +1,96 @@
+import { cpSync, rmSync } from 'node:fs';
+import { Etcd3 } from 'etcd3';
+import type { EtcdBinaries } from '../../kit/binaries-types.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import type { Syncer } from '../../kit/syncer.ts';
+
+/** Who keeps a key alive, as a provider does its registration. */
+export interface Owner {
+  /** Ends in order: the key goes at once. */
+  leave(): Promise<void>;
+}
+
+/** A source of any kind as its own clients see it: what a new kind brings to be put through the contract. */
+export interface Registry extends AsyncDisposable {
+  /** Of `run`, beside those of the destination. */
+  readonly flags: readonly string[];
+  /** What an operator does before `run`. */
+  prepare(syncer: Syncer): Promise<void>;
+  set(key: string, value: string): Promise<void>;
+  remove(key: string): Promise<void>;
+  /** Registers a key that lives as long as its owner. */
+  own(key: string, value: string): Promise<Owner>;
+  /** All its servers are killed. */
+  stop(): Promise<void>;
+  start(): Promise<void>;
+  /** Copies what the servers hold; they have stopped. */
+  backUp(): void;
+  /** Puts the copy in its place. */
+  restore(): void;
+}
+
+/** An etcd, whichever way it is followed. */
+export class EtcdRegistry implements Registry {
+  readonly flags: readonly string[];
+  readonly #cluster: EtcdCluster;
+  readonly #kind: 'raft' | 'watch';
+  #client: Etcd3;
+
+  private constructor(cluster: EtcdCluster, kind: 'raft' | 'watch') {
+    this.#cluster = cluster;
+    this.#kind = kind;
+    this.flags = [`--source=${kind}`, `--source-endpoints=${cluster.endpoints.join(',')}`];
+    this.#client = new Etcd3({ hosts: cluster.endpoints });
+  }
+
+  static async start(programs: EtcdBinaries, kind: 'raft' | 'watch'): Promise<EtcdRegistry> {
+    return new EtcdRegistry(await EtcdCluster.start({ programs }), kind);
+  }
+
+  async prepare({ peerUrl }: Syncer): Promise<void> {
+    if (this.#kind === 'raft') await this.#cluster.addLearner(peerUrl);
+  }
+
+  async set(key: string, value: string): Promise<void> {
+    await this.#client.put(key).value(value);
+  }
+
+  async remove(key: string): Promise<void> {
+    await this.#client.delete().key(key);
+  }
+
+  async own(key: string, value: string): Promise<Owner> {
+    const lease = this.#client.lease(60);
+    await lease.put(key).value(value);
+    return { leave: () => lease.revoke() };
+  }
+
+  async stop(): Promise<void> {
+    this.#client.close();
+    await Promise.all(this.#cluster.members.map(member => member.stop('SIGKILL')));
+  }
+
+  async start(): Promise<void> {
+    for (const member of this.#cluster.members) member.start();
+    await this.#cluster.ready();
+    this.#client = new Etcd3({ hosts: this.#cluster.endpoints });
+  }
+
+  backUp(): void {
+    for (const { dataDir } of this.#cluster.members) {
+      cpSync(dataDir, `${dataDir}.backup`, { recursive: true });
+    }
+  }
+
+  restore(): void {
+    for (const { dataDir } of this.#cluster.members) {
+      rmSync(dataDir, { recursive: true });
+      cpSync(`${dataDir}.backup`, dataDir, { recursive: true });
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#client.close();
+    await this.#cluster[Symbol.asyncDispose]();
+  }
+}

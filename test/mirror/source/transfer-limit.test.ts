@@ -1,0 +1,114 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import {
+  BYTES_PER_WRITE,
+  judgeTransfer,
+  type TransferSample,
+  unseenSample,
+} from '../../../src/mirror/source/transfer-limit.ts';
+
+const MB = 1_000_000;
+
+interface Source {
+  readonly quota?: number | undefined;
+  /** MB in use when the transfer begins. */
+  readonly used: number;
+  /** MB of the file. */
+  readonly file?: number;
+  /** MB a second that overwrites take. */
+  readonly growth: number;
+  /** MB a second. */
+  readonly link: number;
+}
+
+/** A transfer as it would be sampled each second: when it was broken off, and what the database took by then. */
+function transfer({ quota, used, file = used, growth, link }: Source) {
+  const samples: TransferSample[] = [];
+  for (let second = 0; second * link < file; second += 1) {
+    const usedBytes = (used + growth * second) * MB;
+    samples.push({
+      atMs: second * 1_000,
+      receivedBytes: second * link * MB,
+      size: {
+        usedBytes,
+        bytes: Math.max(file * MB, usedBytes),
+        quotaBytes: quota === undefined ? undefined : quota * MB,
+      },
+    });
+    const reason = judgeTransfer(samples, second * 1_000);
+    if (reason !== undefined) return { second, usedBytes, reason };
+  }
+  return undefined;
+}
+
+test('a transfer that can not be done before the quota is reached ends within seconds', () => {
+  const hopeless = transfer({ quota: 200, used: 84, growth: 4, link: 1 });
+  expect(hopeless?.second).toBe(5);
+  expect(hopeless?.reason).toMatch(/takes 99\.2 MiB of 190\.7 MiB, and 3\.8 MiB more each second/);
+});
+
+test('one that there is room for is let be, whatever it takes', () => {
+  expect(transfer({ quota: 2_000, used: 84, growth: 4, link: 1 })).toBeUndefined();
+  expect(transfer({ quota: 200, used: 150, growth: 0, link: 0.1 })).toBeUndefined();
+  expect(transfer({ quota: Number.POSITIVE_INFINITY, used: 84, growth: 40, link: 1 })).toBe(
+    undefined,
+  );
+});
+
+test('a file that has grown before has free pages, which count as room', () => {
+  expect(transfer({ quota: 200, used: 50, file: 185, growth: 0.5, link: 1 })).toBeUndefined();
+});
+
+test('a file that grows though pages are free counts by its size', () => {
+  const size = (bytes: number) => ({ usedBytes: bytes / 2, bytes, quotaBytes: 200 * MB });
+  const sample = (atMs: number, bytes: number) => ({ atMs, receivedBytes: 1, size: size(bytes) });
+  expect(judgeTransfer([sample(0, 180 * MB), sample(1_000, 186 * MB)], 1_000)).toBeDefined();
+  expect(judgeTransfer([sample(0, 180 * MB), sample(1_000, 180 * MB)], 1_000)).toBeUndefined();
+});
+
+test("without a quota etcd's default is assumed, and more of a database that is larger", () => {
+  expect(transfer({ used: 1_900, growth: 20, link: 20 })).toBeDefined();
+  expect(transfer({ used: 1_000, growth: 2, link: 20 })).toBeUndefined();
+  expect(transfer({ used: 5_000, growth: 0.1, link: 20 })).toBeUndefined();
+});
+
+test('a member that stops to answer is taken to go on as before', () => {
+  const size = (used: number) => ({
+    usedBytes: used * MB,
+    bytes: used * MB,
+    quotaBytes: 1_000 * MB,
+  });
+  const samples = [0, 1, 2].map(second => ({
+    atMs: second * 1_000,
+    receivedBytes: 900 * second * MB,
+    size: size(500 + 10 * second),
+  }));
+  expect(judgeTransfer(samples, 10_000)).toBeUndefined();
+  expect(judgeTransfer(samples, 45_000)).toBeDefined();
+});
+
+test('of a database that nobody sees the writes tell how much it has grown', () => {
+  const after = (writes: number) =>
+    judgeTransfer([unseenSample(0, 0, 0), unseenSample(600_000, 1, writes)], 600_000);
+  expect(after(10_000)).toBeUndefined();
+  expect(after((512 * 1024 * 1024) / BYTES_PER_WRITE)).toBeDefined();
+});
+
+test('no steady load brings the database to its quota', () => {
+  const sources = fc.record({
+    quota: fc.integer({ min: 100, max: 8_000 }),
+    share: fc.integer({ min: 1, max: 80 }),
+    // What is left of the quota lasts for ten seconds or more.
+    lastsSeconds: fc.integer({ min: 10, max: 10_000 }),
+    link: fc.integer({ min: 1, max: 100 }),
+  });
+  fc.assert(
+    fc.property(sources, ({ quota, share, lastsSeconds, link }) => {
+      const used = (quota * share) / 100;
+      const growth = (quota - used) / lastsSeconds;
+      const end = transfer({ quota, used, growth, link });
+      const reached = end === undefined ? used + (growth * used) / link : end.usedBytes / MB;
+      expect(reached).toBeLessThan(quota);
+    }),
+  );
+});

@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest';
+import { NEW_AUTH_STATE } from '../../../src/base/model/auth.ts';
+import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
+import type { User } from '../../../src/base/model/changes.ts';
+import { EntryQueue } from '../../../src/mirror/writer/entry-queue.ts';
+import type { EntryEffects } from '../../../src/mirror/writer/types.ts';
+
+const USERS = 5_000;
+
+test('changes of users count with all the users that each brings along', async () => {
+  const users = Array.from({ length: USERS }, (_, i): [User['name'], User] => {
+    const name = bytes(`user-${i}`);
+    return [name, { name, password: 'unknown', roles: [], noPassword: false }];
+  });
+  const changeAt = (index: number): EntryEffects => {
+    const after = { ...NEW_AUTH_STATE, users: new Map(users) };
+    const mutation = { kind: 'user-delete', name: bytes('gone') } as const;
+    return {
+      position: { index, term: 1 },
+      revision: 1,
+      effects: [{ kind: 'auth', mutation, after }],
+    };
+  };
+  const queue = new EntryQueue();
+  const { signal } = new AbortController();
+  let isWaiting = false;
+  let count = 0;
+  while (!isWaiting) {
+    count += 1;
+    queue.push(changeAt(count));
+    isWaiting = true;
+    const room = queue.room(signal).then(() => {
+      isWaiting = false;
+    });
+    await Promise.race([room, new Promise(resolve => setImmediate(resolve))]);
+  }
+  expect(count).toBeGreaterThan(20);
+  expect(count).toBeLessThan(100);
+  queue.confirm(1, { index: 1, term: 1 });
+  await queue.room(signal);
+});
+
+test('nobody waits for room in a queue that was stopped before', async () => {
+  const queue = new EntryQueue();
+  for (let index = 1; index <= 5_000; index += 1) {
+    queue.push({ position: { index, term: 1 }, revision: 1, effects: [] });
+  }
+  const stopped = new AbortController();
+  stopped.abort();
+  queue.stopped();
+  await expect(queue.room(stopped.signal)).rejects.toThrow('aborted');
+});

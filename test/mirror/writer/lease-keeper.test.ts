@@ -1,0 +1,131 @@
+import { EventEmitter } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import Long from 'long';
+import { expect, onTestFinished, test } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { toBigInt } from '../../../src/etcd/client/int64.ts';
+import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
+
+const LEASES = 5_000;
+const STREAMS = 8;
+const MOST_UNANSWERED = 2_000;
+const TTL = 600;
+
+/** A keepalive stream whose other end answers when it is told to. */
+class SlowStream extends EventEmitter {
+  readonly unanswered: bigint[] = [];
+  readonly asked = new Set<bigint>();
+  most = 0;
+
+  write(id: Long): void {
+    this.unanswered.push(toBigInt(id));
+    this.asked.add(toBigInt(id));
+    this.most = Math.max(this.most, this.unanswered.length);
+  }
+
+  answer(count: number): void {
+    for (const id of this.unanswered.splice(0, count)) {
+      this.emit('data', { ID: Long.fromString(id.toString()), TTL: Long.fromNumber(TTL) });
+    }
+  }
+
+  cancel(): void {}
+}
+
+/** A keeper at a destination whose streams are slow: those that it opened, in their order. */
+function slowDestination(floor = TTL) {
+  const streams: SlowStream[] = [];
+  const lost: bigint[] = [];
+  const client = {
+    endpoint: 'slow',
+    keepAlive: async () => {
+      streams.push(new SlowStream());
+      return streams.at(-1);
+    },
+    failOver: () => undefined,
+    dropTokenAfter: () => false,
+    leaseTimeToLive: async () => ({ grantedTTL: Long.fromNumber(TTL), TTL: Long.fromNumber(TTL) }),
+  };
+  const logger = createLogger({ level: 'silent', format: 'json' });
+  const keeper = new LeaseKeeper(client as unknown as EtcdClient, floor, logger, id =>
+    lost.push(id),
+  );
+  onTestFinished(() => keeper.stop());
+  const adopt = (count: number): void => {
+    for (let id = 1n; id <= count; id += 1n) keeper.adopt(id, TTL);
+    keeper.start();
+  };
+  const unanswered = () => streams.flatMap(stream => stream.unanswered);
+  return { keeper, streams, lost, adopt, unanswered };
+}
+
+test('what a member has not answered is bounded, and every lease has its turn', async () => {
+  const { streams, lost, adopt, unanswered } = slowDestination();
+  adopt(LEASES);
+  while (unanswered().length < MOST_UNANSWERED) await sleep(20);
+  // Ticks go by, and all of them are due.
+  await sleep(1_500);
+  const asked = () => new Set(streams.flatMap(stream => [...stream.asked]));
+  while (asked().size < LEASES) {
+    for (const stream of streams) stream.answer(20);
+    await sleep(5);
+  }
+  expect(streams.map(({ most }) => most)).toEqual(Array(STREAMS).fill(MOST_UNANSWERED / STREAMS));
+  for (const stream of streams) stream.answer(LEASES);
+  expect(lost).toEqual([]);
+});
+
+test('a handful of leases takes one stream', async () => {
+  const { streams, adopt, unanswered } = slowDestination();
+  adopt(10);
+  while (unanswered().length < 10) await sleep(20);
+  await sleep(300);
+  expect(streams).toHaveLength(1);
+});
+
+test('when one of the streams breaks, all that waits is sent again on the next ones', async () => {
+  const { streams, adopt, unanswered } = slowDestination();
+  adopt(1_000);
+  while (unanswered().length < 1_000) await sleep(20);
+  const broken = streams.splice(0);
+  expect(broken.length).toBeGreaterThan(1);
+  broken[1]?.emit('error', new Error('reset'));
+  while (unanswered().length < 1_000) await sleep(20);
+  expect(new Set(unanswered()).size).toBe(1_000);
+});
+
+test('an abandoned lease that becomes ours while others are revoked is not revoked', async () => {
+  const ids = Array.from({ length: 100 }, (_, i) => BigInt(i + 1));
+  const last = 100n;
+  const revoked: bigint[] = [];
+  let adopted: Promise<void> | undefined;
+  const client = {
+    leaseTimeToLive: async () => ({ grantedTTL: Long.fromNumber(TTL), keys: [] }),
+    leaseGrant: async () => {
+      throw new SyncerError('DEST_REFUSED', '', { etcd: 'etcdserver: lease already exists' });
+    },
+    leaseRevoke: async (id: Long) => {
+      adopted ??= keeper.grant(new Map([[last, TTL]]));
+      await adopted;
+      revoked.push(toBigInt(id));
+    },
+  };
+  const logger = createLogger({ level: 'error', format: 'json' });
+  const keeper = new LeaseKeeper(client as unknown as EtcdClient, TTL, logger, () => undefined);
+  await keeper.revokeAbandoned(new Set(ids));
+  expect(revoked).toEqual(ids.filter(id => id !== last));
+  expect(keeper.has(last)).toBe(true);
+});
+
+test('a lease that was granted when the floor was lower is known by its own TTL', async () => {
+  const { keeper, streams, unanswered } = slowDestination(3_600);
+  keeper.adopt(1n, 60);
+  expect(keeper.ttlOf(1n, 60)).toBe(3_600);
+  const renewed = keeper.renew([1n], new AbortController().signal);
+  while (unanswered().length === 0) await sleep(20);
+  streams[0]?.answer(1);
+  await renewed;
+  expect(keeper.ttlOf(1n, 60)).toBe(TTL);
+});

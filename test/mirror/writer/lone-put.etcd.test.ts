@@ -1,0 +1,105 @@
+import { Etcd3 } from 'etcd3';
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { toLong } from '../../../src/etcd/client/int64.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { until } from '../../kit/until.ts';
+import { release } from '../../replication/bad-input-helpers.ts';
+import { CHECKPOINT_KEY, CLUSTER_ID, grant, Rig } from './rig.ts';
+
+const KEY = 'object';
+const LEASE = 0x77n;
+let cluster: EtcdCluster;
+let reader: Etcd3;
+/** Bytes of the largest value that a put of its own may have. */
+let most = 0;
+
+beforeAll(async () => {
+  cluster = await EtcdCluster.start({ programs: release });
+  reader = new Etcd3({ hosts: cluster.endpoints });
+  let refused = 1_572_864;
+  while (refused - most > 1) {
+    const middle = Math.floor((most + refused) / 2);
+    const isTaken = await reader
+      .put(KEY)
+      .value(Buffer.alloc(middle))
+      .then(
+        () => true,
+        () => false,
+      );
+    if (isTaken) most = middle;
+    else refused = middle;
+  }
+}, 60_000);
+
+afterAll(async () => {
+  reader.close();
+  await cluster[Symbol.asyncDispose]();
+});
+
+beforeEach(async () => {
+  await reader.delete().all();
+});
+
+function filled(bytes: number, letter: string): Buffer {
+  return Buffer.alloc(bytes, letter);
+}
+
+async function heldLease(): Promise<string | undefined> {
+  return (await reader.get(KEY).exec()).kvs[0]?.lease;
+}
+
+test('a value that fits into a request, but not beside the checkpoint, arrives with its lease', async () => {
+  await using rig = new Rig({ endpoints: cluster.endpoints });
+  await rig.start();
+  await rig.write([grant(LEASE)]);
+  // The last one has no room for the fence either.
+  for (const [i, bytes] of [most - 300, most - 60, most - 2, most].entries()) {
+    const value = filled(bytes, String(i));
+    const lease = i === 1 ? LEASE : 0n;
+    await rig.write([rig.put(KEY, value, lease)]);
+    expect(Buffer.compare((await reader.get(KEY).buffer()) ?? Buffer.alloc(0), value)).toBe(0);
+    expect(await heldLease()).toBe(String(lease));
+  }
+  expect(rig.writer.consistent).toBe(true);
+  // Nothing is left of it.
+  const { leases } = await rig.client.leases();
+  expect(leases?.map(({ ID }) => String(ID))).toEqual([String(LEASE)]);
+  expect(await reader.getAll().prefix('').keys()).toEqual([String(CHECKPOINT_KEY), KEY]);
+
+  rig.submit([rig.put(KEY, filled(most + 1, 'x'))]);
+  expect(await rig.failure()).toMatchObject({ code: 'DEST_TOO_LARGE' });
+  expect(rig.writer.consistent).toBe(true);
+});
+
+test('what a process that died had on its way changes nothing once the next one has come', async () => {
+  const value = filled(most - 2, 'a');
+  const first = new Rig({ endpoints: cluster.endpoints, writerName: 'first' });
+  await first.start();
+  await first.write([first.put('before', '1')]);
+  const { client, writer } = first;
+  const put = client.put.bind(client);
+  let sent: Parameters<typeof put>[0] | undefined;
+  client.put = async request => {
+    sent = request;
+    const answer = await put(request);
+    writer.stop();
+    return answer;
+  };
+  first.submit([first.put(KEY, value)]);
+  await until(async () => (await reader.get(KEY).exec()).kvs.length === 1, 'the value has landed');
+  await first.failure();
+
+  await using second = new Rig({ endpoints: cluster.endpoints, writerName: 'second' });
+  second.preload([second.put('before', '1')]);
+  const local = { clusterId: CLUSTER_ID, confirmed: { index: 1, term: 1 }, checkpointIndex: 1 };
+  expect(await second.writer.open(local)).toMatchObject({ index: 1, partsDone: 1 });
+  if (sent === undefined) throw new Error('nothing was sent');
+  await expect(put(sent)).rejects.toThrow('requested lease not found');
+  second.run();
+  await second.writer.reconcileLeases(second.confirmed);
+  await second.write([second.put(KEY, value)]);
+  await second.write([second.put(KEY, 'newer')]);
+  await expect(put({ ...sent, lease: toLong(1n) })).rejects.toThrow('requested lease not found');
+  expect(await reader.get(KEY).string()).toBe('newer');
+  await first[Symbol.asyncDispose]();
+});

@@ -1,0 +1,151 @@
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { checkAccess } from '../../../src/apply/auth/permissions.ts';
+import { applyAuth } from '../../../src/apply/auth/store.ts';
+import { sourceProfile } from '../../../src/apply/semantics.ts';
+import { NEW_AUTH_STATE } from '../../../src/base/model/auth.ts';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
+import type { AuthState } from '../../../src/base/model/changes.ts';
+import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import {
+  hasRepeatedKeys,
+  permissionChanges,
+} from '../../../src/mirror/writer/auth/role-permissions.ts';
+import { renamedAuth, renamedMutation } from '../../../src/mirror/writer/planner/renamed-auth.ts';
+
+const [reading] = sourceProfile(['3.7.1'], 1, 2).readings;
+if (reading === undefined) throw new Error('no rules of 3.7.1');
+const { semantics } = reading;
+const name = (text: string): ByteString => text as ByteString;
+const [ROLE, USER] = [name('role'), name('ann')];
+
+function filterOf(prefix: string, destPrefix: string | undefined): KeyFilter {
+  return new KeyFilter({
+    prefixes: prefix === '' ? [] : [name(prefix)],
+    excludePrefixes: [],
+    destPrefix: destPrefix === undefined ? undefined : name(destPrefix),
+    checkpointPrefix: name('__etcd_syncer__/'),
+  });
+}
+
+const START: AuthState = {
+  ...NEW_AUTH_STATE,
+  enabled: true,
+  roles: new Map([[ROLE, { name: ROLE, permissions: [] }]]),
+  users: new Map([
+    [USER, { name: USER, password: 'unknown', roles: [ROLE], noPassword: undefined }],
+  ]),
+};
+
+function may(auth: AuthState, key: string, rangeEnd: string, access: 'read' | 'write'): boolean {
+  const caller = { username: USER, authRevision: auth.revision };
+  try {
+    checkAccess(auth, caller, name(key), name(rangeEnd), access, semantics);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+describe('permissions where keys are renamed', () => {
+  const ranges = (prefix: string, destPrefix: string | undefined, ...range: [string, string]) =>
+    filterOf(prefix, destPrefix).mapRange(name(range[0]), name(range[1]));
+
+  test.each([
+    ['a key', '/a/', '/z/', ['/a/x', ''], ['/z/x', '']],
+    ['a key elsewhere', '/a/', '/z/', ['/b', ''], undefined],
+    ['the prefix', '/a/', '/z/', ['/a/', '/a0'], ['/z/', '/z0']],
+    ['a part of it', '/a/', '/z/', ['/a/x/', '/a/x0'], ['/z/x/', '/z/x0']],
+    ['all keys', '/a/', '/z/', ['\0', '\0'], ['/z/', '/z0']],
+    ['from within', '/a/', '/z/', ['/a/x', '\0'], ['/z/x', '/z0']],
+    ['up to within', '/a/', '/z/', ['/', '/a/x'], ['/z/', '/z/x']],
+    ['a range elsewhere', '/a/', '/z/', ['/b', '/c'], undefined],
+    ['a range before it', '/a/', '/z/', ['/', '/a/'], undefined],
+    ['the prefix, which goes', '/a/', '', ['/a/', '/a0'], ['\0', '\0']],
+    ['its name alone, which goes', '/a/', '', ['/a/', ''], undefined],
+    ['its name alone as a range', '/a/', '', ['/a/', '/a/\0'], undefined],
+    ['all keys, below a new prefix', '', '/z/', ['\0', '\0'], ['/z/', '/z0']],
+    ['no new name', '/a/', undefined, ['/b', '\0'], ['/b', '\0']],
+  ] as const)('%s', (_, prefix, destPrefix, [key, rangeEnd], expected) => {
+    const wanted = expected && { key: expected[0], rangeEnd: expected[1] };
+    expect(ranges(prefix, destPrefix, key, rangeEnd)).toEqual(wanted);
+  });
+
+  const key = fc.constantFrom('a', 'p', 'p/', 'p/\0', 'p/a', 'p/m', 'p/z', 'p0', 'q').map(name);
+  const change = fc.record({
+    grants: fc.boolean(),
+    permType: fc.constantFrom(0, 1, 2),
+    key,
+    rangeEnd: fc.oneof(key, fc.constantFrom(name(''), name('\0'))),
+  });
+
+  test('a user may do with a key what it may at the source, however it came to that', () => {
+    fc.assert(
+      fc.property(
+        fc.array(change, { maxLength: 8 }),
+        fc.constantFrom('', 'x', 'new/'),
+        (changes, destPrefix) => {
+          const filter = filterOf('p/', destPrefix);
+          let [source, there] = [START, START];
+          for (const { grants, permType, key, rangeEnd } of changes) {
+            const permission = { permType, key, rangeEnd };
+            const made = applied(
+              source,
+              grants
+                ? { kind: 'role-grant-permission', name: ROLE, permission }
+                : { kind: 'role-revoke-permission', role: ROLE, key, rangeEnd },
+            );
+            if (made === undefined) continue;
+            source = made.auth;
+            const after = renamedAuth(source, filter);
+            const mutation = renamedMutation(made.mutation, after, filter);
+            if (mutation?.kind === 'role-grant-permission') {
+              there = applied(there, mutation)?.auth ?? there;
+            } else if (mutation?.kind === 'role-revoke-permission') {
+              there = applied(there, { ...mutation, role: mutation.name })?.auth ?? there;
+            }
+            if (mutation !== undefined) there = arranged(there, after);
+          }
+          for (const wanted of [renamedAuth(source, filter), there]) {
+            for (const key of ['p/a', 'p/b', 'p/m', 'p/n', 'p/z', 'p/zz']) {
+              for (const access of ['read', 'write'] as const) {
+                const renamed = destPrefix + key.slice(2);
+                expect(may(wanted, renamed, '', access)).toBe(may(source, key, '', access));
+              }
+            }
+            // Nothing beside what is replicated.
+            if (destPrefix !== '') expect(may(wanted, 'other', '', 'read')).toBe(false);
+          }
+        },
+      ),
+      { numRuns: 1_000 },
+    );
+  });
+
+  /** What RolePermissions does after a change of a role with several permissions on one key. */
+  function arranged(there: AuthState, after: AuthState): AuthState {
+    const [found, wanted] = [there, after].map(auth => auth.roles.get(ROLE)?.permissions ?? []);
+    if (found === undefined || wanted === undefined || !hasRepeatedKeys(wanted)) return there;
+    const { revokes, grants } = permissionChanges(found, wanted);
+    let auth = there;
+    for (const { key, rangeEnd } of revokes) {
+      const request = { kind: 'role-revoke-permission', role: ROLE, key, rangeEnd };
+      auth = applied(auth, request)?.auth ?? auth;
+    }
+    for (const permission of grants) {
+      const request = { kind: 'role-grant-permission', name: ROLE, permission };
+      auth = applied(auth, request)?.auth ?? auth;
+    }
+    return auth;
+  }
+
+  /** undefined = etcd refuses it. */
+  function applied(auth: AuthState, request: object) {
+    try {
+      const [change] = applyAuth(request as Parameters<typeof applyAuth>[0], auth, semantics);
+      return change?.kind === 'auth' ? change : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+});

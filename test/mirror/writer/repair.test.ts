@@ -1,0 +1,123 @@
+import { expect, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { NEW_AUTH_STATE } from '../../../src/base/model/auth.ts';
+import {
+  type ByteString,
+  utf8ToByteString as bytes,
+  EMPTY_BYTES,
+  fromByteString,
+} from '../../../src/base/model/bytes.ts';
+import type { User } from '../../../src/base/model/changes.ts';
+import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { txnLimits } from '../../../src/config/txn-limits.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
+import { AuthWriter } from '../../../src/mirror/writer/auth/auth-writer.ts';
+import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
+import { Repair, type RepairOptions } from '../../../src/mirror/writer/repair.ts';
+import { MemoryState } from '../../apply/memory-state.ts';
+
+const logger = createLogger({ level: 'fatal', format: 'json' });
+const ALICE = bytes('alice');
+
+const filter = new KeyFilter({
+  prefixes: [],
+  excludePrefixes: [],
+  destPrefix: undefined,
+  checkpointPrefix: bytes('cp/'),
+});
+
+/** Repairs alice, who lacks a role at the destination; returns the requests that it takes. */
+async function repairAlice(version: string, password: User['password']): Promise<string[]> {
+  const sent: string[] = [];
+  // No list of all users and roles: each takes a request, and there may be many.
+  const client = {
+    status: async () => ({ version }),
+    userRoles: async (name: ByteString) => {
+      expect(name).toBe(ALICE);
+      return [];
+    },
+    auth: async (method: string) => {
+      sent.push(method);
+    },
+  };
+  const auth = new AuthWriter({
+    client,
+    logger,
+    keepUsers: [],
+    held: { items: [], hold: () => true, settle: () => 0 },
+    onUnanswered: () => undefined,
+  } as unknown as ConstructorParameters<typeof AuthWriter>[0]);
+  const state = new MemoryState();
+  const alice = { name: ALICE, password, roles: [bytes('reader')], noPassword: false };
+  state.auth = { ...NEW_AUTH_STATE, users: new Map([[ALICE, alice]]) };
+  const options = {
+    client,
+    auth,
+    state,
+    logger,
+    filter,
+    commits: {
+      commit: async () => undefined,
+      retry: (_: string, attempt: () => Promise<unknown>) => attempt(),
+    },
+  };
+  const repair = new Repair(options as unknown as RepairOptions);
+  // New members refuse to read what is no text.
+  const users = [ALICE, '\xff' as ByteString];
+  const { auth: changes } = await repair.run({ keys: [], leases: [], users, roles: [] });
+  expect(changes).toBe(sent.length);
+  return sent;
+}
+
+test.each([
+  ['set again where the hash is known and taken', '3.5.30', Buffer.from('hash'), true],
+  ['left where hashes are dropped: it may be set by hand', '3.4.23', Buffer.from('hash'), false],
+  ['left where the hash is not known', '3.5.30', 'unknown' as const, false],
+])("a user's password is %s", async (_, version, password, isSet) => {
+  const passwords = isSet ? ['UserChangePassword'] : [];
+  expect(await repairAlice(version, password)).toEqual([...passwords, 'UserGrantRole']);
+});
+
+test('a lease that is to go: the values of its keys are read as they are written, not all before', async () => {
+  const steps: string[] = [];
+  const state = new MemoryState();
+  const names = ['a', 'b', 'c'].map(bytes);
+  const record = { createRevision: 1, modRevision: 1, version: 1, lease: 0n, value: EMPTY_BYTES };
+  state.advance(names.map(key => ({ kind: 'put', key, record, previousLease: 0n })));
+  const getKey = state.getKey.bind(state);
+  state.getKey = key => {
+    steps.push(`read ${key}`);
+    return getKey(key);
+  };
+  const options = {
+    client: {
+      leaseTimeToLive: async () => ({
+        TTL: toLong(60n),
+        keys: [...names, bytes('gone')].map(fromByteString),
+      }),
+    },
+    state,
+    logger,
+    filter,
+    limits: { ...txnLimits(128, 1024 * 1024), batchOps: 2 },
+    leases: { revoke: async (ids: Set<bigint>) => steps.push(`revoke ${[...ids]}`) },
+    commits: {
+      commit: async (_: unknown, ops: ReadonlyMap<ByteString, KeyOp>) => {
+        if (ops.size > 0) steps.push([...ops].map(([key, { kind }]) => `${kind} ${key}`).join());
+      },
+      retry: (_: string, attempt: () => Promise<unknown>) => attempt(),
+    },
+  };
+  const repair = new Repair(options as unknown as RepairOptions);
+  const report = await repair.run({ keys: [], leases: [7n], users: [], roles: [] });
+  expect(report.leasesRevoked).toBe(1);
+  expect(steps).toEqual([
+    'read a',
+    'read b',
+    'put a,put b',
+    'read c',
+    'read gone',
+    'put c,delete gone',
+    'revoke 7',
+  ]);
+});

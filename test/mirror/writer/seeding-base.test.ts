@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { utf8ToByteString as bytes, EMPTY_BYTES } from '../../../src/base/model/bytes.ts';
+import { chooseBase } from '../../../src/mirror/writer/seeding-base.ts';
+import type { Seeding } from '../../../src/mirror/writer/types.ts';
+import { MemoryState } from '../../apply/memory-state.ts';
+
+const POSITION = { index: 20, term: 3 };
+const REACHED = bytes('m');
+
+/** A state with one key, bound to a lease. */
+function leased(id: bigint): MemoryState {
+  const state = new MemoryState();
+  const record = { createRevision: 2, modRevision: 2, version: 1, lease: id, value: EMPTY_BYTES };
+  state.advance([
+    { kind: 'lease-grant', id, ttl: 60 },
+    { kind: 'put', key: bytes('k'), record, previousLease: 0n },
+  ]);
+  return state;
+}
+
+const known = leased(1n);
+const target = { position: POSITION, state: leased(2n) };
+const BOTH = new Set([1n, 2n]);
+
+test.each([
+  ['the state at the checkpoint', known, BOTH, 'state'],
+  ['what is there, when there is no such state', undefined, BOTH, 'destination'],
+  ['what is there, when a lease took its keys along', known, new Set([2n]), 'destination'],
+] as const)('a seeding begins with %s', (_, before, there, base) => {
+  expect(chooseBase(undefined, target, before, there)).toEqual({
+    mark: { ...POSITION, reached: '', base },
+    before: base === 'state' ? known : undefined,
+    // No lease takes users and roles along.
+    authBefore: before?.auth,
+  });
+});
+
+test.each(['state', 'destination'] as const)('one that began with the %s goes on', base => {
+  const begun: Seeding = { ...POSITION, reached: REACHED, base };
+  const before = base === 'state' ? known : undefined;
+  const authBefore = before?.auth;
+  // What the state at the checkpoint had bound may be gone: the snapshot is what counts.
+  const there = new Set([2n]);
+  expect(chooseBase(begun, target, known, there)).toEqual({ mark: begun, before, authBefore });
+});
+
+test.each([
+  ['a lease of the snapshot was lost', POSITION, new Set([1n]), known.auth],
+  ['it was for another snapshot', { index: 19, term: 3 }, BOTH, undefined],
+  ['it was for another term', { index: 20, term: 2 }, BOTH, undefined],
+])('all is compared anew when %s', (_, position, there, authBefore) => {
+  const begun: Seeding = { ...position, reached: REACHED, base: 'state' };
+  expect(chooseBase(begun, target, known, there)).toEqual({
+    mark: { ...POSITION, reached: '', base: 'destination' },
+    before: undefined,
+    authBefore,
+  });
+});

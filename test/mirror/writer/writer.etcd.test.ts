@@ -1,0 +1,397 @@
+import { Etcd3 } from 'etcd3';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
+import { toBigInt } from '../../../src/etcd/client/int64.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { FaultLink } from '../../kit/fault-link.ts';
+import { freePort } from '../../kit/ports.ts';
+import { RUNS_ALL_LINES, releasesForLongSuites } from '../../kit/releases.ts';
+import { until } from '../../kit/until.ts';
+import { MemberClient } from '../../oracle/client.ts';
+import { CHECKPOINT_KEY, CLUSTER_ID, Rig, type RigOptions } from './rig.ts';
+
+const releases = await releasesForLongSuites(3);
+const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
+if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+const programs = release;
+
+/** Operations that 128 levels hold: 64 nested transactions of 63. */
+const FULL = 64 * 63;
+
+describe.each(releases)('etcd $version', one => {
+  let cluster: EtcdCluster;
+  let reader: Etcd3;
+  let rig: Rig | undefined;
+
+  beforeAll(async () => {
+    cluster = await EtcdCluster.start({ programs: one });
+    reader = new Etcd3({ hosts: cluster.endpoints });
+  });
+  afterEach(async () => {
+    await rig?.[Symbol.asyncDispose]();
+    rig = undefined;
+    await reader.delete().all();
+  });
+  afterAll(async () => {
+    reader.close();
+    await cluster[Symbol.asyncDispose]();
+  });
+
+  async function started(options: Partial<RigOptions> = {}): Promise<Rig> {
+    rig = new Rig({ endpoints: cluster.endpoints, ...options });
+    await rig.start();
+    return rig;
+  }
+
+  test('the largest layout within 128 levels is one revision; one more is sent in parts', async () => {
+    const rig = await started();
+    const entry = (from: number, count: number) =>
+      Array.from({ length: count }, (_, i) => rig.put(`k${from + i}`, 'v'));
+    await rig.write(entry(0, FULL));
+    const { kvs } = await reader.getAll().prefix('k').exec();
+    expect(kvs).toHaveLength(FULL);
+    expect(new Set(kvs.map(kv => kv.mod_revision)).size).toBe(1);
+    expect(rig.writer.stats.splitEntries).toBe(0);
+
+    await rig.write(entry(10_000, FULL + 1));
+    const parts = await reader.getAll().prefix('k1').exec();
+    expect(new Set(parts.kvs.filter(kv => kv.key.length > 5).map(kv => kv.mod_revision)).size).toBe(
+      2,
+    );
+    expect(rig.writer.stats.splitEntries).toBe(1);
+    expect(rig.writer.consistent).toBe(true);
+    expect(rig.codes()).toContain('DEST_ENTRY_SPLIT');
+    expect(rig.confirmedIndexes.at(-1)).toBe(2);
+  });
+
+  test('a large range delete is one operation where no other key lies, else its keys in parts', async () => {
+    const rig = await started();
+    const keys = Array.from({ length: FULL + 1 }, (_, i) => `r${String(i).padStart(5, '0')}`);
+    const range = { start: utf8ToByteString('r'), end: utf8ToByteString('s') };
+    await rig.write(keys.map(key => rig.put(key, 'v')));
+    await rig.write(
+      keys.map(key => rig.delete(key)),
+      range,
+    );
+    expect(await reader.getAll().prefix('r').count()).toBe(0);
+    expect(rig.writer.stats.splitEntries).toBe(1);
+
+    await rig.write(keys.map(key => rig.put(key, 'v')));
+    await reader.put('rather').value('foreign');
+    await rig.write(
+      keys.map(key => rig.delete(key)),
+      range,
+    );
+    expect(await reader.getAll().prefix('r').keys()).toEqual(['rather']);
+    expect(rig.writer.stats.splitEntries).toBe(3);
+
+    // As many keys as ours, but one of ours is gone and the other one is not ours.
+    await rig.write(keys.map(key => rig.put(key, 'v')));
+    await reader.delete().key(keys[3000] ?? '');
+    await rig.write(
+      keys.map(key => rig.delete(key)),
+      range,
+    );
+    expect(await reader.getAll().prefix('r').keys()).toEqual(['rather']);
+  });
+
+  test('merged into what others have, a large range delete takes nothing that they put there while it waits', async () => {
+    const rig = await started({ onNonempty: 'merge' });
+    const keys = Array.from({ length: FULL + 1 }, (_, i) => `r${String(i).padStart(5, '0')}`);
+    await rig.write(keys.map(key => rig.put(key, 'v')));
+    const { client } = rig;
+    const send = client.txn.bind(client);
+    client.txn = async () => {
+      client.txn = send;
+      await reader.put('rather').value('foreign');
+      throw new SyncerError('DEST_UNREACHABLE', 'away');
+    };
+    const range = { start: utf8ToByteString('r'), end: utf8ToByteString('s') };
+    await rig.write(
+      keys.map(key => rig.delete(key)),
+      range,
+    );
+    expect(await reader.getAll().prefix('r').keys()).toEqual(['rather']);
+  });
+
+  test('an answer that is lost: written once, and it goes on', async () => {
+    await using proxy = await FaultLink.start(cluster.endpoints[0] ?? '');
+    const rig = await started({ endpoints: [proxy.url] });
+    await rig.write([rig.put('a', '1')]);
+    const before = await versionOf(reader, CHECKPOINT_KEY);
+    proxy.set({ holds: 'answers' });
+    rig.submit([rig.put('a', '2')]);
+    await until(async () => (await reader.get('a').string()) === '2', 'the request has landed');
+    proxy.reset();
+    proxy.set({});
+    await rig.write([rig.put('b', '3')]);
+    expect(await versionOf(reader, 'a')).toBe(2);
+    expect(await versionOf(reader, CHECKPOINT_KEY)).toBe(before + 2);
+    expect(await reader.get('b').string()).toBe('3');
+  });
+
+  test('a transaction whose guard fails is answered with the revision at which it did', async () => {
+    const { client } = await started();
+    const [key, value] = [Buffer.from('k'), Buffer.from('v')];
+    const success = [{ request_put: { key, value } }];
+    const done = await client.txnOf({ success });
+    // version < 0
+    const failed = await client.txnOf({ compare: [{ result: 2, key }], success });
+    expect([done.succeeded, failed.succeeded]).toEqual([true, false]);
+    expect(toBigInt(failed.header?.revision)).toBe(toBigInt(done.header?.revision));
+    const next = await client.txnOf({ success });
+    expect(toBigInt(next.header?.revision)).toBe(toBigInt(done.header?.revision) + 1n);
+  });
+
+  test('a batch that the link is too slow for in the usual time gets more, and arrives', async () => {
+    await using link = await FaultLink.start(cluster.endpoints[0] ?? '');
+    const rig = await started({ endpoints: [link.url], deadlineMs: 500 });
+    await rig.write([rig.put('a', '1')]);
+    link.set({ bytesPerSecond: 512 * 1024 });
+    await rig.write([rig.put('large', Buffer.alloc(1_000_000, 'x'))]);
+    expect(await reader.get('large').buffer()).toHaveLength(1_000_000);
+    expect(rig.codes()).toContain('DEST_UNREACHABLE');
+  });
+
+  test('a second writer takes over: the first one can write nothing more', async () => {
+    const first = await started({ writerName: 'first' });
+    await first.write([first.put('a', '1')]);
+    await using second = new Rig({ endpoints: cluster.endpoints, writerName: 'second' });
+    second.preload([second.put('a', '1')]);
+    const found = await second.writer.open({
+      clusterId: CLUSTER_ID,
+      confirmed: { index: 1, term: 1 },
+      checkpointIndex: 1,
+    });
+    expect(found).toMatchObject({ index: 1, term: 1, revision: 2, writer: 'second' });
+    second.run();
+    await second.writer.reconcileLeases(second.confirmed);
+    first.submit([first.put('a', 'late')]);
+    expect(await first.failure()).toMatchObject({ code: 'DEST_FENCED' });
+    await second.write([second.put('b', '2')]);
+    expect(await reader.getAll().prefix('').strings()).toMatchObject({ a: '1', b: '2' });
+  });
+
+  test('a binary key, an empty value, a key of the size limit of a usual request', async () => {
+    const rig = await started();
+    const long = 'l'.repeat(100_000);
+    await rig.write([rig.put('\u0001ÿ\u0000', new Uint8Array([0, 255])), rig.put(long, '')]);
+    expect(await reader.get(Buffer.from('\u0001ÿ\u0000', 'utf8')).buffer()).toEqual(
+      Buffer.from([0, 255]),
+    );
+    expect(await reader.get(long).string()).toBe('');
+  });
+});
+
+describe('one release', () => {
+  test.each(RUNS_ALL_LINES ? [2, 3, 5, 6, 10] : [2, 5])(
+    'a destination with --max-txn-ops=%i',
+    async maxTxnOps => {
+      await using cluster = await EtcdCluster.start({
+        programs,
+        flags: [`--max-txn-ops=${maxTxnOps}`],
+      });
+      await using rig = new Rig({ endpoints: cluster.endpoints, maxTxnOps });
+      await rig.start();
+      for (let i = 0; i < 50; i += 1) rig.submit([rig.put(`k${i}`, 'v')]);
+      await rig.confirmAll();
+      expect(
+        await cluster.etcdctl(['get', '--prefix', 'k', '--count-only', '-w=fields']),
+      ).toContain('"Count" : 50');
+    },
+  );
+
+  test('limits above those of the destination end the writer, by name', async () => {
+    await using cluster = await EtcdCluster.start({
+      programs,
+      flags: ['--max-txn-ops=10', '--max-request-bytes=20000'],
+    });
+    await using ops = new Rig({ endpoints: cluster.endpoints });
+    await ops.start();
+    ops.submit(Array.from({ length: 20 }, (_, i) => ops.put(`k${i}`, 'v')));
+    expect(await ops.failure()).toMatchObject({ code: 'DEST_LIMITS' });
+    await using bytes = new Rig({ endpoints: cluster.endpoints, onNonempty: 'merge' });
+    await bytes.start();
+    bytes.submit([bytes.put('secret', 'hidden'.repeat(5_000))]);
+    const failure = await bytes.failure();
+    expect(failure).toMatchObject({ code: 'DEST_TOO_LARGE' });
+    expect(String(failure)).not.toContain('hidden');
+  });
+
+  test('a destination without space: it waits, says so, and goes on when there is space again', async () => {
+    await using cluster = await EtcdCluster.start({
+      programs,
+      flags: [`--quota-backend-bytes=${8 * 1024 * 1024}`],
+    });
+    await using rig = new Rig({ endpoints: cluster.endpoints, onNonempty: 'merge' });
+    await rig.start();
+    const value = 'x'.repeat(1_000_000);
+    await until(
+      async () =>
+        cluster.etcdctl(['put', 'filler'], value).then(
+          () => false,
+          error => String(error).includes('space exceeded'),
+        ),
+      'the alarm is raised',
+    );
+    rig.submit([rig.put('a', '1')]);
+    await until(async () => rig.codes().includes('DEST_NOSPACE'), 'it says so');
+    const get = ['get', 'a', '-w=fields'];
+    const answer = await cluster.etcdctl(get);
+    expect(answer).toContain('"Count" : 0');
+    await cluster.etcdctl(['compact', /"Revision" : (\d+)/.exec(answer)?.[1] ?? '']);
+    await cluster.etcdctl(['defrag']);
+    await cluster.etcdctl(['alarm', 'disarm']);
+    await rig.confirmAll();
+    expect(await cluster.etcdctl(get)).toContain('"Value" : "1"');
+  });
+
+  test('a destination that calls itself corrupt: it waits, says so, and goes on when the alarm is gone', async () => {
+    await using cluster = await EtcdCluster.start({ programs });
+    await using rig = new Rig({ endpoints: cluster.endpoints });
+    await rig.start();
+    // etcdctl raises no alarm.
+    const member = new MemberClient(cluster.endpoints[0] ?? '');
+    await member.call('Maintenance/Alarm', {
+      action: 'Activate',
+      memberID: '77',
+      alarm: 'Corrupt',
+    });
+    member.close();
+    rig.submit([rig.put('a', '1')]);
+    await until(async () => rig.codes().includes('DEST_CORRUPT'), 'it says so');
+    const get = ['get', 'a', '--print-value-only'];
+    expect(await cluster.etcdctl(get)).toBe('');
+    await cluster.etcdctl(['alarm', 'disarm']);
+    await rig.confirmAll();
+    expect(await cluster.etcdctl(get)).toBe('1\n');
+  });
+
+  test('the first of two endpoints is dead; the second one dies and comes back', async () => {
+    await using cluster = await EtcdCluster.start({ programs });
+    await using rig = new Rig({
+      endpoints: [`http://127.0.0.1:${await freePort()}`, ...cluster.endpoints],
+    });
+    await rig.start();
+    await rig.write([rig.put('a', '1')]);
+    await cluster.members[0]?.stop('SIGKILL');
+    rig.submit([rig.put('a', '2')]);
+    await until(async () => rig.codes().includes('DEST_UNREACHABLE'), 'it notices');
+    cluster.members[0]?.start();
+    await rig.confirmAll();
+    expect(await cluster.etcdctl(['get', 'a', '--print-value-only'])).toBe('2\n');
+  });
+
+  test('its leader hands over to a member that does not answer: it waits, and goes on', async () => {
+    await using cluster = await EtcdCluster.start({ programs, size: 3 });
+    const leader = await cluster.leader();
+    const next = cluster.members.find(member => member !== leader);
+    await using rig = new Rig({ endpoints: [leader.clientUrl] });
+    await rig.start();
+    const { members } = await rig.client.memberList();
+    const id = members?.find(({ name }) => name === next?.name)?.ID;
+    next?.signal('SIGSTOP');
+    const move = ['move-leader', toBigInt(id).toString(16), '--command-timeout=1s'];
+    const moved = cluster.etcdctl(move, undefined, [leader.clientUrl]).catch(String);
+    // Each proposal is dropped meanwhile.
+    await until(async () => {
+      await rig.write([rig.put('a', '1')]);
+      return rig.codes().includes('DEST_UNREACHABLE');
+    }, 'a batch is refused, and lands');
+    next?.signal('SIGCONT');
+    await moved;
+  });
+
+  test('compaction is mirrored at the revision of the batch that holds it', async () => {
+    await using cluster = await EtcdCluster.start({ programs });
+    await using rig = new Rig({ endpoints: cluster.endpoints });
+    await rig.start();
+    const reader = new Etcd3({ hosts: cluster.endpoints });
+    try {
+      const revisions: number[] = [];
+      for (let i = 0; i < 4; i += 1) {
+        await rig.write([rig.put('a', String(i))]);
+        revisions.push(Number((await reader.get('a').exec()).kvs[0]?.mod_revision));
+      }
+      // The entries left the source at the revisions 2 to 5.
+      await rig.write([{ kind: 'compact', revision: 4 }]);
+      const at = (i: number) =>
+        reader
+          .get('a')
+          .revision(revisions[i] ?? 0)
+          .string();
+      await until(
+        async () =>
+          at(1).then(
+            () => false,
+            error => String(error).includes('compacted'),
+          ),
+        'it is compacted',
+      );
+      expect(await at(2)).toBe('2');
+    } finally {
+      reader.close();
+    }
+  });
+
+  test('a destination that is not empty: refused, merged, pruned inside what is replicated', async () => {
+    await using cluster = await EtcdCluster.start({ programs });
+    for (const key of ['/a/foreign', '/a/tmp/kept', '/b/kept', '__etcd_syncer__/1']) {
+      await cluster.etcdctl(['put', key, 'v']);
+    }
+    const options = {
+      endpoints: cluster.endpoints,
+      filter: {
+        prefixes: [utf8ToByteString('/src/')],
+        destPrefix: utf8ToByteString('/a/'),
+        excludePrefixes: [utf8ToByteString('/src/tmp/')],
+      },
+    };
+    const keys = async () =>
+      (await cluster.etcdctl(['get', '', '--prefix', '--keys-only'])).split('\n').filter(Boolean);
+    await using refused = new Rig(options);
+    await expect(refused.start()).rejects.toMatchObject({
+      code: 'DEST_NOT_EMPTY',
+      message: expect.stringContaining('/a/foreign'),
+    });
+    expect(await keys()).toHaveLength(4);
+    await using pruned = new Rig({ ...options, onNonempty: 'prune' });
+    await pruned.start();
+    expect(pruned.writer.consistent).toBe(false);
+    pruned.preload([pruned.put('/src/x', '1'), pruned.put('/other', '2')]);
+    const report = await pruned.seed();
+    expect(report).toMatchObject({ base: 'destination', puts: 1, deletes: 1 });
+    expect(pruned.writer.consistent).toBe(true);
+    expect(await keys()).toEqual([
+      '/a/tmp/kept',
+      '/a/x',
+      '/b/kept',
+      '__etcd_syncer__/1',
+      CHECKPOINT_KEY,
+    ]);
+  });
+
+  test('written with another filter: refused, merged and pruned after a comparison, never without the source', async () => {
+    await using cluster = await EtcdCluster.start({ programs });
+    const { endpoints } = cluster;
+    const local = { clusterId: CLUSTER_ID, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };
+    await using before = new Rig({ endpoints, filter: { prefixes: [utf8ToByteString('a/')] } });
+    await before.start();
+    const code = 'DEST_NOT_EMPTY';
+    await using refused = new Rig({ endpoints });
+    await expect(refused.writer.open(local)).rejects.toMatchObject({ code });
+    await using merged = new Rig({ endpoints, onNonempty: 'merge' });
+    await expect(merged.writer.open({ ...local, isGone: true })).rejects.toMatchObject({ code });
+    await merged.writer.open(local);
+    expect(merged.writer.consistent).toBe(false);
+    await using next = new Rig({ endpoints });
+    await next.writer.open(local);
+    expect(next.writer.consistent).toBe(false);
+  });
+});
+
+async function versionOf(reader: Etcd3, key: string): Promise<number> {
+  const { kvs } = await reader.get(key).exec();
+  return Number(kvs[0]?.version ?? 0);
+}

@@ -1,0 +1,270 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import fc from 'fast-check';
+import type Long from 'long';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { txnLimits } from '../../../src/config/txn-limits.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { toBigInt } from '../../../src/etcd/client/int64.ts';
+import type { AuthWriter } from '../../../src/mirror/writer/auth/auth-writer.ts';
+import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
+import { DestinationWriter, type WriterOptions } from '../../../src/mirror/writer/writer.ts';
+import { MemoryState } from '../../apply/memory-state.ts';
+import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
+
+const LOCAL = { clusterId: 1n, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };
+
+/** A writer whose batches hold a single put. */
+function writerTo(
+  destination: FakeDestination,
+  confirmed: number[] = [],
+  options: Partial<WriterOptions> = {},
+): DestinationWriter {
+  const client = destination as unknown as EtcdClient;
+  const logger = createLogger({ level: 'silent', format: 'json' });
+  return new DestinationWriter({
+    client,
+    leases: new LeaseKeeper(client, 0, logger, () => undefined),
+    auth: undefined,
+    filter: new KeyFilter({
+      prefixes: [],
+      excludePrefixes: [],
+      destPrefix: undefined,
+      checkpointPrefix: CHECKPOINT_KEY,
+    }),
+    limits: txnLimits(2, 1_572_864),
+    clusterId: 1n,
+    checkpointKey: CHECKPOINT_KEY,
+    onNonempty: 'merge',
+    writerName: 'w',
+    logger,
+    onConfirmed: async ({ index }) => {
+      confirmed.push(index);
+    },
+    ...options,
+  });
+}
+
+test('batches that overtake each other or get lost leave nothing out and nothing twice, in order', async () => {
+  const fate = fc.constantFrom<Fate>(
+    ...(['answered', 'answered', 'overtaken', 'overtaken', 'late', 'repeated'] as const),
+  );
+  await fc.assert(
+    fc.asyncProperty(fc.array(fate, { maxLength: 30 }), async fates => {
+      const destination = new FakeDestination();
+      const confirmed: number[] = [];
+      const writer = writerTo(destination, confirmed);
+      await writer.open(LOCAL);
+      destination.fates = [...fates];
+      const running = writer.run();
+      const indexes = Array.from({ length: 12 }, (_, i) => i + 1);
+      for (const index of indexes) {
+        const put = {
+          kind: 'put',
+          key: bytes(`k${index}`),
+          value: bytesOf(index),
+          lease: 0n,
+        } as const;
+        writer.submit({ position: { index, term: 1 }, revision: index, effects: [put] });
+      }
+      expect(await writer.drain(60_000)).toBe(true);
+      writer.stop();
+      await running;
+      expect(destination.done).toEqual(indexes.map(String));
+      expect(confirmed).toEqual(indexes);
+    }),
+    { numRuns: 25 },
+  );
+}, 60_000);
+
+test('after --auth=skip users and roles are compared, also when a promotion without the source was refused in between', async () => {
+  const destination = new FakeDestination();
+  const auth = {} as AuthWriter;
+  await writerTo(destination).open(LOCAL);
+  const promoting = writerTo(destination, [], { auth });
+  await promoting.open({ ...LOCAL, isGone: true });
+  expect(promoting.consistent).toBe(true);
+  const next = writerTo(destination, [], { auth });
+  await next.open(LOCAL);
+  expect(next.checkpoint).toMatchObject({ seeding: { base: 'destination' }, skipsAuth: false });
+});
+
+test('without the source nothing is pruned, and the note that keys of others are there stays', async () => {
+  const destination = new FakeDestination();
+  await writerTo(destination, [], { onNonempty: 'merge' }).open(LOCAL);
+  const promoting = writerTo(destination, [], { onNonempty: 'prune' });
+  await promoting.open({ ...LOCAL, isGone: true });
+  expect([promoting.consistent, promoting.checkpoint?.keepsForeign]).toEqual([true, true]);
+  const next = writerTo(destination, [], { onNonempty: 'prune' });
+  await next.open(LOCAL);
+  expect(next.checkpoint).toMatchObject({ seeding: { base: 'destination' }, keepsForeign: false });
+});
+
+test('other prefixes than before: told once that what they leave out stays', async () => {
+  const destination = new FakeDestination();
+  await writerTo(destination).open(LOCAL);
+  const lines: string[] = [];
+  const logger = createLogger({
+    level: 'warn',
+    format: 'json',
+    destination: { write: line => lines.push(line) },
+  });
+  const filter = new KeyFilter({
+    prefixes: [bytes('a/')],
+    excludePrefixes: [],
+    destPrefix: undefined,
+    checkpointPrefix: CHECKPOINT_KEY,
+  });
+  await writerTo(destination, [], { filter, logger }).open(LOCAL);
+  await writerTo(destination, [], { filter, logger }).open(LOCAL);
+  expect(lines).toEqual([expect.stringContaining('delete them by hand')]);
+});
+
+test('what is asked for while something else waits for its turn has its own', async () => {
+  const writer = writerTo(new FakeDestination());
+  await writer.open(LOCAL);
+  const promoted = {
+    atMs: 1,
+    isComplete: true,
+    highestRevision: 1,
+    openMs: undefined,
+    bumpTo: undefined,
+    leaseGrace: 0,
+    areLeasesSettled: false,
+  };
+  const promote = (): Promise<void> => writer.promote({ index: 0, term: 0 }, 1, promoted);
+  const both = Promise.allSettled([promote(), promote()]);
+  const running = writer.run();
+  expect(await both).toMatchObject([
+    { status: 'fulfilled' },
+    { status: 'rejected', reason: { code: 'DEST_PROMOTED' } },
+  ]);
+  writer.stop();
+  await running;
+});
+
+function bytesOf(index: number): Uint8Array {
+  return Buffer.from(String(index));
+}
+
+test('what is asked of a writer that was stopped is turned down', async () => {
+  const writer = writerTo(new FakeDestination());
+  await writer.open(LOCAL);
+  writer.stop();
+  await writer.run();
+  const promoted = {
+    atMs: 1,
+    isComplete: true,
+    highestRevision: 1,
+    openMs: undefined,
+    bumpTo: undefined,
+    leaseGrace: 0,
+    areLeasesSettled: false,
+  };
+  await expect(writer.promote({ index: 1, term: 1 }, 1, promoted)).rejects.toThrow('aborted');
+});
+
+test('a lease that is lost while others are brought back at the start has its turn after them', async () => {
+  const destination = new FakeDestination();
+  const granted: bigint[] = [];
+  const leaseGrant = async (id: Long, ttl: number) => {
+    granted.push(toBigInt(id));
+    if (granted.length === 1) writer.leaseLost(1n);
+    // The one that is lost meanwhile would take longer than those that it met.
+    await sleep(granted.length * 20);
+    return { ID: id, TTL: ttl };
+  };
+  Object.assign(destination, { leases: async () => ({ leases: [{ ID: 1 }] }), leaseGrant });
+  const writer = writerTo(destination);
+  await writer.open(LOCAL);
+  const running = writer.run();
+  const state = new MemoryState();
+  state.advance([1n, 2n].map(id => ({ kind: 'lease-grant', id, ttl: 60 })));
+  await writer.reconcileLeases(state);
+  expect(await writer.drain(10_000)).toBe(true);
+  writer.stop();
+  await running;
+  expect(granted).toEqual([2n, 1n]);
+  expect(writer.consistent).toBe(true);
+});
+
+test('when a revocation fails, those that were done are not asked for again', async () => {
+  const destination = new FakeDestination();
+  const asked: bigint[] = [];
+  const leaseRevoke = async (id: Long) => {
+    asked.push(toBigInt(id));
+    await sleep(1);
+    if (asked.length === 200) throw new SyncerError('DEST_UNREACHABLE', 'lost');
+  };
+  const leaseTimeToLive = async () => ({ TTL: 60, grantedTTL: 60, keys: [] });
+  Object.assign(destination, { leaseRevoke, leaseTimeToLive });
+  const writer = writerTo(destination);
+  await writer.open(LOCAL);
+  const ids = Array.from({ length: 300 }, (_, i) => BigInt(i + 1));
+  const effects = ids.map(id => ({ kind: 'lease-revoke', id }) as const);
+  writer.submit({ position: { index: 1, term: 1 }, revision: 1, effects });
+  const running = writer.run();
+  expect(await writer.drain(10_000)).toBe(true);
+  writer.stop();
+  await running;
+  expect(new Set(asked)).toEqual(new Set(ids));
+  // Those that were under way when one failed, at most.
+  expect(asked.length - ids.length).toBeLessThanOrEqual(64);
+});
+
+test('leases of an old state are kept alive until the new one is there, and then those that it lacks are not', async () => {
+  const destination = new FakeDestination();
+  const there = [1, 2, 3].map(ID => ({ ID }));
+  Object.assign(destination, { leases: async () => ({ leases: there }) });
+  const leases = new LeaseKeeper(
+    destination as unknown as EtcdClient,
+    60,
+    createLogger({ level: 'silent', format: 'json' }),
+    () => undefined,
+  );
+  const held = () => [1n, 2n, 3n, 4n].filter(id => leases.has(id));
+  const stateOf = (...ids: readonly bigint[]): MemoryState => {
+    const state = new MemoryState();
+    state.advance(ids.map(id => ({ kind: 'lease-grant', id, ttl: 60 })));
+    return state;
+  };
+  const writer = writerTo(destination, [], { leases });
+  await writer.open(LOCAL);
+  await writer.keepLeases(stateOf(1n, 2n, 4n));
+  expect(held()).toEqual([1n, 2n]);
+  const running = writer.run();
+  await writer.reconcileLeases(stateOf(2n, 3n));
+  expect(held()).toEqual([2n, 3n]);
+  writer.stop();
+  await running;
+});
+
+test('a destination that is away is noticed within a minute, though the source is quiet', async () => {
+  vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const destination = new FakeDestination();
+  const confirmed: number[] = [];
+  const noted: string[] = [];
+  const writer = writerTo(destination, confirmed, {
+    onRetry: ({ code }) => noted.push(code),
+    onRecovered: () => noted.push('recovered'),
+  });
+  await writer.open(LOCAL);
+  const running = writer.run();
+  // Nothing for the destination: the checkpoint stays behind for now.
+  writer.submit({ position: { index: 7, term: 1 }, revision: 3, effects: [] });
+  await vi.waitFor(() => expect(confirmed).toEqual([7]));
+  expect(writer.checkpoint?.index).toBe(0);
+  destination.fates = ['refused'];
+  await vi.advanceTimersByTimeAsync(60_000);
+  await vi.waitFor(() => expect(noted).toEqual(['DEST_UNREACHABLE', 'recovered']));
+  expect(writer.checkpoint).toMatchObject({ index: 7, term: 1, revision: 3 });
+  const { version } = destination;
+  await vi.advanceTimersByTimeAsync(50_000);
+  expect(destination.version).toBe(version);
+  writer.stop();
+  await running;
+});

@@ -1,0 +1,98 @@
+import { describe, expect, test } from 'vitest';
+import type { Member } from '../../src/base/model/changes.ts';
+import {
+  judgeStandby,
+  listOf,
+  refuseEqualIds,
+  requireMajority,
+} from '../../src/replica/cluster.ts';
+import { mayDiffer, newClusterVersion, refuseVersions } from '../../src/replica/versions.ts';
+
+const SOURCE = 0xabcn;
+const REAL = 'http://10.1.0.1:2380';
+
+function member(id: bigint, url: string, fields: Partial<Member> = {}): Member {
+  return { id, name: `m${id}`, peerUrls: [url], clientUrls: [], isLearner: false, ...fields };
+}
+
+const real = member(1n, REAL, { clientUrls: ['http://10.1.0.1:2379'] });
+const own = [member(2n, 'http://10.1.0.9:2480'), member(3n, 'http://10.1.0.9:2481')];
+
+function judge(members: readonly Member[], peers = [REAL]) {
+  return judgeStandby({ clusterId: 7n, members }, peers, SOURCE);
+}
+
+describe('the members of a standby', () => {
+  test('ours are those that --standby-peers does not name', () => {
+    expect(judge([real, ...own])).toEqual({ clusterId: 7n, real: [real], own });
+  });
+
+  test.each([
+    ['none of them is ours', [real], [REAL], 'STANDBY_MEMBERS'],
+    ['a named one is missing', own, [REAL], 'STANDBY_MEMBERS'],
+    [
+      'one that runs is not named',
+      [real, ...own, member(4n, 'http://b:1', { clientUrls: ['http://b:2'] })],
+      [REAL],
+      'STANDBY_MEMBERS',
+    ],
+    [
+      'there is a learner',
+      [real, ...own, member(4n, 'http://b:1', { isLearner: true })],
+      [REAL],
+      'STANDBY_MEMBERS',
+    ],
+  ])('refused: %s', (_, members, peers, code) => {
+    expect(() => judge(members, peers)).toThrow(expect.objectContaining({ code }));
+  });
+
+  test('ours have to be the majority, but while they are removed', () => {
+    const cluster = judge([real, member(2n, 'http://a:1')]);
+    const refused = expect.objectContaining({ code: 'STANDBY_MEMBERS' });
+    expect(() => requireMajority(cluster)).toThrow(refused);
+    requireMajority(judge([real, ...own]));
+  });
+
+  test('clients write through no member whose requests could be taken for those of one of the source', () => {
+    const cluster = judge([real, ...own]);
+    refuseEqualIds(cluster, [member(0x1_0002n, 'http://b:1')]);
+    const refused = expect.objectContaining({ code: 'STANDBY_MEMBERS' });
+    expect(() => refuseEqualIds(cluster, [member(0x1_0001n, 'http://b:1')])).toThrow(refused);
+  });
+
+  test('one that was filled by another source is not overwritten', () => {
+    const filled = listOf(judge([real, ...own]), SOURCE);
+    expect(judge(filled).own.map(({ id }) => id)).toEqual([2n, 3n]);
+    const ofOther = listOf(judge([real, ...own]), 0xdefn);
+    expect(() => judge(ofOther)).toThrow(expect.objectContaining({ code: 'STANDBY_OTHER_SOURCE' }));
+  });
+});
+
+test.each([
+  [['3.5.30'], ['3.5.16'], true],
+  [['3.7.1', '3.7.0'], ['3.7.1'], true],
+  [[], ['3.6.14'], true],
+  [['3.5.30'], ['3.6.14'], true],
+  [['3.5.30', '3.6.14'], ['3.6.14'], true],
+  [['3.5.30'], ['3.5.30', '3.6.14'], true],
+  [['3.5.30'], ['3.7.1'], false],
+  [['3.5.30', '3.6.14'], ['3.5.30'], false],
+  [['3.4.23'], ['3.4.23'], false],
+  [['3.8.0'], ['3.8.0'], false],
+])('source %j, standby %j: %s', (source, standby, isFit) => {
+  const refuse = (): void => refuseVersions(source, standby);
+  if (isFit) refuse();
+  else expect(refuse).toThrow(expect.objectContaining({ code: 'STANDBY_VERSION' }));
+});
+
+test('releases between which etcd has changed what is refused are told', () => {
+  expect(mayDiffer(['3.5.30'], ['3.5.30'])).toBe(false);
+  expect(mayDiffer(['3.5.30'], ['3.5.16'])).toBe(true);
+  expect(mayDiffer([], ['3.6.14'])).toBe(false);
+});
+
+test('the cluster version follows the oldest member', () => {
+  expect(newClusterVersion('3.5.0', ['3.6.14', '3.6.14'])).toBe('3.6.0');
+  expect(newClusterVersion('3.5.0', ['3.5.30', '3.6.14'])).toBeUndefined();
+  expect(newClusterVersion('3.6.0', ['3.6.14'])).toBeUndefined();
+});

@@ -1,0 +1,87 @@
+import { describe, expect, test } from 'vitest';
+import { decodeConfChange } from '../../src/etcd/wire/conf-change.ts';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
+import { HandOver } from '../../src/replica/core/leadership-transfer.ts';
+
+const SELF = 9n;
+const END = { index: 50, term: 7 };
+
+function handOver(others: readonly bigint[] = []): HandOver {
+  const requestId = () => 77n;
+  return new HandOver({ id: SELF, others, end: END, term: 7, successor: 1n, requestId });
+}
+
+function from(member: bigint, fields: Partial<Message> & Pick<Message, 'type'>): Message {
+  return message({ from: member, to: SELF, term: 8, ...fields });
+}
+
+const upToDate = { index: END.index, logTerm: END.term };
+const NO_OP = { type: EntryType.Normal, term: 8, index: 51, data: new Uint8Array(0) };
+
+describe('our last member of a standby that is given away', () => {
+  test('asks its successor to stand, votes for it, follows it, and has itself removed', () => {
+    const last = handOver();
+    expect(last.tick(0)).toMatchObject([{ type: MessageType.TimeoutNow, to: 1n, term: 7 }]);
+    const vote = from(1n, { type: MessageType.Vote, ...upToDate });
+    expect(last.step(vote, 10)).toMatchObject([{ type: MessageType.VoteResp, reject: false }]);
+    const append = from(1n, { type: MessageType.App, ...upToDate, entries: [NO_OP] });
+    expect(last.step(append, 20)).toMatchObject([
+      { type: MessageType.AppResp, index: 51, term: 8 },
+    ]);
+    const [proposal] = last.tick(300);
+    expect(proposal).toMatchObject({ type: MessageType.Prop, to: 1n, term: 0 });
+    const change = decodeConfChange(proposal?.entries[0]?.data ?? new Uint8Array(0));
+    expect(change).toMatchObject({ id: 77n, type: 1, nodeId: SELF });
+  });
+
+  test('has others of ours removed before, one after the other', () => {
+    const last = handOver([7n, 8n]);
+    let nowMs = 0;
+    const asked = () => {
+      nowMs += 250;
+      const [proposal] = last.tick(nowMs);
+      return proposal?.entries[0]?.data ?? new Uint8Array(0);
+    };
+    last.step(from(1n, { type: MessageType.App, ...upToDate, entries: [NO_OP] }), nowMs);
+    for (const [index, nodeId] of [7n, 8n].entries()) {
+      const data = asked();
+      expect(decodeConfChange(data)).toMatchObject({ nodeId });
+      const entry = { type: EntryType.ConfChange, term: 8, index: 52 + index, data };
+      const shown = { type: MessageType.App, index: 51 + index, logTerm: 8, entries: [entry] };
+      last.step(from(1n, { ...shown, commit: 51 + index }), nowMs);
+      // It may be replaced yet.
+      expect(decodeConfChange(asked())).toMatchObject({ nodeId });
+      last.step(from(1n, { type: MessageType.Heartbeat, commit: 52 + index }), nowMs);
+    }
+    expect(decodeConfChange(asked())).toMatchObject({ nodeId: SELF });
+  });
+
+  test('has one vote in a term', () => {
+    const last = handOver();
+    last.step(from(1n, { type: MessageType.Vote, ...upToDate }), 0);
+    const other = from(2n, { type: MessageType.Vote, ...upToDate });
+    expect(last.step(other, 1)).toMatchObject([{ reject: true }]);
+    expect(last.step({ ...other, term: 9 }, 2)).toMatchObject([{ reject: false }]);
+  });
+
+  test('votes for nobody who lacks what it has seen committed', () => {
+    const last = handOver();
+    const behind = from(1n, { type: MessageType.Vote, index: 49, logTerm: 7 });
+    expect(last.step(behind, 0)).toMatchObject([{ reject: true }]);
+    last.step(from(1n, { type: MessageType.App, ...upToDate, entries: [NO_OP] }), 1);
+    const old = from(2n, { type: MessageType.Vote, ...upToDate, term: 9 });
+    expect(last.step(old, 2)).toMatchObject([{ reject: true }]);
+  });
+
+  test('passes on what clients wrote while nobody led', () => {
+    const last = handOver();
+    const write = { type: EntryType.Normal, term: 0, index: 0, data: Uint8Array.of(1) };
+    last.step(from(2n, { type: MessageType.Prop, term: 0, entries: [write] }), 0);
+    const beat = from(1n, { type: MessageType.Heartbeat, context: Uint8Array.of(5) });
+    expect(last.step(beat, 1)).toMatchObject([
+      { type: MessageType.HeartbeatResp, context: Uint8Array.of(5) },
+      { type: MessageType.Prop, to: 1n, entries: [write] },
+    ]);
+  });
+});

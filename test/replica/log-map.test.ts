@@ -1,0 +1,131 @@
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { Places } from '../../src/replica/core/log-map.ts';
+import { leadershipOf, nextLeadership, TERMS } from '../../src/replica/core/terms.ts';
+
+interface Entry {
+  readonly term: number;
+  readonly what: string;
+}
+
+/** What happens to a log: the source's entries come, then some of our own in a new term. */
+const steps = fc.array(fc.record({ source: fc.nat(6), own: fc.integer({ min: 1, max: 3 }) }), {
+  maxLength: 8,
+});
+
+/** The log as a list of all entries behind place 100, and as places. */
+function build(parts: readonly { source: number; own: number }[]) {
+  const list: Entry[] = [];
+  let places = Places.behind({ index: 100, term: 7 }, 40);
+  let source = 40;
+  let number = 1;
+  const follow = (count: number): void => {
+    for (let i = 0; i < count; i += 1) {
+      source += 1;
+      list.push({ term: places.lastTerm, what: `source ${source}` });
+    }
+  };
+  for (const part of parts) {
+    follow(part.source);
+    const own = Array.from({ length: part.own }, (_, i) => Uint8Array.of(number + i));
+    number += part.own;
+    places = places.with(places.next(places.lastTerm + 2, own, source));
+    for (const data of own) list.push({ term: places.lastTerm, what: `own ${data[0]}` });
+  }
+  follow(3);
+  return { list, places, source };
+}
+
+function read(places: Places, place: number): Entry | undefined {
+  const run = places.runAt(place);
+  if (run === undefined) return undefined;
+  const what = run.kind === 'own' ? `own ${run.data[0]?.[0]}` : `source ${run.from}`;
+  return { term: run.term, what };
+}
+
+describe('places', () => {
+  test('are those of a list of all entries', () => {
+    fc.assert(
+      fc.property(steps, parts => {
+        const { list, places, source } = build(parts);
+        expect(places.end(source)).toBe(100 + list.length);
+        for (const [i, entry] of list.entries()) {
+          const place = 101 + i;
+          expect(read(places, place)).toEqual(entry);
+          expect(places.termAt(place)).toBe(entry.term);
+          const before = list.slice(0, i + 1).filter(({ what }) => what.startsWith('source'));
+          expect(places.sourceAt(place)).toBe(40 + before.length);
+          if (entry.what === `source ${places.sourceAt(place)}`) {
+            const position = { index: place, term: entry.term };
+            expect(places.positionOf(places.sourceAt(place))).toEqual(position);
+          }
+        }
+        expect(places.runAt(100)).toBeUndefined();
+        expect(places.termAt(99)).toBeUndefined();
+        expect(places.positionOf(39)).toBeUndefined();
+        expect(places.positionOf(40)).toEqual({ index: 100, term: 7 });
+      }),
+    );
+  });
+
+  test('a run ends where another term begins', () => {
+    const { places } = build([
+      { source: 4, own: 2 },
+      { source: 0, own: 1 },
+    ]);
+    expect(places.runAt(102)).toEqual({ kind: 'source', term: 7, from: 42, count: 3 });
+    expect(places.runAt(106)).toMatchObject({ kind: 'own', data: [Uint8Array.of(2)] });
+  });
+
+  test('trimmed, they are the same behind what was cut off', () => {
+    fc.assert(
+      fc.property(steps, fc.nat(40), (parts, at) => {
+        const { list, places } = build(parts);
+        const kept = Math.min(100 + at, 100 + list.length);
+        const trimmed = places.trimmed(kept);
+        expect(trimmed.base.index).toBeLessThanOrEqual(kept);
+        for (let place = kept; place <= 100 + list.length; place += 1) {
+          expect(trimmed.termAt(place)).toBe(places.termAt(place));
+          if (place > kept) expect(read(trimmed, place)).toEqual(read(places, place));
+        }
+      }),
+    );
+  });
+
+  test('the last place of a term or one before it is where a follower looks for it', () => {
+    const { list, places } = build([
+      { source: 3, own: 1 },
+      { source: 2, own: 2 },
+    ]);
+    for (let term = 6; term < 14; term += 1) {
+      const at = list.findLastIndex(entry => entry.term <= term);
+      const expected = at >= 0 ? 101 + at : term >= 7 ? 100 : undefined;
+      expect(places.lastWithTermAtMost(100 + list.length, term)).toBe(expected);
+    }
+  });
+
+  test('a term is not used twice', () => {
+    const { places, source } = build([{ source: 1, own: 1 }]);
+    expect(() => places.next(places.lastTerm, [], source)).toThrow(RangeError);
+  });
+});
+
+describe('terms', () => {
+  test('a leadership begins above all terms that were heard of, in none of which another can be', () => {
+    fc.assert(
+      fc.property(
+        fc.nat(2 ** 31),
+        fc.double({ min: 0, max: 0.999, noNaN: true }),
+        (heard, chance) => {
+          const term = nextLeadership(heard, chance);
+          expect(term % TERMS).toBe(0);
+          expect(leadershipOf(term)).toBeGreaterThan(leadershipOf(heard));
+        },
+      ),
+    );
+  });
+
+  test('there is an end to them, below what a follower of the standby takes', () => {
+    expect(() => nextLeadership(2 ** 48 - 1, 0)).toThrow(RangeError);
+  });
+});

@@ -1,0 +1,302 @@
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
+import { Leader } from '../../src/replica/core/leader.ts';
+import type { LeaderReady, LeaderRecord } from '../../src/replica/core/types.ts';
+import type { Dice } from '../oracle/dice.ts';
+import { OWN_MARK, RaftMember, sourceData } from './raft-member.ts';
+
+/** Our member that speaks. */
+const SELF = 100n;
+
+/** A data directory: what it holds, and what it has held. */
+export interface Directory {
+  record: LeaderRecord | undefined;
+  readonly former: (LeaderRecord | undefined)[];
+}
+
+interface Link {
+  readonly member: RaftMember;
+  toMember: Message[];
+  toLeader: Message[];
+  isUp: boolean;
+}
+
+/** A life of our process, with its copy of the source's log. */
+export class Life {
+  readonly leader: Leader;
+  readonly links: ReadonlyMap<bigint, Link>;
+  readonly directory: Directory;
+  readonly events: string[] = [];
+  /** Entries of the source up to here are not in its log any more. */
+  trimmed: number;
+  held = 0;
+  #record: LeaderRecord | undefined;
+
+  constructor(directory: Directory, members: readonly RaftMember[], dice: Dice, trimmed: number) {
+    this.directory = directory;
+    this.trimmed = trimmed;
+    this.links = new Map(
+      members.map(member => [member.id, { member, toMember: [], toLeader: [], isUp: false }]),
+    );
+    this.leader = new Leader({
+      id: SELF,
+      members: members.map(({ id }) => id),
+      record: directory.record,
+      chance: () => dice.roll(1_000) / 1_000,
+    });
+  }
+
+  get isRecording(): boolean {
+    return this.#record !== undefined;
+  }
+
+  take({ record, messages, events }: LeaderReady): void {
+    if (record !== undefined) this.#record = record;
+    for (const each of messages) {
+      const link = this.links.get(each.to);
+      if (link?.isUp) link.toMember.push(each);
+    }
+    for (const event of events) {
+      this.events.push(event.kind);
+      if (event.kind === 'read-index') {
+        this.take(this.leader.answerRead(event.member, event.context, this.held));
+      }
+    }
+  }
+
+  /** The record reaches the disk; the process may learn of it or not. */
+  write(isAlive = true): void {
+    if (this.#record === undefined) return;
+    this.directory.former.push(this.directory.record);
+    // As on a disk: nothing is shared with what lives on.
+    this.directory.record = structuredClone(this.#record);
+    this.#record = undefined;
+    if (isAlive) this.take(this.leader.recorded());
+  }
+
+  hold(index: number): void {
+    this.held = Math.max(this.held, index);
+    this.take(this.leader.committed(this.held));
+  }
+
+  /** Its log of the source is cut off a little before its end. */
+  trim(): void {
+    if (this.leader.hasEnded) return;
+    this.trimmed = Math.max(this.trimmed, this.held - 3);
+  }
+
+  connect(id: bigint): void {
+    const link = this.#link(id);
+    // What the member has sent before may still come.
+    Object.assign(link, { isUp: true, toMember: [] });
+    this.take(this.leader.connected(id));
+  }
+
+  cut(id: bigint): void {
+    Object.assign(this.#link(id), { isUp: false, toMember: [] });
+    this.leader.disconnected(id);
+  }
+
+  /** Sends a member what it lacks, as far as there is room on the link. */
+  pump(id: bigint, most: number): void {
+    const link = this.#link(id);
+    const batch = this.leader.next(id);
+    if (!link.isUp || batch === undefined) return;
+    const { run, first } = batch;
+    if (run.kind === 'source' && run.from <= this.trimmed) {
+      this.leader.lost(id);
+      return;
+    }
+    const data =
+      run.kind === 'own'
+        ? run.data
+        : Array.from({ length: Math.min(run.count, most, this.held - run.from + 1) }, (_, i) =>
+            sourceData(run.from + i),
+          );
+    if (data.length === 0) return;
+    const head = this.leader.sending(id, batch, data.length, 100 * data.length);
+    if (head === undefined) return;
+    const entries = data.map((bytes, i) => ({
+      type: EntryType.Normal,
+      term: run.term,
+      index: first + i,
+      data: bytes,
+    }));
+    link.toMember.push({ ...head, entries });
+  }
+
+  /** A database as the source is now, for a new log or for a member that needs one. */
+  install(source: number, isLost: boolean): void {
+    this.take(this.leader.begin(source));
+    for (const { id, state } of this.leader.members) {
+      const position = state === 'behind' ? this.leader.install(id, source) : undefined;
+      if (position === undefined) continue;
+      const link = this.#link(id);
+      const context = Buffer.from(String(source));
+      const confState = {
+        voters: [],
+        learners: [],
+        votersOutgoing: [],
+        learnersNext: [],
+        autoLeave: false,
+      };
+      const snapshot = { ...position, confState, data: new Uint8Array(0) };
+      const { term } = this.leader;
+      if (!isLost) {
+        link.toMember.push(
+          message({ type: MessageType.Snap, from: SELF, to: id, term, snapshot, context }),
+        );
+      }
+      this.take(this.leader.installed(id));
+    }
+  }
+
+  add(): void {
+    this.take(this.leader.add([Uint8Array.of(OWN_MARK)]));
+  }
+
+  /** As promote does it: when all members have all. */
+  close(): void {
+    if (this.leader.isEven) this.take(this.leader.close());
+  }
+
+  #link(id: bigint): Link {
+    const link = this.links.get(id);
+    if (link === undefined) throw new Error(`no member ${id}`);
+    return link;
+  }
+}
+
+/** A source, the real members of a standby, and lives of ours that may not know of each other. */
+export class ModelStandby {
+  readonly members: readonly RaftMember[];
+  readonly directories: Directory[] = [{ record: undefined, former: [] }];
+  readonly #dice: Dice;
+  readonly #down = new Set<bigint>();
+  readonly #all: Life[] = [];
+  lives: Life[] = [];
+  now = 0;
+  source = 20;
+
+  constructor(size: number, dice: Dice, preVotes: boolean) {
+    this.#dice = dice;
+    const ids = Array.from({ length: size }, (_, i) => BigInt(i + 1));
+    this.members = ids.map(id => new RaftMember(id, 2 * size + 1, preVotes));
+  }
+
+  /** What lives have told, the first one first. */
+  get events(): readonly string[] {
+    return this.#all.flatMap(({ events }) => events);
+  }
+
+  /** The source commits some entries. */
+  write(entries: number): void {
+    this.source += entries;
+  }
+
+  start(directory: Directory, trimmed = 0): Life {
+    const kept = directory.record?.ended === undefined ? trimmed : 0;
+    const life = new Life(directory, this.members, this.#dice, kept);
+    this.lives.push(life);
+    this.#all.push(life);
+    return life;
+  }
+
+  kill(life: Life): void {
+    // What was on its way to the disk may have got there.
+    if (this.#dice.chance(0.5)) life.write(false);
+    this.lives = this.lives.filter(each => each !== life);
+  }
+
+  /** Members dial whoever listens at our address; what others have sent is still on its way. */
+  connect(life: Life, id: bigint): void {
+    if (this.#down.has(id)) return;
+    life.connect(id);
+  }
+
+  stopMember(member: RaftMember): void {
+    this.#down.add(member.id);
+    for (const life of this.lives) life.cut(member.id);
+  }
+
+  loseDisk(member: RaftMember): void {
+    this.stopMember(member);
+    member.wipe();
+  }
+
+  startMember(member: RaftMember): void {
+    this.#down.delete(member.id);
+    member.restart(this.now);
+  }
+
+  /** Time goes on for everybody. */
+  pass(ms: number): void {
+    this.now += ms;
+    for (const member of this.members) {
+      if (this.#down.has(member.id)) continue;
+      const asked = member.tick(this.now, this.#dice.roll(100) / 100);
+      for (const life of this.lives) {
+        const link = life.links.get(member.id);
+        if (link?.isUp) link.toLeader.push(...asked.map(each => ({ ...each, to: SELF })));
+      }
+    }
+    for (const life of this.lives) {
+      life.take(life.leader.tick(this.now));
+      if (life.leader.needsFloor) life.leader.floor(this.source);
+    }
+  }
+
+  /** The oldest message of a link arrives, one way or the other. */
+  deliver(life: Life, id: bigint): void {
+    const link = life.links.get(id);
+    if (link === undefined || !link.isUp) return;
+    const isDown = this.#dice.chance(0.5);
+    const message = isDown ? link.toMember.shift() : link.toLeader.shift();
+    if (message === undefined) return;
+    if (isDown) link.toLeader.push(...link.member.step(message, this.now));
+    else life.take(life.leader.step(message));
+  }
+
+  member(id: bigint): RaftMember {
+    const found = this.members.find(member => member.id === id);
+    if (found === undefined) throw new Error(`no member ${id}`);
+    return found;
+  }
+
+  /** So many rounds in which all that is sent arrives. Members that are up dial us. */
+  goOn(life: Life, rounds: number, { losesDatabases = false } = {}): void {
+    for (let round = 0; round < rounds; round += 1) {
+      this.pass(50);
+      life.hold(this.source);
+      life.write();
+      life.install(this.source, losesDatabases);
+      for (const { id } of this.members) {
+        if (life.links.get(id)?.isUp !== true) this.connect(life, id);
+        life.pump(id, 50);
+        for (let i = 0; i < 40; i += 1) this.deliver(life, id);
+      }
+    }
+  }
+
+  /** All are well, and one of our lives is there: whether the members come to be as the source is. */
+  settles(life: Life): boolean {
+    return this.#comes(life, () => this.members.every(({ source }) => source === this.source));
+  }
+
+  /** Whether a majority comes to be as the source was at an entry, and none goes further. Who leads next sees to the others. */
+  endsAt(life: Life, ended: number): boolean {
+    const isEnd = (): boolean =>
+      this.members.filter(({ source }) => source === ended).length > this.members.length / 2;
+    return this.#comes(life, isEnd) && this.members.every(({ source }) => source <= ended);
+  }
+
+  #comes(life: Life, isSo: () => boolean): boolean {
+    for (const other of this.lives) if (other !== life) this.kill(other);
+    for (const { id } of this.members) if (this.#down.has(id)) this.startMember(this.member(id));
+    for (let round = 0; round < 400; round += 1) {
+      this.goOn(life, 1);
+      if (isSo()) return true;
+    }
+    return false;
+  }
+}

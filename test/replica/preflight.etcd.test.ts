@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest';
+import type { Finding } from '../../src/base/errors/finding.ts';
+import { binariesFor } from '../kit/binaries.ts';
+import { Program } from '../kit/program.ts';
+import { ReplicaPair } from '../kit/replica-pair.ts';
+
+const programs = await binariesFor('3.5');
+
+/** The findings on the standby, by their checks. */
+async function preflight({ pairArgs, syncer }: ReplicaPair, ...more: string[]) {
+  const given = new Set(more.map(arg => arg.split('=', 1)[0]));
+  const args = [
+    ...pairArgs,
+    `--listen-peer-urls=${syncer.peerUrl}`,
+    `--http-listen=${syncer.httpAddress}`,
+    `--data-dir=${syncer.dataDir}`,
+    '--log-max-size=64MiB',
+    '--json',
+  ].filter(arg => !given.has(arg.split('=', 1)[0]));
+  await using program = new Program(['preflight', ...args, ...more]);
+  const code = await program.exited();
+  expect(program.stderr).toBe('');
+  const { findings } = JSON.parse(program.stdout) as { findings: Finding[] };
+  const states = Object.fromEntries(
+    findings
+      .filter(({ check }) => check.startsWith('standby'))
+      .map(({ check, state, code: name }) => [check, name ?? state]),
+  );
+  return { code, findings, states };
+}
+
+test('preflight says whether a standby can be led', async () => {
+  const options = { programs, sourceFlags: ['--quota-backend-bytes=4294967296'] };
+  await using pair = await ReplicaPair.start(options);
+  const all = {
+    'standby members': 'ok',
+    'standby clocks': 'ok',
+    standby: 'ok',
+    'standby releases': 'ok',
+    'standby quota': 'unknown',
+    'standby reaches us': 'ok',
+  };
+  const fresh = await preflight(pair);
+  expect(fresh.states).toEqual(all);
+  expect(fresh.code).toBe(0);
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  // A member opens its client port only when its name is in the log, which may be seconds later.
+  await pair.equal();
+  // While we lead it, nobody else can listen there. Its members tell their quota now: the default, half of the source's.
+  const running = await preflight(pair);
+  expect(running.states).toEqual({
+    ...all,
+    'standby quota': 'STANDBY_SPACE',
+    'standby reaches us': 'unknown',
+  });
+  const wrong = await preflight(pair, `--standby-peers=${pair.source.members[0]?.peerUrl}`);
+  expect(wrong.states).toMatchObject({ standby: 'STANDBY_MEMBERS' });
+  expect(wrong.code).toBe(3);
+  await pair.members[0]?.stop();
+  const away = await preflight(pair);
+  expect(away.states).toMatchObject({ standby: 'STANDBY_UNREACHABLE' });
+});

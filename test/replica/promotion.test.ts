@@ -1,0 +1,229 @@
+import { pino } from 'pino';
+import { expect, test } from 'vitest';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import { FINISH } from '../../src/mirror/promote/promotion-queue.ts';
+import type { ClientStreams } from '../../src/mirror/source/database-sizes.ts';
+import type { DirectWrite } from '../../src/replica/promote/direct-writes.ts';
+import { type LedStandby, StandbyCutOver } from '../../src/replica/promote/promotion.ts';
+import { StandbyCutOverQueue } from '../../src/replica/promote/promotion-queue.ts';
+import type { PromotionRequest } from '../../src/server/promotion/types.ts';
+
+const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, ...open });
+
+/** A standby that is level with a source, which answers as often as it is told to. */
+class LevelStandby implements LedStandby {
+  readonly clusterId = 1n;
+  readonly members = ['http://10.1.0.1:2380'];
+  readonly silentMs = 0;
+  readonly received = 50;
+  readonly committed = 50;
+  readonly confirmed = 50;
+  readonly confirmedByAll = 50;
+  forwardsWrites = true;
+  revisionAtEnd: number | undefined;
+  revision = 20;
+  isCorrupt = false;
+  watchResetFailure: string | undefined;
+  directWrite: DirectWrite | undefined;
+  streams: ClientStreams = streams();
+  readonly isWhole: boolean = true;
+  readonly isSafe = true;
+  readonly isLevel = true;
+  hasEnded = false;
+  lost = { skipped: 1_000, beyond: 0 };
+  readonly endedAt = 50;
+  readonly done: string[] = [];
+  readonly isLeading: boolean;
+  #answers: number;
+
+  constructor(answers: number, isLeading = true) {
+    this.#answers = answers;
+    this.isLeading = isLeading;
+  }
+
+  async readIndex(): Promise<number | undefined> {
+    this.#answers -= 1;
+    return this.#answers < 0 ? undefined : this.committed;
+  }
+
+  async writesAfter(): Promise<number> {
+    return 0;
+  }
+
+  lastDirectWrite = async () => this.directWrite;
+  clientStreams = async () => this.streams;
+  hasCorruptAlarm = async () => this.isCorrupt;
+  sourceRevision = async () => 20;
+  standbyRevision = async () => this.revision;
+
+  holdWrites(): void {
+    this.done.push('hold');
+  }
+
+  releaseWrites(): void {
+    this.done.push('release');
+  }
+
+  async end(isSourceLost: boolean) {
+    this.done.push(isSourceLost ? 'end without a source' : 'end');
+    this.hasEnded = true;
+    if (isSourceLost) this.revisionAtEnd = this.revision;
+    if (isSourceLost && !this.isCorrupt) this.revision += this.lost.skipped;
+    return isSourceLost ? this.lost : undefined;
+  }
+
+  async giveAway(): Promise<void> {
+    this.done.push('give away');
+  }
+
+  async leave(timeoutMs: number): Promise<boolean> {
+    this.done.push(`leave within ${timeoutMs} ms`);
+    return true;
+  }
+}
+
+async function promote(standby: LedStandby, acceptLoss = false) {
+  const request = { dryRun: false, acceptLoss } as PromotionRequest;
+  const promotion = new StandbyCutOver({ request, standby, logger: pino({ enabled: false }) });
+  await promotion.run(new AbortController().signal);
+  return promotion.status;
+}
+
+test('a source that answers to the end loses nothing', async () => {
+  const standby = new LevelStandby(3);
+  expect(await promote(standby)).toMatchObject({ step: 'done', complete: true });
+  expect(standby.done).toContain('end');
+});
+
+test.each([1, 2])('one that dies after %i answers is a lost one', async answers => {
+  const refused = new LevelStandby(answers);
+  const status = await promote(refused);
+  expect(status).toMatchObject({ step: 'refused', error: { code: 'PROMOTE_SOURCE_SILENT' } });
+  expect(refused.done).toEqual(['hold', 'release']);
+  const lost = new LevelStandby(answers);
+  expect(await promote(lost, true)).toMatchObject({ complete: false, source_answers: false });
+  expect(lost.done).toContain('end without a source');
+});
+
+test('a source that was silent is not waited for a second time', async () => {
+  const [answering, silent] = [new LevelStandby(3), new LevelStandby(0)];
+  const resumed = Object.assign(new LevelStandby(0), { hasEnded: true });
+  for (const standby of [answering, silent, resumed]) await promote(standby, true);
+  expect([answering, silent, resumed].map(({ done }) => done.at(-1))).toEqual([
+    'leave within 15000 ms',
+    'leave within 1000 ms',
+    'leave within 15000 ms',
+  ]);
+});
+
+test('a standby that we do not lead yet, since the source has died before, is promoted all the same', async () => {
+  const standby = new LevelStandby(0, false);
+  expect(await promote(standby, true)).toMatchObject({ step: 'done' });
+  const gap = Object.assign(new LevelStandby(0, false), { isWhole: false });
+  expect(await promote(gap, true)).toMatchObject({ error: { code: 'PROMOTE_INCONSISTENT' } });
+});
+
+test('a source that may have given out more revisions than are left out is warned of', async () => {
+  expect((await promote(new LevelStandby(0), true)).warnings).toEqual([]);
+  const standby = new LevelStandby(0);
+  standby.lost = { skipped: 100_000, beyond: 20_000 };
+  const { warnings } = await promote(standby, true);
+  expect(warnings).toEqual([{ text: expect.stringContaining('given out 120,000') }]);
+});
+
+test('the report has the revisions of both sides', async () => {
+  expect(await promote(new LevelStandby(3))).toMatchObject({
+    revision: 20,
+    destination_revision: 20,
+  });
+  expect(await promote(new LevelStandby(0), true)).toMatchObject({
+    revision: 20,
+    destination_revision: 1_020,
+  });
+});
+
+test('revisions that were not skipped after all are warned of', async () => {
+  const standby = Object.assign(new LevelStandby(0), { isCorrupt: true });
+  const { warnings } = await promote(standby, true);
+  expect(warnings).toContainEqual({ text: expect.stringContaining('20 instead of 1020') });
+});
+
+test('a planned promotion names an inherited CORRUPT alarm', async () => {
+  const { warnings } = await promote(Object.assign(new LevelStandby(3), { isCorrupt: true }));
+  expect(warnings).toEqual([{ text: expect.stringContaining('CORRUPT') }]);
+});
+
+test('watches that could not be cancelled are warned of', async () => {
+  const standby = Object.assign(new LevelStandby(0), { watchResetFailure: 'permission denied' });
+  const { warnings } = await promote(standby, true);
+  expect(warnings).toEqual([{ text: expect.stringMatching(/permission denied.*restart/) }]);
+});
+
+const writtenAgo = (seconds: number): DirectWrite => {
+  const key = '/registry/masterleases/a' as ByteString;
+  return { at: new Date(), atMs: performance.now() - 1_000 * seconds, kind: 'put', key };
+};
+
+test.concurrent.each<[string, Partial<LevelStandby>, string, string | undefined]>([
+  ['a write 10 s ago', { directWrite: writtenAgo(10) }, 'refused', 'masterleases/a'],
+  ['a write a minute ago', { directWrite: writtenAgo(60) }, 'done', undefined],
+  [
+    'a write without forwarding',
+    { directWrite: writtenAgo(1), forwardsWrites: false },
+    'done',
+    'masterleases/a',
+  ],
+  ['a keepalive stream', { streams: streams({ keepalives: 1 }) }, 'refused', 'renew leases'],
+  ['a watch', { streams: streams({ watches: 2 }) }, 'done', 'still watch'],
+  ['unknown streams', { streams: streams({ isPartial: true }) }, 'done', '/metrics'],
+])('a source with %s', async (_, use, step, text) => {
+  const status = await promote(Object.assign(new LevelStandby(3), use));
+  const remarks = [...status.hindrances, ...status.warnings].map(remark => remark.text);
+  expect([status.step, remarks]).toEqual([step, text ? [expect.stringContaining(text)] : []]);
+});
+
+test('a member that does not answer hides no keepalive streams of the others', async () => {
+  const standby = new LevelStandby(3);
+  standby.streams = streams({ keepalives: 1, isPartial: true });
+  expect((await promote(standby)).step).toBe('refused');
+});
+
+test('--accept-loss skips revisions for a slow writer at the source', async () => {
+  const standby = new LevelStandby(3);
+  standby.directWrite = writtenAgo(10);
+  expect(await promote(standby, true)).toMatchObject({ step: 'done', complete: false });
+  expect(standby.revision).toBe(1_020);
+});
+
+test('members that are never level under steady writes do not block a promotion', async () => {
+  const standby = new LevelStandby(3);
+  const isIdle = () => standby.done.includes('hold');
+  Object.defineProperties(standby, { isLevel: { get: isIdle }, isSafe: { get: isIdle } });
+  expect(await promote(standby)).toMatchObject({ step: 'done', complete: true });
+});
+
+test('a dry run neither blocks a promotion nor cancels it', async () => {
+  const standby = new LevelStandby(10);
+  const queue = new StandbyCutOverQueue({
+    standby: () => standby,
+    logger: pino({ enabled: false }),
+    signal: new AbortController().signal,
+  });
+  const real = { ...FINISH, acceptLoss: false };
+  const dryRun = { ...real, dryRun: true };
+  queue.begin(dryRun);
+  queue.begin(real);
+  await expect(queue.callOff(dryRun)).rejects.toMatchObject({ code: 'PROMOTE_UNDER_WAY' });
+  await queue.idle();
+  expect(queue.current?.status).toMatchObject({ step: 'done', dry_run: false, complete: true });
+});
+
+test('writes that the source takes behind the end are told as lost', async () => {
+  const standby = new LevelStandby(3);
+  standby.writesAfter = async () => (standby.hasEnded ? 2 : 0);
+  const { complete, warnings } = await promote(standby);
+  expect([complete, warnings]).toEqual([
+    false,
+    [{ text: expect.stringContaining('2 more writes') }],
+  ]);
+});

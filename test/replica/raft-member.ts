@@ -1,0 +1,228 @@
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { type Entry, type Message, MessageType } from '../../src/etcd/wire/types.ts';
+
+const ELECTION_MS = 1_000;
+const NOBODY = 0n;
+const CAMPAIGN_TRANSFER = 'CampaignTransfer';
+
+export interface ModelEntry {
+  readonly term: number;
+  /** `own`, `setup`, or the index of an entry of the source. */
+  readonly what: 'own' | 'setup' | number;
+}
+
+/** An entry of ours is empty or begins with this byte, one of the source is its number. */
+export const OWN_MARK = 0xff;
+
+export function sourceData(index: number): Uint8Array {
+  return Buffer.from(String(index));
+}
+
+/**
+ * A real member of the standby, as far as raft goes (raft.go of 3.5 and 3.6: Step, handleAppendEntries, handleHeartbeat,
+ * restore), and as a state machine that takes the source's entries in their order only. Where etcd would panic, or the member would
+ * become another than the source, it throws.
+ */
+export class RaftMember {
+  readonly id: bigint;
+  readonly #voters: number;
+  readonly #preVotes: boolean;
+  term = 1;
+  #vote = NOBODY;
+  #lead = NOBODY;
+  #heardMs = 0;
+  #timeoutMs = ELECTION_MS;
+  /** What the database holds that the log begins behind. */
+  #base = { index: 0, term: 0 };
+  #entries: ModelEntry[] = [];
+  #committed = 0;
+  #applied = 0;
+  /** Entries of the source that it has applied, one after the other. */
+  source = 0;
+  #out: Message[] = [];
+
+  /** @param voters all members of the standby, ours included */
+  constructor(id: bigint, voters: number, preVotes: boolean) {
+    this.id = id;
+    this.#voters = voters;
+    this.#preVotes = preVotes;
+    this.#bootstrap();
+  }
+
+  get last(): number {
+    return this.#base.index + this.#entries.length;
+  }
+
+  get committed(): number {
+    return this.#committed;
+  }
+
+  /** Its disk is lost, and it is set up anew. */
+  wipe(): void {
+    this.term = 1;
+    this.source = 0;
+    this.#bootstrap();
+  }
+
+  restart(nowMs: number): void {
+    this.#lead = NOBODY;
+    this.#heardMs = nowMs;
+  }
+
+  tick(nowMs: number, chance: number): Message[] {
+    if (nowMs - this.#heardMs >= this.#timeoutMs) {
+      this.#heardMs = nowMs;
+      this.#timeoutMs = ELECTION_MS * (1 + chance);
+      this.#lead = NOBODY;
+      if (this.#preVotes) this.#ask(MessageType.PreVote, this.term + 1);
+      else {
+        this.term += 1;
+        this.#vote = this.id;
+        this.#ask(MessageType.Vote, this.term);
+      }
+    }
+    return this.#take();
+  }
+
+  step(received: Message, nowMs: number): Message[] {
+    if (this.#admit(received, nowMs)) this.#dispatch(received, nowMs);
+    return this.#take();
+  }
+
+  #bootstrap(): void {
+    this.#vote = NOBODY;
+    this.#lead = NOBODY;
+    this.#base = { index: 0, term: 0 };
+    this.#entries = Array.from({ length: this.#voters }, () => ({ term: 1, what: 'setup' }));
+    this.#committed = this.#voters;
+    this.#applied = this.#voters;
+  }
+
+  #admit({ type, term, from, context }: Message, nowMs: number): boolean {
+    const isVote = type === MessageType.Vote || type === MessageType.PreVote;
+    if (term > this.term) {
+      const isForced = Buffer.from(context).toString() === CAMPAIGN_TRANSFER;
+      const isLed = this.#lead !== NOBODY && nowMs - this.#heardMs < ELECTION_MS;
+      if (isVote && !isForced && isLed) return false;
+      if (type === MessageType.PreVote) return true;
+      this.term = term;
+      this.#vote = NOBODY;
+      this.#lead = isVote ? NOBODY : from;
+      this.#heardMs = nowMs;
+      return true;
+    }
+    if (term === this.term) return true;
+    const isOfLeader = type === MessageType.Heartbeat || type === MessageType.App;
+    if (isOfLeader) this.#answer(from, { type: MessageType.AppResp });
+    else if (type === MessageType.PreVote) {
+      this.#answer(from, { type: MessageType.PreVoteResp, reject: true });
+    }
+    return false;
+  }
+
+  #dispatch(received: Message, nowMs: number): void {
+    const { type, from, term, index, logTerm, commit, context } = received;
+    if (type === MessageType.Vote || type === MessageType.PreVote) {
+      const isFree = this.#vote === NOBODY && this.#lead === NOBODY;
+      const isPre = type === MessageType.PreVote;
+      const mayVote = this.#vote === from || isFree || (isPre && term > this.term);
+      const lastTerm = this.#termAt(this.last);
+      const isNew = logTerm > lastTerm || (logTerm === lastTerm && index >= this.last);
+      const answer = isPre ? MessageType.PreVoteResp : MessageType.VoteResp;
+      const granted = mayVote && isNew;
+      this.#answer(from, { type: answer, reject: !granted, term: granted ? term : this.term });
+      if (granted && !isPre) {
+        this.#vote = from;
+        this.#heardMs = nowMs;
+      }
+      return;
+    }
+    this.#lead = from;
+    this.#heardMs = nowMs;
+    if (type === MessageType.App) this.#append(received);
+    else if (type === MessageType.Heartbeat) {
+      this.#commitTo(commit);
+      this.#answer(from, { type: MessageType.HeartbeatResp, context });
+    } else if (type === MessageType.Snap) this.#restore(received);
+  }
+
+  #append({ from, index, logTerm, entries, commit }: Message): void {
+    if (index < this.#committed) {
+      this.#answer(from, { type: MessageType.AppResp, index: this.#committed });
+      return;
+    }
+    if (this.#termAt(index) !== logTerm) {
+      let hint = Math.min(index, this.last);
+      while (this.#preVotes && hint > this.#base.index && this.#termAt(hint) > logTerm) hint -= 1;
+      const answer = { reject: true, rejectHint: hint, index };
+      const hintTerm = this.#preVotes ? this.#termAt(hint) : 0;
+      this.#answer(from, { type: MessageType.AppResp, ...answer, logTerm: hintTerm });
+      return;
+    }
+    for (const entry of entries) {
+      if (this.#termAt(entry.index) === entry.term && entry.index <= this.last) continue;
+      if (entry.index <= this.#committed) throw new Error(`conflict at committed ${entry.index}`);
+      if (entry.index > this.last + 1) throw new Error(`gap before ${entry.index}`);
+      this.#entries.length = entry.index - this.#base.index - 1;
+      this.#entries.push({ term: entry.term, what: whatIs(entry) });
+    }
+    const last = index + entries.length;
+    this.#commitTo(Math.min(commit, last));
+    this.#answer(from, { type: MessageType.AppResp, index: last });
+  }
+
+  #restore({ from, snapshot, context }: Message): void {
+    if (snapshot === undefined) throw new Error('no snapshot in it');
+    const { index, term } = snapshot;
+    if (index > this.#committed) {
+      if (this.#termAt(index) === term) this.#commitTo(index);
+      else {
+        this.#base = { index, term };
+        this.#entries = [];
+        this.#committed = index;
+        this.#applied = index;
+        const source = Number(Buffer.from(context).toString());
+        if (source < this.source) throw new Error(`back from ${this.source} to ${source}`);
+        this.source = source;
+      }
+    }
+    this.#answer(from, { type: MessageType.AppResp, index: this.#committed });
+  }
+
+  #commitTo(index: number): void {
+    if (index <= this.#committed) return;
+    if (index > this.last) throw new Error(`told of ${index}, it has ${this.last}`);
+    this.#committed = index;
+    for (; this.#applied < index; this.#applied += 1) {
+      const { what } = this.#entries[this.#applied - this.#base.index] as ModelEntry;
+      if (typeof what !== 'number') continue;
+      if (what !== this.source + 1) throw new Error(`applies ${what} behind ${this.source}`);
+      this.source = what;
+    }
+  }
+
+  /** -1 outside, as no term is. */
+  #termAt(index: number): number {
+    if (index === this.#base.index) return this.#base.term;
+    return this.#entries[index - this.#base.index - 1]?.term ?? -1;
+  }
+
+  #ask(type: number, term: number): void {
+    const log = { index: this.last, logTerm: this.#termAt(this.last) };
+    this.#out.push(message({ type, from: this.id, term, ...log }));
+  }
+
+  #answer(to: bigint, fields: Partial<Message> & Pick<Message, 'type'>): void {
+    this.#out.push(message({ from: this.id, to, term: this.term, ...fields }));
+  }
+
+  #take(): Message[] {
+    const out = this.#out;
+    this.#out = [];
+    return out;
+  }
+}
+
+function whatIs({ data }: Entry): 'own' | number {
+  return data.length === 0 || data[0] === OWN_MARK ? 'own' : Number(Buffer.from(data).toString());
+}

@@ -1,0 +1,50 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { Writer } from '../../src/etcd/wire/cursor.ts';
+import { RULES } from '../../src/replica/core/rewrite.ts';
+import { readRecord, readRecordHead, writeRecord } from '../../src/replica/record-file.ts';
+
+const dir = mkdtempSync(join(tmpdir(), 'standby-record-'));
+const path = join(dir, 'standby.json');
+afterAll(() => rmSync(dir, { recursive: true }));
+
+const of = { source: 1n, standby: 2n, seat: 3n, members: [0xabcdef0123456789n] };
+
+function recordWith(...own: readonly Uint8Array[]) {
+  const span = { term: 5, first: 8, own, type: 0, source: 20 };
+  return { term: 5, places: { base: { index: 7, term: 4 }, spans: [span] } };
+}
+
+test('what is written down is found by the next life', async () => {
+  const record = { ...recordWith(Buffer.from('entry')), ended: 20, owed: 1_000 };
+  await writeRecord(path, of, record);
+  expect(await readRecord(path, of)).toEqual(record);
+  expect(await readRecord(path, { ...of, standby: 9n })).toBeUndefined();
+  expect(await readRecordHead(path)).toEqual({ seat: 3n, members: of.members, hasEnded: true });
+});
+
+test('the token of a login is not', async () => {
+  const login = new Writer().textField(1, 'jane').textField(3, 'a-token-of-jane').finish();
+  const header = new Writer().int64Field(1, 7n).finish();
+  const data = new Writer().bytesField(100, header).bytesField(1012, login).finish();
+  await writeRecord(path, of, recordWith(data, Buffer.from('next')));
+  const text = readFileSync(path, 'utf8');
+  expect(text).not.toContain(Buffer.from(data).toString('base64').slice(-16));
+  const [span] = (await readRecord(path, of))?.places?.spans ?? [];
+  expect(span?.own.map(({ length }) => length)).toEqual([0, 4]);
+});
+
+test('a record of before seats were written down opens', async () => {
+  const before = { format: 1, rules: RULES, source: '1', standby: '2', record: recordWith() };
+  writeFileSync(path, JSON.stringify(before));
+  expect(await readRecord(path, of)).toEqual(before.record);
+  expect(await readRecordHead(path)).toEqual({ seat: undefined, members: [], hasEnded: false });
+});
+
+test('a damaged one is none', async () => {
+  writeFileSync(path, '{"format":1,');
+  expect(await readRecord(path, of)).toBeUndefined();
+  expect(await readRecordHead(path)).toBeUndefined();
+});

@@ -1,0 +1,177 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { pino } from 'pino';
+import { expect, test } from 'vitest';
+import type { SyncerError } from '../../src/base/errors/errors.ts';
+import { encodeMemberAttrSet } from '../../src/etcd/wire/member-attributes.ts';
+import { message } from '../../src/etcd/wire/raft-message.ts';
+import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
+import { StandbyNode } from '../../src/replica/standby-node.ts';
+import type { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
+import { until } from '../kit/until.ts';
+import { RaftMember } from './raft-member.ts';
+
+const SELF = 9n;
+const MEMBER = { id: 1n, name: 's0', peerUrls: [], clientUrls: [], isLearner: false };
+
+interface Snapshots {
+  /** The source's entry and revision of each that is saved. */
+  readonly next: () => { readonly index: number; readonly revision: number };
+  /** Where our log of the source ends. */
+  readonly logEnd: () => number;
+  /** What the source has committed. */
+  readonly committed: () => number;
+  /** A snapshot that the source's leader has sent. */
+  readonly held?: { readonly index: number; readonly revision: number };
+  readonly standbyRevision?: number;
+}
+
+/** A node with one new member of the standby, and a source that is as it is told. */
+function newStandby({ next, logEnd, committed, held, standbyRevision = 50 }: Snapshots) {
+  const abort = new AbortController();
+  const member = new RaftMember(MEMBER.id, 3, true);
+  const saved: { index: number; revision: number }[] = held ? [held] : [];
+  const sent: number[] = [];
+  const failures: SyncerError[] = [];
+  const notes: SyncerError[] = [];
+  const send = (message: Message): void => {
+    queueMicrotask(() => {
+      for (const answer of member.step(message, performance.now())) node.received(answer);
+    });
+  };
+  const node = new StandbyNode({
+    id: SELF,
+    others: [8n],
+    members: [MEMBER],
+    record: undefined,
+    write: async () => undefined,
+    log: {
+      base: { index: 0, term: 0 },
+      get lastIndex() {
+        return logEnd();
+      },
+      sizeBytes: 0,
+    } as SegmentedLog,
+    source: {
+      readIndex: async () => {
+        await sleep(1);
+        return committed();
+      },
+    },
+    paths: new Map([[MEMBER.id, { send, append: head => send(head) }]]),
+    seeder: {
+      get newest() {
+        return saved.at(-1)?.index;
+      },
+      newestRevision: async () => saved.at(-1)?.revision ?? 0,
+      save: async () => void saved.push(next()),
+      send: async (_, { index }) => void sent.push(index),
+      clear: async () => undefined,
+    },
+    watchReset: { prepare: async () => false, send: async () => undefined },
+    guardsOf: () => ({ checksNested: false, isAwaited: () => false }),
+    highestRevision: async () => standbyRevision,
+    logger: pino({ enabled: false }),
+    forward: undefined,
+    isSourceLost: () => false,
+    requestId: () => 1n,
+    onCompaction: () => undefined,
+    note: error => void notes.push(error),
+    report: error => void notes.push(error),
+    onFailed: error => void failures.push(error),
+    maxLogBytes: 1_000_000,
+    signal: abort.signal,
+  });
+  node.committed(logEnd());
+  node.start();
+  node.connected(MEMBER.id);
+  const stop = (): void => {
+    node.stop();
+    abort.abort();
+  };
+  return { node, saved, sent, failures, notes, [Symbol.dispose]: stop };
+}
+
+test('while our log comes to where a snapshot stands, the source is asked for no other one', async () => {
+  let [end, committed] = [100, 100];
+  using standby = newStandby({
+    next: () => {
+      // Somebody writes there all the time.
+      committed += 1_000;
+      return { index: committed - 500, revision: 60 };
+    },
+    logEnd: () => end,
+    committed: () => committed,
+  });
+  await until(() => standby.saved.length > 0, 'a snapshot');
+  await sleep(2_500);
+  expect(standby.sent).toEqual([]);
+  end = 10_000;
+  await until(() => standby.sent.length > 0, 'a database for the member');
+  expect(standby.saved).toHaveLength(1);
+});
+
+test('the name that a member publishes before the log has begun is not lost', async () => {
+  let index = 20;
+  using standby = newStandby({
+    next: () => ({ index, revision: 60 }),
+    logEnd: () => 100,
+    committed: () => 100,
+  });
+  const { node } = standby;
+  await until(() => standby.saved.length > 0, 'a snapshot that is too old');
+  const name = { requestId: 1n, memberId: MEMBER.id, name: 's0', clientUrls: [] };
+  const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: encodeMemberAttrSet(name) }];
+  node.received(message({ type: MessageType.Prop, from: MEMBER.id, to: SELF, entries }));
+  index = 100;
+  // The snapshot takes the index after the source's.
+  await until(() => node.leader.end === 102, 'a place for the name', 10_000);
+});
+
+test('a snapshot that is older than what is committed is not asked for again at once', async () => {
+  using standby = newStandby({
+    next: () => ({ index: 20, revision: 60 }),
+    logEnd: () => 100,
+    committed: () => 100,
+  });
+  await until(() => standby.saved.length > 0, 'a snapshot');
+  await sleep(500);
+  expect(standby.saved).toHaveLength(1);
+  expect(standby.notes.map(({ code }) => code)).toEqual(['STANDBY_SNAPSHOT_OLD']);
+});
+
+test.each([
+  ['an empty standby is seeded with it', 1, 1],
+  ['a standby that has served clients gets a current one', 50, 2],
+])("the leader's snapshot is older than the source: %s", async (_, standbyRevision, snapshots) => {
+  using standby = newStandby({
+    held: { index: 80, revision: 55 },
+    standbyRevision,
+    next: () => ({ index: 100, revision: 60 }),
+    logEnd: () => 100,
+    committed: () => 100,
+  });
+  await until(() => standby.sent.length > 0, 'a snapshot for the member');
+  expect(standby.saved).toHaveLength(snapshots);
+});
+
+test('a snapshot that the member does not install is reported', async () => {
+  // This seeder never delivers what it sends.
+  using standby = newStandby({
+    next: () => ({ index: 100, revision: 60 }),
+    logEnd: () => 100,
+    committed: () => 100,
+  });
+  await until(() => standby.sent.length === 2, 'a second attempt');
+  expect(standby.notes[0]).toMatchObject({ code: 'STANDBY_SNAPSHOT_REJECTED' });
+});
+
+test('a standby with revisions that the source has not is left as it is', async () => {
+  using standby = newStandby({
+    next: () => ({ index: 100, revision: 49 }),
+    logEnd: () => 100,
+    committed: () => 100,
+  });
+  await until(() => standby.failures.length > 0, 'the end');
+  expect(standby.failures.map(({ code }) => code)).toEqual(['STANDBY_AHEAD']);
+  expect(standby.sent).toEqual([]);
+});

@@ -1,0 +1,93 @@
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Logger } from '../../../src/base/logger.ts';
+import { Metrics } from '../../../src/base/metrics.ts';
+import { endsOfFiles } from '../../../src/base/tls/certificate-expiry.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import { CertificateWatch } from '../../../src/server/status/certificate-watch.ts';
+import { Authority, CertificateFolder } from '../../kit/certs.ts';
+
+const DAY_MS = 86_400_000;
+
+test('of a chain the first end counts, of several authorities the last', async () => {
+  using certs = new CertificateFolder();
+  const authority = await Authority.create('the authority');
+  const [long, short] = [
+    await authority.issue({ name: 'long', days: 80 }),
+    await authority.issue({ name: 'short', days: 5 }),
+  ];
+  const cert = certs.write('chain.crt', long.cert + short.cert);
+  const ca = certs.write('ca.crt', short.cert + long.cert);
+  // A file that serves several sides is told once.
+  const ends = await endsOfFiles([{ cert, ca }, { cert }, {}]);
+  expect(ends.map(({ at, subject }) => [at, subject]).toSorted()).toEqual([
+    [ca, 'CN=long'],
+    [cert, 'CN=short'],
+  ]);
+});
+
+test('ends are metrics of what is in use now, and those that are near stand in the log once a day', async () => {
+  using certs = new CertificateFolder();
+  const authority = await Authority.create('the authority');
+  const ours = await certs.issue(authority, 'ours', { name: 'ours', days: 35 });
+  const theirs = await authority.issue({ name: 'theirs', days: 9 });
+  const server = createServer(theirs);
+  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => void server.close());
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+
+  const lines: string[] = [];
+  const log = (_: unknown, text: string): number => lines.push(text);
+  const logger = { warn: log, debug: log } as unknown as Logger;
+  const metrics = new Metrics();
+  onTestFinished(() => metrics.close());
+  let members = [url];
+  const flags = { peerCertFile: ours.cert, peerKeyFile: ours.key, destEndpoints: 'http://plain:1' };
+  const watch = new CertificateWatch({
+    config: loadConfig(flags, {}),
+    members: () => members,
+    metrics,
+    logger,
+  });
+  const exported = async (): Promise<(readonly [string, number])[]> => {
+    const text = await metrics.text();
+    const found = text.matchAll(/^etcd_syncer_\w*certificate_expiry\w+\{(.+)\} (\S+)$/gm);
+    return [...found].map(([, labels = '', value]) => [
+      labels,
+      Math.round((Number(value) * 1_000 - Date.now()) / DAY_MS),
+    ]);
+  };
+
+  const now = Date.now();
+  await watch.look(now);
+  expect(await exported()).toEqual([
+    [`file="${ours.cert}"`, 35],
+    [`url="${url}"`, 9],
+  ]);
+  // What ends soon is among the checks of the start.
+  expect(lines).toEqual([]);
+
+  await watch.look(now + 1.1 * DAY_MS);
+  await watch.look(now + 1.2 * DAY_MS);
+  expect(lines).toEqual([
+    expect.stringMatching(`${url} shows the certificate of CN=theirs, which ends in 7 days, on `),
+  ]);
+  await watch.look(now + 6.2 * DAY_MS);
+  expect(lines.slice(1)).toEqual([
+    expect.stringMatching(/ours\.crt \(CN=ours\) ends in 28 days, on /),
+    expect.stringMatching(/ends in 2 days/),
+  ]);
+
+  // Renewed, and the member has left the source.
+  await certs.issue(authority, 'ours', { name: 'ours', days: 80 });
+  members = [];
+  await watch.look(now + 6.3 * DAY_MS);
+  expect(await exported()).toEqual([[`file="${ours.cert}"`, 80]]);
+
+  // A file that can't be read takes no alert away.
+  certs.write('ours.crt', 'half');
+  await watch.look(now + 6.4 * DAY_MS);
+  expect(await exported()).toEqual([[`file="${ours.cert}"`, 80]]);
+  expect(lines.at(-1)).toContain('holds no certificate');
+});

@@ -1,0 +1,24 @@
+import { statusOf } from '../../../src/mirror/status.ts';
+import type { Status } from '../../../src/server/status/status.ts';
+
+const EMPTY = statusOf('replicating', 1, [], undefined);
+
+/** What a replicator says that follows a source of one member, with nothing under way. */
+export const FOLLOWING: Status = {
+  ...EMPTY,
+  source: {
+    ...EMPTY.source,
+    peers: [
+      {
+        id: '1',
+        url: 'http://10.0.0.1:2380',
+        version: '3.5.30',
+        msgappStream: true,
+        messageStream: true,
+        servedMessageStream: true,
+        secondsSinceHeard: 0,
+        lastError: undefined,
+      },
+    ],
+  },
+};

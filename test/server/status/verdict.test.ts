@@ -1,0 +1,174 @@
+import { describe, expect, test } from 'vitest';
+import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
+import { statusOf } from '../../../src/mirror/status.ts';
+import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
+import { PHASES } from '../../../src/server/status/phase.ts';
+import type { Status } from '../../../src/server/status/status.ts';
+import { VerdictWatch } from '../../../src/server/status/verdict.ts';
+import { FOLLOWING } from './example-status.ts';
+
+const AT_MS = Date.parse('2026-01-01T03:00:00.000Z');
+
+/** What a first look says. */
+const verdictOf = (status: Status) => new VerdictWatch().verdictOf(status, AT_MS);
+
+describe('the verdict', () => {
+  const fine = FOLLOWING;
+  const base = statusOf('replicating', 1, [], undefined);
+
+  test('is good when nothing waits for long', () => {
+    expect(verdictOf(fine)).toEqual({
+      state: 'good',
+      text: 'The destination follows the source',
+      detail: 'All that the source is known to have committed is at the destination.',
+    });
+    const { detail } = verdictOf({ ...fine, lag: { entries: 1, bytes: 9, seconds: 0.003 } });
+    expect(detail).toBe('1 entry is on the way, the oldest for 3 ms.');
+  });
+
+  test('allows two heartbeat intervals of silence where the source has a long one', () => {
+    const stateAt = (silent_seconds: number): string =>
+      verdictOf({ ...fine, source: { ...fine.source, silent_seconds, heartbeat_seconds: 15 } })
+        .state;
+    expect([stateAt(14), stateAt(31)]).toEqual(['good', 'bad']);
+  });
+
+  test.each<[string, Partial<Status>, string]>([
+    ['no stream, though the lag is 0', { source: base.source }, 'bad'],
+    ['the leader is not heard', { source: { ...fine.source, silent_seconds: 40 } }, 'bad'],
+    ['a lag of 6 s', { lag: { entries: 5, bytes: 5, seconds: 6 } }, 'warning'],
+    ['a lag of 31 s', { lag: { entries: 5, bytes: 5, seconds: 31 } }, 'bad'],
+    [
+      'no writes, though the lag is 0',
+      { destination: { ...base.destination, blocked: true } },
+      'bad',
+    ],
+    ['half a transaction', { destination: { ...base.destination, consistent: false } }, 'warning'],
+    ['differences', { check: { at: '', keys: 1, differences: 1, seconds: 1 } }, 'warning'],
+    [
+      'held changes',
+      { auth_held: [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }] },
+      'warning',
+    ],
+    ['nobody writes', { phase: 'standby' }, 'bad'],
+  ])('is not good with %s', (_, change, state) => {
+    expect(verdictOf({ ...fine, ...change }).state).toBe(state);
+  });
+
+  test('in replica mode, says that members wait for a database', () => {
+    const members = [{ id: 'a', state: 'installing', index: 0 }];
+    const replica = { term: 1, leading: true, index: 9, committed: 0, compared: 0, members };
+    const { state, text } = verdictOf({ ...fine, phase: 'catching-up', replica });
+    expect([state, text]).toEqual(['warning', expect.stringContaining('A database')]);
+  });
+
+  test('tells of keys that are not replicated by design, and is good all the same', () => {
+    const { state, detail } = verdictOf({ ...fine, v2_keys: { writes: 1 } });
+    expect([state, detail]).toEqual(['good', expect.stringContaining('v2 API')]);
+  });
+
+  test('tells of a low revision, which is no fault', () => {
+    const detailOf = (revision_state?: 'high' | 'overtaken' | 'low'): string => {
+      const destination = { ...fine.destination, revision_state };
+      const { state, detail } = verdictOf({ ...fine, destination });
+      expect(state).toBe('good');
+      return detail;
+    };
+    for (const low of ['low', 'overtaken'] as const) {
+      expect(detailOf(low)).toContain('DEST_REVISION_LOW');
+    }
+    // An earlier release tells nothing.
+    for (const other of ['high', undefined] as const) {
+      expect(detailOf(other)).not.toContain('revision');
+    }
+  });
+
+  test('of a standby is good only when it follows the writer', () => {
+    const writer = { name: 'one', url: 'http://one' };
+    const ha = { role: 'standby', replica: 'two', writer, takeovers: 0 } as const;
+    const standby = { warm: true, durable: 9, confirmed: 9, lag_entries: 0 };
+    const stateOf = (now: Partial<typeof standby> | undefined): string =>
+      verdictOf({
+        ...fine,
+        phase: 'standby',
+        ha: now === undefined ? ha : { ...ha, standby: { ...standby, ...now } },
+      }).state;
+    expect([stateOf({}), stateOf({ warm: false }), stateOf(undefined)]).toEqual([
+      'good',
+      'warning',
+      'warning',
+    ]);
+  });
+
+  test.each([
+    ['of this process', 'done', false, 'good'],
+    ['of an earlier one that is gone on with', 'settling leases', true, 'good'],
+    ['of long ago', 'done', true, 'warning'],
+  ] as const)('after a promotion %s', (_, step, promoted_before, state) => {
+    const promotion = { step, promoted_before } as PromotionStatus;
+    expect(verdictOf({ ...fine, phase: 'promoted', promotion }).state).toBe(state);
+  });
+
+  test.each(PHASES)('has words for the phase %s', phase => {
+    const { text } = verdictOf({ ...fine, phase });
+    expect(text).not.toBe(phase);
+    expect(text.length).toBeGreaterThan(6);
+  });
+
+  describe('of trouble', () => {
+    const error = (at: string, code: string) => ({
+      at: `2026-01-01T${at}.000Z`,
+      code,
+      message: '',
+    });
+    const blocked = { ...fine, destination: { ...base.destination, blocked: true } };
+
+    test('says since when, what is behind it, and what to do', () => {
+      const watch = new VerdictWatch();
+      watch.verdictOf(fine, AT_MS - 60_000);
+      const last_errors = [error('02:59:58', 'DEST_NOSPACE')];
+      watch.verdictOf({ ...blocked, last_errors }, AT_MS);
+      expect(watch.verdictOf({ ...blocked, last_errors }, AT_MS + 300_000)).toMatchObject({
+        state: 'bad',
+        side: 'destination',
+        text: 'The destination takes no writes',
+        since: '2026-01-01T03:00:00.000Z',
+        code: 'DEST_NOSPACE',
+        action: ERROR_CODES.DEST_NOSPACE.action,
+      });
+      expect(watch.verdictOf(fine, AT_MS + 400_000)).not.toHaveProperty('since');
+    });
+
+    test('blames no error that is older, and none of the other side', () => {
+      const source = { ...fine.source, silent_seconds: 40 };
+      const last_errors = [
+        error('02:50:00', 'SOURCE_UNREACHABLE'),
+        error('02:59:59', 'DEST_UNREACHABLE'),
+      ];
+      const verdict = verdictOf({ ...fine, source, last_errors });
+      expect(verdict).not.toHaveProperty('code');
+      expect(verdict.since).toBe('2026-01-01T02:59:20.000Z');
+      expect(verdict.action).toContain('promote --accept-loss --dry-run');
+      // Next to the standby etcdctl would ask that.
+      expect(verdict.action).toContain('--endpoints=SOURCE');
+    });
+
+    test('a certificate may be behind a destination that takes no writes', () => {
+      const last_errors = [error('02:59:59', 'TLS_EXPIRED')];
+      expect(verdictOf({ ...blocked, last_errors })).toMatchObject({
+        code: 'TLS_EXPIRED',
+        action: ERROR_CODES.TLS_EXPIRED.action,
+      });
+    });
+
+    test('after a cut-over there is none, whatever stood in its way', () => {
+      const last_errors = [error('02:59:59', 'PROMOTE_SOURCE_WRITTEN')];
+      expect(verdictOf({ ...fine, phase: 'promoted', last_errors })).toEqual({
+        state: 'good',
+        text: 'The destination has taken over: clients may come',
+        detail: 'Replication has ended for good.',
+        action: 'Stop etcd-syncer, and keep it from starting again.',
+      });
+    });
+  });
+});

@@ -1,0 +1,44 @@
+import { expect, test } from 'vitest';
+import { elsewhere } from '../../../src/sources/raft/elsewhere.ts';
+
+const DEFAULT = 'http://localhost:2380';
+
+/** A cluster of one, as who was started with etcd's defaults says it. */
+function cluster(name: string, clientUrl: string, peerUrl = DEFAULT) {
+  const member = { id: 7n, name, peerUrls: [peerUrl], clientUrls: [clientUrl], isLearner: false };
+  return { clusterId: 1n, members: [member] };
+}
+
+const SOURCE = cluster('source', 'http://10.0.0.1:2379');
+const sides = { listed: SOURCE, endpoints: ['http://127.0.0.1:2379'], sourcePeers: [] };
+
+test.each([
+  ['another name', cluster('standby', 'http://10.0.0.1:2379')],
+  ['other client URLs', cluster('source', 'http://10.1.0.1:2379')],
+])('whoever answers at a peer URL and has %s is another server', (_, view) => {
+  const found = elsewhere({ ...sides, views: [view] });
+  expect(found).toMatchObject({ code: 'PEER_ELSEWHERE' });
+  expect(found?.message).toContain('etcdctl member update 7 --peer-urls=http://HOST:2380 ');
+});
+
+test('what contradicts nothing is the source: itself, one of several, one that has just joined', () => {
+  const other = cluster('standby', 'http://10.1.0.1:2379');
+  const young = { ...SOURCE, members: SOURCE.members.map(member => ({ ...member, name: '' })) };
+  for (const views of [[SOURCE], [other, SOURCE], [young]])
+    expect(elsewhere({ ...sides, views })).toBeUndefined();
+  const [one] = cluster('two', 'http://10.0.0.2:2379', 'http://10.0.0.2:2380').members;
+  const two = {
+    ...SOURCE,
+    members: [...SOURCE.members, { ...one, id: 8n } as (typeof SOURCE.members)[0]],
+  };
+  const far = { ...sides, endpoints: ['10.0.0.1:2379'] };
+  expect(elsewhere({ ...far, listed: two, views: [two] })).toBeUndefined();
+});
+
+test('two with the same defaults are told by the address: loopback leads to us, unless it was given as a tunnel', () => {
+  const both = cluster('default', 'http://localhost:2379');
+  const far = { listed: both, views: [both], endpoints: ['10.0.0.1:2379'], sourcePeers: [] };
+  expect(elsewhere(far)).toMatchObject({ code: 'PEER_ELSEWHERE' });
+  expect(elsewhere({ ...far, sourcePeers: [DEFAULT] })).toBeUndefined();
+  expect(elsewhere({ ...far, endpoints: ['localhost:2379'] })).toBeUndefined();
+});

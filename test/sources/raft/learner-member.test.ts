@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { TlsSource } from '../../../src/base/tls/tls.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { findSeat } from '../../../src/sources/raft/learner-member.ts';
+import { PeerHttp } from '../../../src/transport/peer-http.ts';
+import { FakePeer } from '../../kit/fake-peer.ts';
+
+const logger = createLogger({ level: 'silent', format: 'json' });
+const SEAT = { id: 7n, url: 'http://127.0.0.1:2390' };
+
+test('a member that has just started lists those of before: our seat is not missing by its word', async () => {
+  await using starting = await FakePeer.start({ id: 1n, clusterId: 3n });
+  const tls = await TlsSource.open({}, logger);
+  const http = new PeerHttp(tls);
+  const source = {
+    range: async () => {
+      // It has read its log by the time it answers this.
+      starting.seat = SEAT;
+      return {};
+    },
+  };
+  try {
+    const found = await findSeat({
+      http,
+      source: source as unknown as EtcdClient,
+      sourcePeers: [starting.url],
+      advertiseUrls: [SEAT.url],
+      name: 'etcd-syncer',
+      join: false,
+      signal: new AbortController().signal,
+      logger,
+    });
+    expect(found.memberId).toBe(SEAT.id);
+  } finally {
+    http.close();
+    tls.close();
+  }
+});

@@ -1,0 +1,42 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { semanticsOf } from '../../../src/apply/semantics.ts';
+import { LogTerms } from '../../../src/base/model/log-terms.ts';
+import { Learner } from '../../../src/raft/learner.ts';
+import { SeatWatch } from '../../../src/sources/raft/learner-watch.ts';
+import { Membership } from '../../../src/sources/raft/membership.ts';
+
+/** Longer than from one proposal to the next. */
+const NEXT_MS = 700;
+
+test('a seat that was promoted and is told to leave goes on until it is stopped, and not after that', async () => {
+  let proposals = 0;
+  const watch = new SeatWatch({
+    memberId: 9n,
+    learner: new Learner({
+      id: 9n,
+      terms: new LogTerms({ index: 0, term: 0 }),
+      hardState: { term: 0, vote: 0n, commit: 0 },
+      electionTimeoutMs: 1_000,
+    }),
+    membership: new Membership(
+      { memberId: 9n, peerUrls: [], isVoter: false, others: [] },
+      () => semanticsOf('3.5.30'),
+      () => new Set(),
+    ),
+    propose: () => {
+      proposals += 1;
+    },
+    report: () => undefined,
+    onEnd: () => undefined,
+    onPeers: () => undefined,
+  });
+  watch.promoted();
+  expect(await watch.leave(50, new AbortController().signal)).toBe(false);
+  expect(proposals).toBe(2);
+  await sleep(NEXT_MS);
+  expect(proposals).toBe(3);
+  watch.stop();
+  await sleep(NEXT_MS);
+  expect(proposals).toBe(3);
+});

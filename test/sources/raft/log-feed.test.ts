@@ -1,0 +1,77 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, statfsSync } from 'node:fs';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { afterEach, expect, test, vi } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { partFrame } from '../../../src/sources/raft/ha/feed-frames.ts';
+import { LogFeed } from '../../../src/sources/raft/ha/log-feed.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
+
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+/** A writer's feed, a response that takes all, and what the response was sent. */
+async function feeding(dataDir: string) {
+  const storage = await openStorage(new DataDir(dataDir), 0xf00dn, 2 ** 20, () => undefined);
+  storage.state.advance({ index: 7, term: 1 }, []);
+  await storage.state.confirm(7, 7);
+  const logger = createLogger({ level: 'silent', format: 'json' });
+  const positions = () => expect.unreachable('nobody follows the log');
+  const response = Object.assign(new PassThrough(), {
+    writeHead: () => undefined,
+    flushHeaders: () => undefined,
+  });
+  const feed = new LogFeed({ ...storage, dataDir: new DataDir(dataDir), positions, logger });
+  const send = () => feed.sendState({} as IncomingMessage, response as unknown as ServerResponse);
+  return { storage, response, feed, send };
+}
+
+test('the log behind a copy of the state stays until its standby has had time to install it', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
+  const { storage, response, feed, send } = await feeding(dataDir);
+  response.resume();
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  await send();
+  vi.advanceTimersByTime(30_000);
+  expect(feed.unneededUpTo).toBe(7);
+  vi.advanceTimersByTime(30_000);
+  expect(feed.unneededUpTo).toBe(Number.POSITIVE_INFINITY);
+  await closeStorage(storage);
+  rmSync(dataDir, { recursive: true });
+});
+
+test('no copy of the state is made that would take the room of the log', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
+  const { storage, response, feed, send } = await feeding(dataDir);
+  response.resume();
+  storage.state.copyBytes = async () => statfsSync(dataDir).bavail * statfsSync(dataDir).bsize;
+  await expect(send()).rejects.toMatchObject({
+    code: 'STANDBY_EARLY',
+    message: expect.stringContaining('no room to copy its state'),
+  });
+  expect(feed.unneededUpTo).toBe(Number.POSITIVE_INFINITY);
+  await closeStorage(storage);
+  rmSync(dataDir, { recursive: true });
+});
+
+test('a standby is told that a copy of the state comes while it is made', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
+  const { storage, response, send } = await feeding(dataDir);
+  const copying = storage.state.copyTo.bind(storage.state);
+  let told: unknown;
+  storage.state.copyTo = async dir => {
+    [told] = await once(response, 'data');
+    return await copying(dir);
+  };
+  const sent = send();
+  await vi.waitFor(() => expect(told).toEqual(partFrame(Buffer.alloc(0))));
+  response.resume();
+  await sent;
+  await closeStorage(storage);
+  rmSync(dataDir, { recursive: true });
+});

@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import { meetLeader, meetSource } from '../../../src/sources/raft/source-access.ts';
+import { availableReleases } from '../../kit/binaries.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { until } from '../../kit/until.ts';
+
+const releases = await availableReleases();
+const logger = createLogger({ level: 'silent', format: 'json' });
+
+test.each(releases)(
+  'a source of $version that has lost its quorum is reached, and has no leader',
+  async programs => {
+    await using source = await EtcdCluster.start({ programs, size: 3 });
+    const sourcePeers = source.members.map(({ peerUrl }) => peerUrl);
+    const config = loadConfig({ sourceEndpoints: source.endpoints, sourcePeers }, {});
+    await meetLeader(config, {}, logger);
+    await Promise.all(source.members.slice(1).map(member => member.stop('SIGKILL')));
+    await until(async () => {
+      await expect(meetLeader(config, {}, logger)).rejects.toMatchObject({
+        code: 'SOURCE_UNREACHABLE',
+      });
+      return true;
+    }, 'the last member to miss its leader');
+    await meetSource(config, {}, logger);
+  },
+);

@@ -1,0 +1,294 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, test, vi } from 'vitest';
+import { ErrorLog } from '../../../src/base/errors/error-log.ts';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { Metrics } from '../../../src/base/metrics.ts';
+import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import type { Entry } from '../../../src/etcd/wire/types.ts';
+import { HeldAuthFiles } from '../../../src/mirror/writer/auth/held-auth.ts';
+import type { Route } from '../../../src/server/http/routes.ts';
+import { HttpServer } from '../../../src/server/http/server.ts';
+import {
+  endFrame,
+  entriesFrame,
+  type FeedPositions,
+  partFrame,
+  positionsFrame,
+} from '../../../src/sources/raft/ha/feed-frames.ts';
+import {
+  feedRoutes,
+  LOG_PATH,
+  LogFeed,
+  STATE_PATH,
+} from '../../../src/sources/raft/ha/log-feed.ts';
+import { Standby } from '../../../src/sources/raft/ha/passive-follower.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { closeStorage, openStorage, type Storage } from '../../../src/storage/data-dir/storage.ts';
+import { ambiguousPut } from '../../kit/ambiguous.ts';
+import { until } from '../../kit/until.ts';
+
+const logger = createLogger({ level: 'silent', format: 'json' });
+const cleanUps: (() => unknown)[] = [];
+
+afterEach(async () => {
+  for (const cleanUp of cleanUps.splice(0).toReversed()) await cleanUp();
+});
+
+/** A replica's data directory, with the token of them all. */
+function folder(): string {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-standby-'));
+  cleanUps.push(() => rmSync(dir, { recursive: true, force: true }));
+  writeFileSync(join(dir, 'token'), 'correct-horse-battery-staple\n');
+  return dir;
+}
+
+async function storageOf(dataDir: string, entries: readonly Entry[]): Promise<Storage> {
+  const storage = await openStorage(new DataDir(dataDir), 0xf00dn, 2 ** 20, () => undefined);
+  cleanUps.push(() => closeStorage(storage));
+  storage.log.append(entries);
+  await storage.log.sync();
+  return storage;
+}
+
+/** Where a writer stands whose destination has all of its log. */
+function positionsOf({ log, settled }: Storage): FeedPositions {
+  const { lastIndex: index, lastTerm: term } = log;
+  const source = { versions: ['3.5.30'], voters: 3 };
+  return {
+    commit: index,
+    confirmed: index,
+    checkpoint: index,
+    term,
+    ...source,
+    settled: settled.entries,
+  };
+}
+
+/** The URL of a writer with these routes. */
+async function serve(routes: readonly Route[]): Promise<string> {
+  const tls = { ca: undefined, cert: undefined, key: undefined };
+  const tokenFile = join(folder(), 'token');
+  const http = new HttpServer({ listen: '127.0.0.1:0', tls, tokenFile }, logger);
+  http.add(...routes);
+  await http.listen();
+  cleanUps.push(() => http.close());
+  return `http://127.0.0.1:${http.port}`;
+}
+
+async function serveLog(
+  entries: readonly Entry[],
+  prepare: (storage: Storage) => Promise<void> = async () => undefined,
+): Promise<string> {
+  const dataDir = folder();
+  const storage = await storageOf(dataDir, entries);
+  await prepare(storage);
+  const positions = () => positionsOf(storage);
+  const feed = new LogFeed({ ...storage, dataDir: new DataDir(dataDir), positions, logger });
+  return await serve(feedRoutes(() => feed));
+}
+
+function follow(
+  url: string,
+  dataDir: string,
+  storage: Storage,
+  logMaxSize = 1024 ** 2,
+): { standby: Standby; errors: ErrorLog } {
+  const given = loadConfig({ dataDir, httpTokenFile: join(dataDir, 'token') }, {});
+  const config = { ...given, logMaxSize };
+  const errors = new ErrorLog(logger, new Metrics());
+  const standby = new Standby({ config, storage, logger, errors });
+  cleanUps.push(() => standby.stop());
+  standby.start();
+  standby.follow(url);
+  return { standby, errors };
+}
+
+/** An entry that grants a lease. */
+function granting(id: number, index: number, term: number): Entry {
+  return { type: 0, term, index, data: Buffer.from([0x42, 4, 0x08, 60, 0x10, id]) };
+}
+
+test('what a deposed writer got and nobody committed is not applied, also when its log is full', async () => {
+  const first = granting(1, 1, 5);
+  const dataDir = folder();
+  const storage = await storageOf(dataDir, [first, granting(66, 2, 5), granting(67, 3, 5)]);
+  storage.log.setHardState({ term: 5, vote: 0n, commit: 1 });
+  const url = await serveLog([first, granting(2, 2, 6), granting(3, 3, 6)]);
+  follow(url, dataDir, storage, 100);
+  await until(() => storage.state.confirmed.index === 3, 'all that is committed is applied');
+  expect([...storage.state.confirmedReader.leases()].map(([id]) => id)).toEqual([1n, 2n, 3n]);
+});
+
+test('what is told once is kept, also when what comes behind it arrives together with it', async () => {
+  const dataDir = folder();
+  const entry = granting(1, 1, 1);
+  const storage = await storageOf(dataDir, [entry]);
+  const positions = positionsOf(storage);
+  const item = { code: 'AUTH_HELD', what: 'grant', subject: 'ann', since: '2024-01-01' } as const;
+  const told = Buffer.concat([
+    entriesFrame([entry]),
+    positionsFrame({ ...positions, held: [item] }),
+    positionsFrame(positions),
+  ]);
+  const handle: Route['handle'] = (_, response) => void response.write(told);
+  const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
+  follow(url, dataDir, storage);
+  await until(() => storage.state.confirmed.index === 1, 'the positions are taken');
+  expect(new HeldAuthFiles(new DataDir(dataDir).heldAuth).items).toEqual([item]);
+});
+
+test('a standby knows what the source runs when there is nobody left to ask', async () => {
+  const dataDir = folder();
+  const storage = await storageOf(dataDir, []);
+  follow(await serveLog([granting(1, 1, 1)]), dataDir, storage);
+  await until(() => storage.state.confirmed.index === 1, 'the entry is applied');
+  expect((await new DataDir(dataDir).sourceVersions.read())?.now).toEqual(['3.5.30']);
+});
+
+test('it was level with the source when the writer was, but only if it has what the writer had', async () => {
+  const dataDir = folder();
+  const entries = [granting(1, 1, 1), granting(2, 2, 1)];
+  const storage = await storageOf(dataDir, []);
+  const positions = { ...positionsOf(storage), term: 1, commit: 2, confirmed: 1, levelSeconds: 0 };
+  const isLevel = async () => (await new DataDir(dataDir).sourceLevel.sinceMs()) !== undefined;
+  let wasLevel: boolean | undefined;
+  const handle: Route['handle'] = async (_, response) => {
+    response.write(Buffer.concat([entriesFrame(entries.slice(0, 1)), positionsFrame(positions)]));
+    await until(() => storage.state.confirmed.index === 1, 'the first one is applied');
+    wasLevel = await isLevel();
+    response.write(
+      Buffer.concat([
+        entriesFrame(entries.slice(1)),
+        positionsFrame({ ...positions, confirmed: 2 }),
+      ]),
+    );
+  };
+  const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
+  follow(url, dataDir, storage);
+  await until(isLevel, 'all is here');
+  expect(wasLevel).toBe(false);
+});
+
+/** How members up to 3.5 wrote down which version the cluster is of. */
+function versionSet(index: number, version: string): Entry {
+  const fields = ['PUT', '/0/version', version].map((text, at) =>
+    Buffer.concat([Buffer.of(((at + 2) << 3) | 2, text.length), Buffer.from(text)]),
+  );
+  return { type: 0, term: 1, index, data: Buffer.concat(fields) };
+}
+
+test('what members wrote two lines ago is applied when the destination has it at last', async () => {
+  const dataDir = folder();
+  const entries = [versionSet(1, '3.4.0'), versionSet(2, '3.5.0')];
+  const storage = await storageOf(dataDir, []);
+  const positions = { ...positionsOf(storage), term: 1, commit: 2 };
+  const before = positionsFrame({ ...positions, confirmed: 1 });
+  const after = positionsFrame({ ...positions, confirmed: 2, versions: ['3.7.1'] });
+  const handle: Route['handle'] = async (_, response) => {
+    response.write(Buffer.concat([entriesFrame(entries), before]));
+    await until(() => storage.state.confirmed.index === 1, 'the first one is applied');
+    response.write(after);
+  };
+  const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
+  follow(url, dataDir, storage);
+  await until(() => storage.state.confirmed.index === 2, 'all is applied', 10_000);
+  expect(storage.state.membership.clusterVersion).toBe('3.5.0');
+});
+
+const refused = { index: 1, term: 1, reading: '3.5.30 as the proposer' };
+const refusedThen = { ...refused, reading: '3.6.14 as the proposer' };
+
+test.each([
+  ['is told how', { forgotten: 0, readings: [refused] }],
+  ['is told how, by a release that no member runs now', { forgotten: 0, readings: [refusedThen] }],
+  ['takes a copy of the state where that is forgotten', { forgotten: 1, readings: [] }],
+])('an ambiguous entry did what the writer has settled: a standby %s', async (_, settled) => {
+  const key = utf8ToByteString('a');
+  const url = await serveLog([ambiguousPut(key, 1)], async writer => {
+    await writer.settled.replace(settled);
+    writer.state.advance({ index: 1, term: 1 }, []);
+    await writer.state.confirm(1, 1);
+  });
+  const dataDir = folder();
+  const { state, ...storage } = await storageOf(dataDir, []);
+  follow(url, dataDir, { state, ...storage });
+  await until(() => state.confirmed.index === 1, 'the entry is applied');
+  expect(state.getKey(key)).toBeUndefined();
+});
+
+/** What all open files have in common. */
+async function fileMethods(): Promise<FileHandle> {
+  const file = await open(join(folder(), 'token'));
+  await file.close();
+  return Object.getPrototypeOf(file) as FileHandle;
+}
+
+/** A writer whose standby has to take a copy of the state. */
+async function serveCopy(handle: Route['handle']): Promise<string> {
+  const behind = (): never => {
+    throw new SyncerError('STANDBY_BEHIND', 'its entries are gone');
+  };
+  return await serve([
+    { method: 'GET', path: LOG_PATH, access: 'operator', handle: behind },
+    { method: 'GET', path: STATE_PATH, access: 'operator', handle },
+  ]);
+}
+
+test('a copy of the state is brought to disk while it arrives, not all of it at the end', async () => {
+  const dataDir = folder();
+  const flush = vi.spyOn(await fileMethods(), 'datasync');
+  cleanUps.push(() => flush.mockRestore());
+  // The rest does not come.
+  const begun: Route['handle'] = (_, response) => {
+    for (let i = 0; i < 40; i += 1) response.write(partFrame(Buffer.alloc(2 ** 20)));
+  };
+  const url = await serveCopy(begun);
+  follow(url, dataDir, await storageOf(dataDir, []));
+  await until(() => flush.mock.calls.length === 2, 'what has arrived is brought to disk');
+});
+
+test('a standby without room for a copy of the state stays cold, and able to take over', async () => {
+  const full = Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
+  const write = vi.spyOn(await fileMethods(), 'writeFile').mockRejectedValue(full);
+  cleanUps.push(() => write.mockRestore());
+  const handle: Route['handle'] = (_, response) => void response.write(partFrame(Buffer.alloc(9)));
+  const url = await serveCopy(handle);
+  const dataDir = folder();
+  const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
+  await until(() => errors.recent.length > 0, 'it says so');
+  expect(errors.recent).toMatchObject([
+    { code: 'STANDBY_COLD', message: expect.stringContaining('ENOSPC') },
+  ]);
+  expect(standby.failure).toBeUndefined();
+});
+
+test("a copy of the state that this release can't read leaves the standby cold", async () => {
+  const handle: Route['handle'] = (_, response) => {
+    response.end(Buffer.concat([partFrame(Buffer.alloc(10_000)), endFrame()]));
+  };
+  const url = await serveCopy(handle);
+  const dataDir = folder();
+  const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
+  await until(() => errors.recent.length > 0, 'it says so');
+  expect(errors.recent).toMatchObject([
+    { code: 'STANDBY_COLD', message: expect.stringContaining('does not begin as a store does') },
+  ]);
+  expect(standby.failure).toBeUndefined();
+});
+
+test('a fault of the writer does not end its standby', async () => {
+  const handle: Route['handle'] = () => {
+    throw new Error('a fault of the writer');
+  };
+  const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
+  const dataDir = folder();
+  const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
+  await until(() => errors.recent.length > 0, 'it says so');
+  expect(errors.recent).toMatchObject([{ code: 'STANDBY_COLD' }]);
+  expect(standby.failure).toBeUndefined();
+});

@@ -1,0 +1,31 @@
+import { expect, test } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { peersOf } from '../../../src/sources/raft/learner-member.ts';
+
+const MEMBERS = [{ peerURLs: ['http://a:2380'] }, { peerURLs: ['http://b:2380'], isLearner: true }];
+
+/** A client whose first endpoint fails. */
+function sourceOf(endpoints: readonly string[], error: SyncerError): EtcdClient {
+  let asked = 0;
+  const memberList = async () => {
+    asked += 1;
+    if (asked === 1) throw error;
+    return { members: MEMBERS };
+  };
+  return { endpoints, memberList } as unknown as EtcdClient;
+}
+
+test.each(['SOURCE_UNREACHABLE', 'TLS_EXPIRED'] as const)(
+  'the source is found through another endpoint than the first: %s',
+  async code => {
+    const source = sourceOf(['http://a:2379', 'http://b:2379'], new SyncerError(code, 'away'));
+    expect(await peersOf({ source, sourcePeers: [] })).toEqual(['http://a:2380']);
+  },
+);
+
+test('one that refuses us is not asked again elsewhere', async () => {
+  const refused = new SyncerError('SOURCE_PERMISSION', 'no');
+  const source = sourceOf(['http://a:2379', 'http://b:2379'], refused);
+  await expect(peersOf({ source, sourcePeers: [] })).rejects.toBe(refused);
+});

@@ -1,0 +1,40 @@
+import { afterEach, expect, test, vi } from 'vitest';
+import { ErrorLog } from '../../../src/base/errors/error-log.ts';
+import type { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { Metrics } from '../../../src/base/metrics.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import { RaftEvents } from '../../../src/sources/raft/raft-events.ts';
+import type { ReadIndex } from '../../../src/sources/raft/read-index.ts';
+
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+test('a seat whose log is lost is given up only where members reach us', () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  const logger = createLogger({ level: 'silent', format: 'json' });
+  const metrics = new Metrics();
+  const failures: SyncerError[] = [];
+  let isDialed = false;
+  const events = new RaftEvents({
+    config: loadConfig({ join: true, sourceEndpoints: ['10.0.0.1:2379'] }, {}),
+    logger,
+    metrics,
+    errors: new ErrorLog(logger, metrics),
+    lastIndex: () => 0,
+    isDialed: () => isDialed,
+    onLeader: () => undefined,
+    readIndex: {} as ReadIndex,
+    signal: new AbortController().signal,
+    onFailed: error => failures.push(error),
+  });
+  events.handle({ kind: 'lost-log', acknowledged: 7, last: 0 });
+  vi.advanceTimersByTime(60_000);
+  expect(failures).toEqual([]);
+  isDialed = true;
+  vi.advanceTimersByTime(5_000);
+  expect(failures).toMatchObject([{ code: 'LOG_LOST' }]);
+  events.stop();
+  metrics.close();
+});

@@ -1,0 +1,185 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { message } from '../../../src/etcd/wire/raft-message.ts';
+import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
+import { Learner } from '../../../src/raft/learner.ts';
+import { RaftNode, type RaftNodeOptions } from '../../../src/sources/raft/raft-node.ts';
+import { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
+
+function append(index: number, bytes = 10): Message {
+  const entries = [{ type: EntryType.Normal, term: 1, index, data: new Uint8Array(bytes) }];
+  const prev = { index: index - 1, logTerm: index === 1 ? 0 : 1 };
+  return message({ type: MessageType.App, to: 9n, from: 1n, term: 1, commit: 0, entries, ...prev });
+}
+
+/** A node on an empty log, and what it sends. */
+async function started(options: Partial<RaftNodeOptions>) {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-node-'));
+  const log = await SegmentedLog.open({ dir, clusterId: 1n });
+  const learner = new Learner({
+    id: 9n,
+    terms: log.terms,
+    hardState: log.hardState,
+    electionTimeoutMs: 1_000,
+  });
+  const sent: Message[] = [];
+  const node = new RaftNode({
+    learner,
+    log,
+    send: messages => {
+      for (const { index } of messages) expect(index).toBeLessThanOrEqual(log.durableIndex);
+      sent.push(...messages);
+    },
+    maxLogBytes: Number.MAX_SAFE_INTEGER,
+    isVoter: () => false,
+    now: () => performance.now(),
+    hashPasswords: async () => [],
+    checkpoint: () => undefined,
+    events: {
+      onCommit: () => undefined,
+      onConfChange: () => undefined,
+      onEvent: () => undefined,
+      onFailed: error => {
+        throw error;
+      },
+    },
+    ...options,
+  });
+  const close = async () => {
+    await node.stop();
+    await log.close();
+    rmSync(dir, { recursive: true, force: true });
+  };
+  return { node, log, sent, [Symbol.asyncDispose]: close };
+}
+
+test('entries that come one by one share fsyncs, and each acknowledgement has its entries on the disk', async () => {
+  await using setup = await started({});
+  const { node, sent } = setup;
+  const begin = performance.now();
+  for (let index = 1; index <= 100; index += 1) {
+    node.receive(append(index));
+    await sleep(1);
+  }
+  await node.stop();
+  expect(sent.at(-1)?.index).toBe(100);
+  // A timer may fire a millisecond early.
+  expect(sent.length).toBeLessThanOrEqual((performance.now() - begin) / 9 + 2);
+});
+
+test('a disk that hangs does not fill the memory: what it does not take is dropped, but for a voter', async () => {
+  const MIB = 1024 * 1024;
+  let isVoter = false;
+  await using setup = await started({ isVoter: () => isVoter });
+  const { node, log } = setup;
+  const sync = log.sync.bind(log);
+  let goOn = (): void => undefined;
+  const hanging = new Promise<void>(resolve => {
+    goOn = resolve;
+  });
+  log.sync = () => hanging.then(sync);
+  for (let index = 1; index <= 200; index += 1) node.receive(append(index, MIB));
+  const hung = { isBehind: node.isDiskBehind, bytes: log.unwrittenBytes, last: log.lastIndex };
+  isVoter = true;
+  node.receive(append(hung.last + 1, MIB));
+  isVoter = false;
+  goOn();
+  await node.stop();
+  expect(hung.isBehind).toBe(true);
+  expect(hung.bytes).toBeLessThan(130 * MIB);
+  expect(node.droppedAppends).toBe(200 - hung.last);
+  expect(log.lastIndex).toBe(hung.last + 1);
+  expect(node.isDiskBehind).toBe(false);
+  // The leader sends them again.
+  const next = log.lastIndex + 1;
+  node.receive(append(next));
+  expect(log.lastIndex).toBe(next);
+});
+
+test('a leader that would send again what a full log can not take is answered less often, but within an election timeout', async () => {
+  let nowMs = 0;
+  await using setup = await started({ maxLogBytes: 0, now: () => nowMs });
+  const { node, sent } = setup;
+  const heartbeat = message({ type: MessageType.Heartbeat, to: 9n, from: 1n, term: 1 });
+  // The first answer waits for the term to be durable.
+  node.receive(heartbeat);
+  await node.stop();
+  expect(sent.splice(0)).toHaveLength(1);
+  const answeredMs: number[] = [];
+  for (; nowMs < 2_000; nowMs += 100) {
+    // Also while more is sent without waiting for answers.
+    node.receive(append(1));
+    node.receive(heartbeat);
+    if (sent.splice(0).length > 0) answeredMs.push(nowMs);
+  }
+  expect(answeredMs).toEqual([0, 800, 1_600]);
+});
+
+test('a leader whose snapshot cannot be taken is left without answers, unless it has entries, or we vote', async () => {
+  let nowMs = 0;
+  let isVoter = false;
+  await using setup = await started({ now: () => nowMs, isVoter: () => isVoter });
+  const { node, sent } = setup;
+  const isAnswered = async (term = 1): Promise<boolean> => {
+    sent.length = 0;
+    node.receive(message({ type: MessageType.Heartbeat, to: 9n, from: 1n, term }));
+    await node.stop();
+    return sent.length > 0;
+  };
+  expect(await isAnswered()).toBe(true);
+  node.ignoreLeader(30_000);
+  expect(await isAnswered()).toBe(false);
+  isVoter = true;
+  expect(await isAnswered()).toBe(true);
+  isVoter = false;
+  nowMs = 30_000;
+  expect(await isAnswered()).toBe(true);
+  node.ignoreLeader(30_000);
+  node.receive(append(1));
+  expect(await isAnswered()).toBe(true);
+  node.ignoreLeader(30_000);
+  expect(await isAnswered()).toBe(false);
+  expect(await isAnswered(2)).toBe(true);
+});
+
+test.each([
+  ['the entry that the destination has', 77n, 'taken'],
+  ['another entry in its place', 78n, 'diverged'],
+])('a log that begins behind a copy of the state: a leader with %s', async (_, id, outcome) => {
+  const events: string[] = [];
+  const known = { index: 5, id: 77n };
+  const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 4, writer: 'w', partsDone: 0 };
+  await using setup = await started({ checkpoint: () => ({ ...checkpoint, known }) });
+  const { log, sent } = setup;
+  await log.reset({ index: 5, term: 1 });
+  const learner = new Learner({
+    id: 9n,
+    terms: log.terms,
+    hardState: { term: 1, vote: 0n, commit: 5 },
+    electionTimeoutMs: 1_000,
+  });
+  await using other = await started({
+    learner,
+    log,
+    checkpoint: () => ({ ...checkpoint, known }),
+    send: messages => sent.push(...messages),
+    events: {
+      onCommit: () => undefined,
+      onConfChange: () => undefined,
+      onEvent: ({ kind }) => events.push(kind),
+      onFailed: () => undefined,
+    },
+  });
+  other.node.receive(append(6));
+  await expect.poll(() => sent).toMatchObject([{ reject: true, index: 5, rejectHint: 4 }]);
+  const [next] = append(6).entries;
+  const shown = { type: EntryType.Normal, term: 1, index: 5, data: Uint8Array.of(8, Number(id)) };
+  const entries = [shown, ...(next === undefined ? [] : [next])];
+  other.node.receive({ ...append(5), entries });
+  await other.node.stop();
+  expect(log.lastIndex).toBe(outcome === 'taken' ? 6 : 5);
+  expect(events.includes('diverged')).toBe(outcome === 'diverged');
+});

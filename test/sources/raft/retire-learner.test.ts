@@ -1,0 +1,43 @@
+import { expect, test } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import type { GivenUp } from '../../../src/mirror/source/source.ts';
+import { giveUpSeat, type HeardSource } from '../../../src/sources/raft/retire-learner.ts';
+
+/** Of a source that only its peers reach, which has said that it stands at entry 5. */
+async function giveUp(heard: Partial<HeardSource>, flags: GivenFlags = {}): Promise<GivenUp> {
+  const usual = { received: 5, barrier: async () => 5, writesAfter: async () => 0 };
+  return await giveUpSeat({
+    config: loadConfig(flags, {}),
+    environment: {},
+    logger: createLogger({ level: 'fatal', format: 'json' }),
+    clusterId: 1n,
+    memberId: 9n,
+    heard: { ...usual, ...heard } as HeardSource,
+    end: { index: 5, revision: 5 },
+    signal: new AbortController().signal,
+  });
+}
+
+test('nothing is missing when the seat is gone and no write came before', async () => {
+  expect((await giveUp({ leave: async () => true })).missed).toBe(0);
+});
+
+test('a source that was lost before it let us go may have taken writes: what is missing is not known', async () => {
+  const { text, missed } = await giveUp({ leave: async () => false });
+  expect(text).toContain('member remove 9');
+  expect(missed).toBeUndefined();
+});
+
+test('a log that cannot be read does not keep clients out', async () => {
+  const writesAfter = () => Promise.reject(new SyncerError('LOG_DAMAGED', 'it cannot be read'));
+  const given = await giveUp({ leave: async () => true, writesAfter });
+  expect(given).toEqual({ text: '9 is given up', missed: undefined });
+});
+
+test('certificates of the source that cannot be read any more do not keep clients out', async () => {
+  const flags = { sourceEndpoints: 'https://127.0.0.1:1', sourceCacert: '/nowhere/ca.pem' };
+  const given = await giveUp({ leave: async () => true }, flags);
+  expect(given).toEqual({ text: '9 is given up', missed: 0 });
+});

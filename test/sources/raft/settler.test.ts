@@ -1,0 +1,143 @@
+import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Metadata } from '@grpc/grpc-js';
+import { afterEach, expect, test } from 'vitest';
+import { applyEntry } from '../../../src/apply/apply-entry.ts';
+import { sourceProfile } from '../../../src/apply/semantics.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
+import type { Applied, Change } from '../../../src/base/model/changes.ts';
+import { fromGrpcError } from '../../../src/etcd/client/grpc-errors.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
+import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
+import type { Entry } from '../../../src/etcd/wire/types.ts';
+import { ReferenceMember } from '../../../src/sources/raft/entries/reference-member.ts';
+import { Settler } from '../../../src/sources/raft/entries/settler.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { SettledReadings } from '../../../src/storage/data-dir/resolved-entries.ts';
+import { MemoryState } from '../../apply/memory-state.ts';
+import { ambiguousPut } from '../../kit/ambiguous.ts';
+
+const dirs: string[] = [];
+
+afterEach(() => {
+  for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true });
+});
+
+function folder(): string {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-settler-'));
+  dirs.push(dir);
+  return dir;
+}
+
+const ENTRY: Entry = { type: 0, term: 3, index: 17, data: new Uint8Array(0) };
+const made: Change = { kind: 'revision', revision: 9 };
+const AMBIGUOUS: Applied = {
+  outcome: { kind: 'ambiguous', readings: ['other'], taken: 'first' },
+  changes: [],
+  alternatives: [
+    { reading: 'first', applied: { outcome: { kind: 'none' }, changes: [] } },
+    { reading: 'other', applied: { outcome: { kind: 'applied' }, changes: [made] } },
+  ],
+};
+const logger = createLogger({ level: 'silent', format: 'json' });
+
+test('what was settled is the same after a restart, with nobody to ask, whatever the members run by now', async () => {
+  const dir = folder();
+  const kept = await SettledReadings.open(new DataDir(dir).settledReadings);
+  await kept.keep({ index: 17, term: 1, reading: '3.6.14 as the proposer' }, 10);
+  await kept.keep({ index: 18, term: 1, reading: '3.6.14 as a follower' }, 10);
+  const settled = await SettledReadings.open(new DataDir(dir).settledReadings);
+  const settler = new Settler({ reference: undefined, settled, logger });
+  for (const version of ['3.5.30', '3.6.14', '3.7.1']) {
+    const profile = sourceProfile([version], 3, 2);
+    const outcomes = [17, 18].map(index => {
+      const entry = ambiguousPut(utf8ToByteString('a'), index);
+      return applyEntry(entry, new MemoryState(), settler.profileOf(entry, profile)).outcome.kind;
+    });
+    expect(outcomes).toEqual(['refused', 'applied']);
+    // An entry of another term at that index is another one.
+    expect(settler.profileOf(ENTRY, profile)).toBe(profile);
+  }
+  expect(statSync(join(dir, 'settled-readings.json')).mode & 0o077).toBe(0);
+});
+
+test('of what the destination has confirmed the last thousand are kept, and it is known from where on', async () => {
+  const dir = folder();
+  const kept = await SettledReadings.open(new DataDir(dir).settledReadings);
+  const readings = Array.from({ length: 1_002 }, (_, i) => ({
+    index: i + 1,
+    term: 3,
+    reading: 'other',
+  }));
+  await kept.replace({ forgotten: 0, readings });
+  await kept.keep({ index: 2_000, term: 3, reading: 'other' }, 1_001);
+  const { entries } = await SettledReadings.open(new DataDir(dir).settledReadings);
+  expect(entries).toEqual(kept.entries);
+  expect(entries.forgotten).toBe(1);
+  expect(entries.readings.map(({ index }) => index).slice(0, 2)).toEqual([2, 3]);
+  expect(entries.readings).toHaveLength(1_002);
+});
+
+test('what the reference member could not decide is not asked again', async () => {
+  const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
+  const status = async () => Promise.reject(new Error('away'));
+  const reference = new ReferenceMember({ status, range: status });
+  const settler = new Settler({ reference, settled, logger });
+  expect(await settler.settle(ENTRY, AMBIGUOUS, new MemoryState(), 10)).toBe(AMBIGUOUS);
+  expect(settled.of(17, 3)).toBe('first');
+});
+
+test('a member that no longer knows of one entry is asked for the next', async () => {
+  const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
+  const range = async ({ revision }: pb.RangeRequest.$Properties) => {
+    // Nothing at the revision before, nor at the one that a put would have made: it refused the second entry.
+    if (Number(revision) > 10) return new pb.RangeResponse();
+    const details = 'etcdserver: mvcc: required revision has been compacted';
+    const error = Object.assign(new Error(details), {
+      code: 11,
+      details,
+      metadata: new Metadata(),
+    });
+    throw fromGrpcError(error, 'Range', 'http://reference:2379', 'source');
+  };
+  const reference = new ReferenceMember({
+    status: async () => new pb.StatusResponse({ raftAppliedIndex: toLong(99n) }),
+    range,
+  });
+  const settler = new Settler({ reference, settled, logger });
+  const outcomes: string[] = [];
+  for (const revision of [5, 20]) {
+    const state = new MemoryState();
+    state.advance([{ kind: 'revision', revision }]);
+    const entry = ambiguousPut(utf8ToByteString('a'), revision);
+    const applied = applyEntry(entry, state, sourceProfile(['3.6.14'], 3, 2));
+    outcomes.push((await settler.settle(entry, applied, state, 1)).outcome.kind);
+  }
+  expect(outcomes).toEqual(['ambiguous', 'refused']);
+});
+
+test('a file that is not ours ends the start', async () => {
+  const dir = folder();
+  writeFileSync(join(dir, 'settled-readings.json'), 'nonsense');
+  await expect(SettledReadings.open(new DataDir(dir).settledReadings)).rejects.toMatchObject({
+    code: 'DATA_DIR',
+  });
+});
+
+test('with nobody to ask, the reading taken stays, and the entry is reported', async () => {
+  const lines: string[] = [];
+  const settler = new Settler({
+    reference: undefined,
+    settled: await SettledReadings.open(new DataDir(folder()).settledReadings),
+    logger: createLogger({
+      level: 'warn',
+      format: 'json',
+      destination: { write: line => void lines.push(line) },
+    }),
+  });
+  expect(await settler.settle(ENTRY, AMBIGUOUS, new MemoryState(), 10)).toBe(AMBIGUOUS);
+  expect(lines.join('')).toContain('ENTRY_AMBIGUOUS');
+  expect(lines.join('')).toContain('3/17 empty');
+});

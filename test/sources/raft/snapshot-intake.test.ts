@@ -1,0 +1,39 @@
+import { readFileSync, statfsSync, truncateSync } from 'node:fs';
+import { gunzipSync } from 'node:zlib';
+import { expect, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { type Message, MessageType } from '../../../src/etcd/wire/types.ts';
+import {
+  SnapshotIntake,
+  type SnapshotIntakeOptions,
+} from '../../../src/sources/raft/snapshot-intake.ts';
+import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshots.ts';
+import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
+import { Folder, SAVED_BY_ETCD } from '../../storage/snapshot/file.ts';
+
+test('a snapshot that there is no room to load is refused before raft hears of it', async () => {
+  using folder = new Folder();
+  const file = folder.write(gunzipSync(readFileSync(SAVED_BY_ETCD)));
+  await using snapshot = await SnapshotFile.open(file);
+  const { index, term } = snapshot.meta;
+  // As large as the room that is left, in whole pages, and taking none of it.
+  const { bavail, bsize } = statfsSync(folder.dir);
+  truncateSync(file, bavail * bsize);
+  const pending = await PendingSnapshots.open(folder.path('pending'));
+  const options: Partial<SnapshotIntakeOptions> = {
+    pending,
+    node: {
+      offerSnapshot: () => expect.unreachable('raft hears of it'),
+    } as unknown as SnapshotIntakeOptions['node'],
+    readIndex: { ask: async () => index } as unknown as SnapshotIntakeOptions['readIndex'],
+    signal: new AbortController().signal,
+    logger: createLogger({ level: 'silent', format: 'json' }),
+  };
+  const message = {
+    type: MessageType.Snap,
+    snapshot: { index, term, data: Buffer.from('{}') },
+  } as unknown as Message;
+  const taking = new SnapshotIntake(options as SnapshotIntakeOptions).take(message, file);
+  await expect(taking).rejects.toThrow(/no room to load it: .* free/);
+  expect(pending.find()).toBeUndefined();
+});

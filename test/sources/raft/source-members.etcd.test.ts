@@ -1,0 +1,53 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFinished, test } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { TlsSource } from '../../../src/base/tls/tls.ts';
+import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { toId } from '../../../src/etcd/client/int64.ts';
+import { findSeat } from '../../../src/sources/raft/learner-member.ts';
+import { addLearner, removeMember } from '../../../src/sources/raft/source-members.ts';
+import { PeerHttp } from '../../../src/transport/peer-http.ts';
+import { availableReleases } from '../../kit/binaries.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { FakePeer } from '../../kit/fake-peer.ts';
+
+const release = (await availableReleases()).at(-1);
+if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+
+const logger = createLogger({ level: 'silent', format: 'json' });
+const PEER_URL = 'http://127.0.0.1:1';
+
+test('an addition that etcd refuses for the moment is tried again', async () => {
+  await using cluster = await EtcdCluster.start({ programs: release });
+  const access = { tls: undefined, user: undefined, password: undefined, side: 'source' } as const;
+  const source = new EtcdClient({ endpoints: cluster.endpoints, ...access });
+  const http = new PeerHttp(await TlsSource.open({}, logger));
+  onTestFinished(() => {
+    source.close();
+    http.close();
+  });
+  const refused = { code: 'SOURCE_UNREACHABLE' };
+  // The ID that etcd makes is that of the URL and the second: the one that was removed can't come back within it.
+  for (let isRefused = false; !isRefused; ) {
+    await removeMember(source, await addLearner(source, [PEER_URL]));
+    const again = await addLearner(source, [PEER_URL]).catch((error: unknown) => error);
+    isRefused = again instanceof SyncerError;
+    if (isRefused) expect(again).toMatchObject(refused);
+    else await removeMember(source, again as bigint);
+    await sleep(1_000);
+  }
+  // The answer is lost.
+  const { header } = await source.memberAddLearner([PEER_URL]);
+  // Within the second another refusal comes first.
+  for (const waitMs of [0, 1_000]) {
+    await sleep(waitMs);
+    await expect(addLearner(source, [PEER_URL])).rejects.toMatchObject(refused);
+  }
+  // And members do not list us yet.
+  await using behind = await FakePeer.start({ id: 1n, clusterId: toId(header?.cluster_id) });
+  const { signal } = new AbortController();
+  const us = { http, source, advertiseUrls: [PEER_URL], name: 'etcd-syncer' };
+  const ours = { ...us, join: true, signal, logger };
+  await expect(findSeat({ ...ours, sourcePeers: [behind.url] })).rejects.toMatchObject(refused);
+});

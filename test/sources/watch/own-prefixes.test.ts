@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
+import { prefixesIn } from '../../../src/sources/watch/own-prefixes.ts';
+
+function permission(permType: number, key: string, rangeEnd: string) {
+  return { permType, key: key as ByteString, rangeEnd: rangeEnd as ByteString };
+}
+
+test('prefixes are found among the rights of a user', () => {
+  const found = prefixesIn([
+    permission(0, '/b/', '/b0'),
+    permission(2, '/a/', '/a0'),
+    permission(0, '/a/within/', '/a/within0'),
+    permission(1, '/only-write/', '/only-write0'),
+    permission(0, 'single', ''),
+    permission(0, 'from', 'to'),
+  ]);
+  expect(found).toEqual({ prefixes: ['/a/', '/b/'], others: ['single', 'from'] });
+});
+
+test('who may read all keys has one prefix: the empty one', () => {
+  const all = permission(0, '\0', '\0');
+  expect(prefixesIn([permission(0, '/a/', '/a0'), all]).prefixes).toEqual(['']);
+});

@@ -1,0 +1,86 @@
+import { expect, test } from 'vitest';
+import { rowsIn } from '../../../src/sources/watch/entry-codec.ts';
+import { keyOf } from '../../../src/sources/watch/key-walk.ts';
+import { Lanes } from '../../../src/sources/watch/lanes.ts';
+import { type RevisionPart, readWatchMessage } from '../../../src/sources/watch/messages.ts';
+import { type TestEvent, watchResponse } from './kit.ts';
+
+/** "5: a b-, 6: c": the revisions with their keys, deleted ones with a minus. */
+function describeParts(parts: readonly RevisionPart[]): string {
+  return parts
+    .map(({ revision, bytes }) => {
+      const keys = [...rowsIn(bytes)].map(row => keyOf(row.bytes) + (row.isPut ? '' : '-'));
+      return `${revision}: ${keys.join(' ')}`;
+    })
+    .join(', ');
+}
+
+function partsOf(
+  ...events: readonly (readonly [key: string, revision: number])[]
+): readonly RevisionPart[] {
+  return readWatchMessage(watchResponse(events.map(([key, revision]) => put(key, revision)))).parts;
+}
+
+function put(key: string, revision: number): TestEvent {
+  return { key, revision, version: 1 };
+}
+
+test('a message is taken apart by revisions, and not further', () => {
+  const message = readWatchMessage(
+    watchResponse([put('a', 5), { key: 'b', revision: 5, version: 0 }, put('c', 6)]),
+  );
+  expect(describeParts(message.parts)).toBe('5: a b-, 6: c');
+  expect(message.header).toEqual({ clusterId: 1n, memberId: 2n, revision: 1_000 });
+});
+
+test('what a source says of the watch itself', () => {
+  const bytes = watchResponse([], { canceled: true, compact_revision: 77, cancel_reason: 'gone' });
+  const message = readWatchMessage(bytes);
+  expect(message).toMatchObject({ isCanceled: true, compactRevision: 77, cancelReason: 'gone' });
+  expect(readWatchMessage(watchResponse([], { created: true })).isCreated).toBe(true);
+});
+
+test('revisions that go back are no message of etcd', () => {
+  expect(() => readWatchMessage(watchResponse([put('a', 6), put('b', 5)]))).toThrow('behind 6');
+});
+
+test('a fragment is refused, since none was requested', () => {
+  const fragment = watchResponse([put('a', 5)], { fragment: true });
+  expect(() => readWatchMessage(fragment)).toThrow('not requested');
+});
+
+test('events up to a revision that a read has covered are dropped', () => {
+  const lanes = new Lanes(1, 4);
+  lanes.skipTo(0, 7);
+  lanes.add(0, partsOf(['a', 6], ['b', 8]));
+  expect(lanes.take()).toMatchObject({ whole: [{ revision: 8 }], late: [] });
+});
+
+test('a revision of several ranges waits until every watch has shown as much', () => {
+  const lanes = new Lanes(2, 4);
+  lanes.add(1, partsOf(['q', 5], ['q', 7]));
+  expect(describeParts(lanes.take().whole)).toBe('');
+  expect(lanes.behind(lanes.highest)).toEqual([0]);
+  lanes.add(0, partsOf(['p', 5]));
+  expect(describeParts(lanes.take().whole)).toBe('5: p q');
+  lanes.add(0, [], 9);
+  expect(describeParts(lanes.take().whole)).toBe('7: q');
+  expect(lanes.released).toBe(7);
+});
+
+test('what comes after its revision went on without it is told apart', () => {
+  const lanes = new Lanes(2, 4);
+  lanes.add(0, partsOf(['p', 5]));
+  expect(describeParts(lanes.take(lanes.highest).whole)).toBe('5: p');
+  lanes.add(1, partsOf(['q', 5], ['q', 6]));
+  const { whole, late } = lanes.take(lanes.highest);
+  expect([describeParts(whole), describeParts(late)]).toEqual(['6: q', '5: q']);
+});
+
+test('revisions that are sent again are dropped', () => {
+  const lanes = new Lanes(1, 4);
+  lanes.add(0, partsOf(['a', 5], ['b', 6]));
+  lanes.take();
+  lanes.add(0, partsOf(['a', 5], ['b', 6], ['c', 7]));
+  expect(describeParts(lanes.take().whole)).toBe('7: c');
+});

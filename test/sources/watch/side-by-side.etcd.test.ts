@@ -1,0 +1,94 @@
+import { expect, test } from 'vitest';
+import { availableReleases } from '../../kit/binaries.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { differences, readContents } from '../../kit/compare.ts';
+import { Pair } from '../../kit/pair.ts';
+import { RUNS_ALL_LINES } from '../../kit/releases.ts';
+import { Syncer } from '../../kit/syncer.ts';
+import { until } from '../../kit/until.ts';
+import { checkPair } from '../../mirror/check/run-check.ts';
+import { Generator } from '../../oracle/generate.ts';
+import { OracleLoad, type Requests } from '../../oracle/load.ts';
+import type { Operation } from '../../oracle/operations.ts';
+
+const releases = await availableReleases();
+const OPERATIONS = RUNS_ALL_LINES ? 6_000 : 1_200;
+const KILLS = RUNS_ALL_LINES ? 6 : 2;
+const WORKERS = 8;
+const SEED = 41_007;
+/** What a killed process granted is known for ours after two looks of LeaseSweep. */
+const SETTLE_MS = 100_000;
+
+/** The oracle's random load without users and alarms: keys, transactions, leases and compactions of whoever comes. */
+class OpenLoad implements Requests {
+  readonly #random: Generator;
+
+  constructor(line: string) {
+    this.#random = new Generator({ seed: SEED, line, memberIds: [] });
+  }
+
+  next(): Operation {
+    for (;;) {
+      const operation = this.#random.next();
+      const isOpen = !/^(Auth|Maintenance)\//.test(operation.method);
+      if (isOpen) return { ...operation, caller: undefined };
+    }
+  }
+}
+
+test.each(releases)(
+  '$version: a learner and a watch of one source have the same under a hostile load',
+  async release => {
+    await using learner = await Pair.start({ source: release, destination: release });
+    const { source } = learner;
+    await using destination = await EtcdCluster.start({ programs: release });
+    await using watch = await Syncer.create([
+      '--source=watch',
+      `--source-endpoints=${source.endpoints.join(',')}`,
+      `--dest-endpoints=${destination.endpoints.join(',')}`,
+    ]);
+    learner.syncer.start();
+    watch.start();
+    await learner.syncer.caughtUp();
+    await watch.caughtUp();
+    const load = new OracleLoad(new OpenLoad(release.line), source.endpoints, SEED, WORKERS);
+    for (let part = 0; part <= KILLS; part += 1) {
+      const running = load.run(Math.ceil(OPERATIONS / (KILLS + 1)));
+      if (part > 0) {
+        await watch.kill('SIGKILL');
+        watch.start();
+      }
+      await running;
+    }
+    load.close();
+    expect(load.answers.count('txn', 'ok')).toBeGreaterThan(100);
+    await source.etcdctl(['put', 'settled', 'x']);
+    // Leases end while both are read.
+    let found: string[] = [];
+    await until(
+      async () => {
+        const there = await readContents(source.endpoints);
+        const [byLearner, byWatch] = [
+          await readContents(learner.destination.endpoints),
+          await readContents(destination.endpoints),
+        ];
+        found = [
+          ...differences(there, byLearner),
+          ...differences(there, byWatch),
+          ...differences(byLearner, byWatch),
+        ];
+        return found.length === 0;
+      },
+      'both to be equal',
+      SETTLE_MS,
+    ).catch(() => undefined);
+    expect(found).toEqual([]);
+    expect((await checkPair(learner)).report.differences).toBe(0);
+    // A lease without keys that was granted anew under its ID gets its TTL at one of the next listings.
+    await expect
+      .poll(async () => (await checkPair({ source, destination, syncer: watch })).report.first, {
+        timeout: SETTLE_MS,
+      })
+      .toEqual([]);
+  },
+);

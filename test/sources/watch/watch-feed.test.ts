@@ -1,0 +1,158 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFinished, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
+import { StepLog } from '../../../src/sources/watch/entry-log.ts';
+import { LeaseBook, type LeaseBookOptions } from '../../../src/sources/watch/lease-book.ts';
+import { WatchFeed, type WatchFeedOptions } from '../../../src/sources/watch/watch-feed.ts';
+import { until } from '../../kit/until.ts';
+import { FakeStream, watchResponse } from './kit.ts';
+
+/** Longer than events may be overtaken by a progress notification. */
+const OVERTAKEN_MS = 1_200;
+
+/** A feed of these prefixes that begins after revision 10. `first` is what each new stream says first. */
+async function start(
+  prefixes: readonly string[],
+  more: Partial<WatchFeedOptions> = {},
+  first = (_: number): Record<string, unknown> => ({ created: true }),
+) {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
+  const log = await StepLog.open(dir, 1n, 2 ** 30);
+  await log.reset(10);
+  const streams: FakeStream[] = [];
+  let logins = 0;
+  const client: WatchFeedOptions['client'] = {
+    dropToken: () => {
+      logins += 1;
+    },
+    watchBytes: async ({ start_revision }, _, listener) => {
+      const stream = new FakeStream(Number(start_revision), listener);
+      stream.send(watchResponse([], first(logins)));
+      streams.push(stream);
+      return stream;
+    },
+  };
+  const ending = new AbortController();
+  const ignore = (): void => undefined;
+  const feed = new WatchFeed(
+    {
+      client,
+      ranges: prefixes.map(key => ({ start: key as ByteString, end: `${key}~` as ByteString })),
+      log,
+      leases: new LeaseBook({} as LeaseBookOptions),
+      isProgressTrue: () => true,
+      mostProgress: () => Number.POSITIVE_INFINITY,
+      verify: async () => undefined,
+      answersProgress: () => true,
+      isUnchanged: async () => false,
+      ...{ onHeard: ignore, onKept: ignore, onFull: ignore, onWaiting: ignore, onLate: ignore },
+      ...{ onHeldBack: ignore, onGap: ignore, onTrouble: ignore, onFailed: ignore },
+      logger: createLogger({ level: 'silent', format: 'json' }),
+      signal: ending.signal,
+      ...more,
+    },
+    10,
+  );
+  const ended = feed.run().catch((error: unknown) => error);
+  onTestFinished(async () => {
+    ending.abort();
+    await ended;
+    await log.close();
+    rmSync(dir, { recursive: true });
+  });
+  return { feed, log, streams, ended };
+}
+
+test('a progress that may have overtaken events counts only while its stream lives on, and stays quiet', async () => {
+  const { feed, log, streams } = await start(['a'], { isProgressTrue: () => false });
+  await until(() => feed.isOpen, 'the watch');
+  // It answers once, and hangs.
+  streams[0]?.send(watchResponse([], { header: { revision: 500 } }));
+  await sleep(OVERTAKEN_MS);
+  streams[0]?.end();
+  await until(() => streams.length === 2 && feed.isOpen, 'another stream');
+  expect([streams[1]?.from, log.last]).toEqual([11, 10]);
+  (streams[1] as FakeStream).progress = 500;
+  await feed.kept(500);
+});
+
+test('a range at rest is not asked on and on for a progress that does not count yet', async () => {
+  let most = 10;
+  let heldBack = 0;
+  const onHeldBack = (): void => {
+    heldBack += 1;
+  };
+  const { feed, streams } = await start(['a', 'b'], { mostProgress: () => most, onHeldBack });
+  await until(() => feed.isOpen, 'the watches');
+  const [busy, quiet] = streams as [FakeStream, FakeStream];
+  quiet.progress = 11;
+  busy.put('a', 11);
+  await until(() => heldBack > 0, 'the wish for a look');
+  expect(quiet.asked).toBe(0);
+  most = 11;
+  await until(() => feed.released === 11, 'the event');
+});
+
+test('a range that is far ahead of another one is not read until that has caught up', async () => {
+  const { feed, streams } = await start(['a', 'b']);
+  await until(() => feed.isOpen, 'the watches');
+  const [fast, slow] = streams as [FakeStream, FakeStream];
+  for (let revision = 11; revision <= 40; revision += 1) {
+    fast.put('a', revision, 'v'.repeat(1024 * 1024));
+  }
+  await until(() => fast.isPaused, 'a pause');
+  expect([fast.queued.length > 0, slow.isPaused]).toEqual([true, false]);
+  slow.progress = 40;
+  await feed.kept(40);
+});
+
+test('a read that finds a range unchanged does not count when an event arrived meanwhile', async () => {
+  const reads: number[][] = [];
+  const { feed, streams } = await start(['a'], {
+    answersProgress: () => false,
+    isUnchanged: async (_, revisions) => {
+      reads.push(revisions);
+      if (reads.length > 1) return false;
+      // Created at 11 and deleted at 12, so the range looks the same at 10 and 20.
+      streams[0]?.put('a', 11);
+      await feed.kept(11);
+      return true;
+    },
+  });
+  feed.askForProgress(20);
+  await until(() => reads.length === 2, 'a second read');
+  expect([reads, feed.released, streams[0]?.asked]).toEqual([
+    [
+      [10, 20],
+      [11, 20],
+    ],
+    11,
+    0,
+  ]);
+});
+
+test('what comes during an fsync gets one of its own', async () => {
+  const { feed, log, streams } = await start(['a']);
+  await until(() => feed.isOpen, 'the watch');
+  const sync = log.sync.bind(log);
+  log.sync = async () => {
+    await sync();
+    if (log.last > 11) return;
+    streams[0]?.put('a', 12);
+    await feed.kept(12);
+  };
+  streams[0]?.put('a', 11);
+  await until(() => log.durable === 12, 'the second revision on disk');
+});
+
+test('"permission denied" is believed only of a new token', async () => {
+  const refusal = { created: true, canceled: true, cancel_reason: 'etcdserver: permission denied' };
+  const forgotten = await start(['a'], {}, logins => (logins === 0 ? refusal : { created: true }));
+  await until(() => forgotten.feed.isOpen, 'the watch');
+  const forbidden = await start(['a'], {}, () => refusal);
+  expect(await forbidden.ended).toMatchObject({ code: 'SOURCE_PERMISSION' });
+});

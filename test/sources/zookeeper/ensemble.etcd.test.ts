@@ -1,0 +1,91 @@
+import { describe, expect, test } from 'vitest';
+import { Authority, CertificateFolder } from '../../kit/certs.ts';
+import { until } from '../../kit/until.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
+import { Churn, write } from './kit/java-client.ts';
+import { RegistryPair } from './kit/registry-pair.ts';
+
+describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('an ensemble of three', () => {
+  test('its leader is followed from one to the next, and its quorum is its own', async () => {
+    await using pair = await RegistryPair.start({ size: 3, tickTime: 500 });
+    const { syncer, ensemble } = pair;
+    syncer.start();
+    await using churn = new Churn(ensemble, { seed: 11 });
+    await churn.wrote(200);
+    await syncer.caughtUp();
+    const first = await ensemble.leader();
+    // An observer, and no follower that could lead or vote.
+    expect(await first.ask('mntr')).toMatch(/zk_synced_observers\t1(\.0)?\n/);
+    expect(await first.ask('mntr')).toMatch(/zk_synced_followers\t2(\.0)?\n/);
+    await first.stop();
+    await churn.wrote(200);
+    await churn.end();
+    await syncer.caughtUp();
+    expect(await pair.differences()).toEqual([]);
+    // One of two that are left: with us there would be two.
+    const second = await ensemble.leader();
+    const follower = ensemble.servers.find(server => server.isRunning && server !== second);
+    await follower?.stop();
+    await until(async () => (await second.mode()) === '', 'the end of the quorum');
+    await follower?.start();
+    await ensemble.ready();
+    await write(ensemble, 20, { seed: 12 });
+    await syncer.caughtUp();
+    expect(await pair.differences()).toEqual([]);
+  });
+
+  test('a follower serves us where it has a port for observers', async () => {
+    await using pair = await RegistryPair.start({ size: 3, tickTime: 500, followersServe: true });
+    const { syncer, ensemble } = pair;
+    const ports = ensemble.servers.map(({ observerPort }) => `127.0.0.1:${observerPort}`);
+    syncer.start([`--source-endpoints=${ports.join(',')}`]);
+    await write(ensemble, 200, { seed: 13 });
+    await syncer.caughtUp();
+    const { source } = await syncer.status();
+    expect(source.leader).not.toBe(`127.0.0.1:${(await ensemble.leader()).observerPort}`);
+    expect(await pair.differences()).toEqual([]);
+  });
+});
+
+describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
+  'mutual TLS between servers',
+  () => {
+    test('lets in who shows a certificate of their CA, and says why not', async () => {
+      using folder = new CertificateFolder();
+      const authority = await Authority.create('ensemble');
+      const own = await authority.issue({ name: 'zookeeper' });
+      const keys = folder.write('keys.pem', own.key + own.cert);
+      const trust = folder.write('trust.pem', authority.pem);
+      await using pair = await RegistryPair.start({
+        lines: [
+          'sslQuorum=true',
+          `ssl.quorum.keyStore.location=${keys}`,
+          `ssl.quorum.trustStore.location=${trust}`,
+        ],
+      });
+      const { syncer, ensemble } = pair;
+      const [server] = ensemble.servers;
+      const ours = await folder.issue(authority, 'ours', { name: 'etcd-syncer' });
+      syncer.start();
+      await syncer.until(({ last_errors }) =>
+        last_errors.some(({ code }) => code === 'ZOOKEEPER_PORT'),
+      );
+      await syncer.kill();
+      const url = `--source-endpoints=https://127.0.0.1:${server?.quorumPort}`;
+      syncer.start([url, `--source-cacert=${trust}`]);
+      await syncer.until(({ last_errors }) =>
+        last_errors.some(({ code }) => code === 'TLS_REFUSED'),
+      );
+      await syncer.kill();
+      syncer.start([
+        url,
+        `--source-cacert=${trust}`,
+        `--source-cert=${ours.cert}`,
+        `--source-key=${ours.key}`,
+      ]);
+      await write(ensemble, 50, { seed: 14 });
+      await syncer.caughtUp();
+      expect(await pair.differences()).toEqual([]);
+    });
+  },
+);

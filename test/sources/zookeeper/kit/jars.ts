@@ -1,0 +1,144 @@
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { delimiter, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { cacheFolder } from '../../../kit/binaries.ts';
+import { withBuildLock } from '../../../kit/build-lock.ts';
+import { findProgram } from '../../../kit/find-program.ts';
+import { runCommand } from '../../../kit/run-command.ts';
+
+/** The last release of each line. */
+export const ZOOKEEPER_RELEASES = ['3.5.10', '3.6.4', '3.7.2', '3.8.6', '3.9.6'] as const;
+export const NEWEST_ZOOKEEPER = '3.9.6';
+
+export const JAVA = findProgram('JAVA_BIN', ['java']);
+
+/** What its server needs beside its own jar; without the first two it ends with NoClassDefFoundError. */
+const BESIDE = [
+  ['io.dropwizard.metrics', 'metrics-core', '4.1.12.1'],
+  ['org.xerial.snappy', 'snappy-java', '1.1.10.5'],
+  ['org.slf4j', 'slf4j-api', '2.0.13'],
+  ['org.slf4j', 'slf4j-simple', '2.0.13'],
+];
+
+/** Tells the processes of the tests what findZooKeeper has found. */
+const MISSING = 'TEST_WITHOUT_ZOOKEEPER';
+
+/** Gets the newest release, once for all tests. Returns why there is none; undefined = it is there. */
+export async function findZooKeeper(): Promise<string | undefined> {
+  let reason = whyNoZooKeeper(NEWEST_ZOOKEEPER);
+  if (reason === undefined) {
+    reason = await zooKeeperJars(NEWEST_ZOOKEEPER).then(
+      () => undefined,
+      (error: unknown) => String(error).split('\n')[0],
+    );
+  }
+  if (reason !== undefined) process.env[MISSING] = reason;
+  return reason;
+}
+
+/** Why there are no servers to test with; undefined = there are, or can be had. */
+export function whyNoZooKeeper(version: string): string | undefined {
+  if (process.env[MISSING] !== undefined) return process.env[MISSING];
+  if (JAVA === undefined) return 'no java on the PATH or in JAVA_BIN';
+  if (existsSync(folderOf(version)) || findProgram('MVN_BIN', ['mvn']) !== undefined)
+    return undefined;
+  return `no mvn to get ZooKeeper ${version} with`;
+}
+
+/** A folder with the jars of a release, fetched from Maven Central when it is not there yet. */
+export async function zooKeeperJars(version: string): Promise<string> {
+  return await jarsIn(folderOf(version), [
+    ['org.apache.zookeeper', 'zookeeper', version],
+    ...BESIDE,
+  ]);
+}
+
+/** ZooKeeper's own client: our codecs must not prove our own output. */
+const CLIENT = fileURLToPath(new URL('Client.java', import.meta.url));
+
+/** A folder with the classes of Client.java for these jars. To compile it at each start would take longer than most tests do. */
+export async function clientClasses(jars: string): Promise<string> {
+  const hash = createHash('sha256').update(`${JAVA}\n`).update(readFileSync(CLIENT)).digest('hex');
+  const folder = `${jars}-client-${hash.slice(0, 16)}`;
+  if (existsSync(folder)) return folder;
+  return await withBuildLock(`${folder}.lock`, async () => {
+    if (existsSync(folder)) return folder;
+    const making = await mkdtemp(`${folder}-making-`);
+    const compiler = ['-m', 'jdk.compiler/com.sun.tools.javac.Main', '-proc:none'];
+    const path = (await readdir(jars)).map(name => join(jars, name)).join(delimiter);
+    await runCommand(JAVA ?? 'java', [...compiler, '-cp', path, '-d', making, CLIENT]);
+    await rename(making, folder);
+    return folder;
+  });
+}
+
+const DUBBO = '2.7.23';
+/** What it was built with: later ones lack methods that it calls. */
+const HELD = [
+  ...['api', 'context', 'core', 'grpclb', 'netty', 'protobuf', 'protobuf-lite', 'stub'].map(
+    name => ['io.grpc', `grpc-${name}`, '1.41.0'] as const,
+  ),
+  ...[
+    ...['buffer', 'codec', 'codec-http', 'codec-http2', 'codec-socks', 'common', 'handler'],
+    ...['handler-proxy', 'resolver', 'transport'],
+  ].map(name => ['io.netty', `netty-${name}`, '4.1.66.Final'] as const),
+];
+
+/** Dubbo with its registries, as applications have it. */
+export async function dubboJars(): Promise<string> {
+  const parts = ['registry-etcd3', 'registry-zookeeper', 'registry-default', 'rpc-dubbo'];
+  const dependencies = parts.map(name => ['org.apache.dubbo', `dubbo-${name}`, DUBBO] as const);
+  const zooKeeper = ['org.apache.zookeeper', 'zookeeper', '3.6.4'] as const;
+  const folder = join(dirname(cacheFolder()), 'dubbo', DUBBO);
+  return await jarsIn(folder, [zooKeeper, ...BESIDE, ...dependencies], HELD);
+}
+
+/** Group, name, version. */
+type Artifact = readonly string[];
+
+async function jarsIn(
+  folder: string,
+  dependencies: readonly Artifact[],
+  held: readonly Artifact[] = [],
+): Promise<string> {
+  if (existsSync(folder)) return folder;
+  return await withBuildLock(`${folder}.lock`, async () => {
+    if (existsSync(folder)) return folder;
+    await mkdir(dirname(folder), { recursive: true });
+    const making = await mkdtemp(`${folder}-making-`);
+    try {
+      await writeFile(join(making, 'pom.xml'), pomOf(dependencies, held));
+      const args = [`-DoutputDirectory=${join(making, 'jars')}`, 'dependency:copy-dependencies'];
+      const maven = findProgram('MVN_BIN', ['mvn']) ?? 'mvn';
+      await runCommand(maven, ['-q', '-B', ...args], { cwd: making });
+      await rename(join(making, 'jars'), folder);
+    } finally {
+      await rm(making, { recursive: true, force: true });
+    }
+    return folder;
+  });
+}
+
+function folderOf(version: string): string {
+  return join(dirname(cacheFolder()), 'zookeeper', version);
+}
+
+/** It would write its log where our client prints what it has done. */
+const NO_LOGBACK =
+  '<exclusions><exclusion><groupId>ch.qos.logback</groupId><artifactId>*</artifactId></exclusion></exclusions>';
+
+function pomOf(dependencies: readonly Artifact[], held: readonly Artifact[]): string {
+  const listed = (artifacts: readonly Artifact[]): string =>
+    artifacts
+      .map(
+        ([group, artifact, version]) =>
+          `<dependency><groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>${NO_LOGBACK}</dependency>`,
+      )
+      .join('\n');
+  return `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
+<groupId>test</groupId><artifactId>test</artifactId><version>1</version><packaging>pom</packaging>
+<dependencyManagement><dependencies>${listed(held)}</dependencies></dependencyManagement>
+<dependencies>${listed(dependencies)}</dependencies></project>`;
+}

@@ -1,0 +1,132 @@
+import { binariesFor } from '../../../kit/binaries.ts';
+import { EtcdCluster } from '../../../kit/cluster.ts';
+import { Syncer, type SyncerOptions } from '../../../kit/syncer.ts';
+import { until } from '../../../kit/until.ts';
+import { Ensemble, type EnsembleOptions, type Way } from './ensemble.ts';
+import { type ClientNode, readNodes } from './java-client.ts';
+
+export interface RegistryPairOptions extends EnsembleOptions {
+  readonly way?: Way;
+  readonly args?: readonly string[];
+  readonly syncerOptions?: SyncerOptions;
+  readonly destinationFlags?: readonly string[];
+}
+
+interface Row {
+  /** Base64. */
+  readonly value: string;
+  /** Hexadecimal; '0' = none. */
+  readonly lease: string;
+}
+
+/** A ZooKeeper ensemble, an etcd as its standby, and the compiled program between them. */
+export class RegistryPair {
+  readonly ensemble: Ensemble;
+  readonly destination: EtcdCluster;
+  readonly syncer: Syncer;
+  /** What it is started with, for other commands. */
+  readonly args: readonly string[];
+
+  private constructor(
+    ensemble: Ensemble,
+    destination: EtcdCluster,
+    syncer: Syncer,
+    args: readonly string[],
+  ) {
+    this.ensemble = ensemble;
+    this.destination = destination;
+    this.syncer = syncer;
+    this.args = args;
+  }
+
+  /** The program is started by the test. */
+  static async start(options: RegistryPairOptions = {}): Promise<RegistryPair> {
+    const ensemble = await Ensemble.start(options);
+    const started: AsyncDisposable[] = [ensemble];
+    try {
+      const programs = await binariesFor('3.6');
+      const destination = await EtcdCluster.start({
+        programs,
+        flags: options.destinationFlags ?? [],
+      });
+      started.push(destination);
+      const args = [
+        ...ensemble.flags(options.way),
+        `--dest-endpoints=${destination.endpoints.join(',')}`,
+        ...(options.args ?? []),
+      ];
+      const syncer = await Syncer.create(args, options.syncerOptions);
+      return new RegistryPair(ensemble, destination, syncer, args);
+    } catch (error) {
+      for (const part of started) await part[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  /** All keys of the destination but checkpoints. */
+  async keys(): Promise<Map<string, Row>> {
+    const text = await this.destination.etcdctl(['get', '', '--prefix', '--write-out=json']);
+    // Leases have more digits than JavaScript's numbers.
+    const { kvs = [] } = JSON.parse(text.replaceAll(/"lease":(\d+)/g, '"lease":"$1"')) as {
+      kvs?: { key: string; value?: string; lease?: string }[];
+    };
+    return new Map(
+      kvs
+        .map(({ key, value = '', lease = '0' }) => {
+          const row = { value, lease: BigInt(lease).toString(16) };
+          return [Buffer.from(key, 'base64').toString('utf8'), row] as const;
+        })
+        .filter(([key]) => !key.startsWith('__etcd_syncer__/')),
+    );
+  }
+
+  /**
+   * What an independent client reads in ZooKeeper and the destination has otherwise, both at rest.
+   *
+   * @param target where a node lands; undefined = nowhere
+   */
+  async differences(
+    target: (path: string) => string | undefined = path => path,
+  ): Promise<string[]> {
+    const nodes = await readNodes(this.ensemble);
+    const found = await this.keys();
+    const differences: string[] = [];
+    for (const [path, node] of nodes) {
+      const key = isOurs(path, node) ? target(path) : undefined;
+      if (key === undefined) continue;
+      const [wanted, there] = [rowOf(node), found.get(key)];
+      if (there?.value !== wanted.value || there.lease !== wanted.lease) {
+        differences.push(`${key}: ${JSON.stringify(wanted)}, not ${JSON.stringify(there)}`);
+      }
+      found.delete(key);
+    }
+    return [...differences, ...[...found.keys()].map(key => `${key} is too much`)];
+  }
+
+  /** Waits until nothing differs: a server deletes empty containers by itself, also between the reads of both sides. */
+  async equal(): Promise<void> {
+    await until(async () => {
+      const found = await this.differences();
+      if (found.length > 0) throw new Error(found.join('\n'));
+      return true;
+    }, 'both sides to be equal');
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.syncer[Symbol.asyncDispose]();
+    await this.ensemble[Symbol.asyncDispose]();
+    await this.destination[Symbol.asyncDispose]();
+  }
+}
+
+function isOurs(path: string, { data }: ClientNode): boolean {
+  if (path === '/') return data.length > 0;
+  return path !== '/zookeeper' && !path.startsWith('/zookeeper/');
+}
+
+/** Containers and nodes with a TTL belong to no session. */
+function rowOf({ data, owner }: ClientNode): Row {
+  const isSession = owner !== '0' && owner !== '8000000000000000' && !/^ff.{14}$/.test(owner);
+  const lease = isSession ? BigInt.asUintN(63, BigInt(`0x${owner}`)).toString(16) : '0';
+  return { value: data.toString('base64'), lease };
+}

@@ -1,0 +1,200 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { ErrorLog } from '../../../src/base/errors/error-log.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { Metrics } from '../../../src/base/metrics.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import type { Address } from '../../../src/sources/zookeeper/connection.ts';
+import { EnsembleLink } from '../../../src/sources/zookeeper/ensemble-link.ts';
+import { QuorumPort } from '../../../src/sources/zookeeper/quorum-port.ts';
+import { StateScope, WHOLE_TREE } from '../../../src/sources/zookeeper/scope.ts';
+import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshots.ts';
+import { until } from '../../kit/until.ts';
+import { FakeLeader, recorded } from './kit/fake-leader.ts';
+
+/** Of a destination that was never written to. */
+const NEW = { clusterId: 1n, index: 0, term: 0, revision: 1, writer: '', partsDone: 0 };
+/** Longer than any pause before another attempt, but for those that spare the ensemble. */
+const LONG_ENOUGH_MS = 1_000;
+
+const logger = createLogger({ level: 'silent', format: 'json' });
+
+const addressOf = ({ port }: FakeLeader): Address => ({ host: '127.0.0.1', port, tls: undefined });
+
+/** Follows a leader, as long as `work` takes, for a destination that was never written to. */
+async function follow(
+  leader: FakeLeader,
+  waitingBytes: () => number,
+  work: (link: EnsembleLink, errors: ErrorLog) => Promise<void>,
+  onPicture: (index: number) => void = () => undefined,
+  others: readonly Address[] = [],
+  stateIndex = 0,
+  makeRoom: () => void = () => undefined,
+): Promise<void> {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-link-'));
+  const ending = new AbortController();
+  const errors = new ErrorLog(logger, new Metrics());
+  const link = new EnsembleLink({
+    port: new QuorumPort([...others, addressOf(leader)], 0x4000_0001n),
+    scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
+    waitingBytes,
+    makeRoom,
+    known: { resolved: { index: stateIndex }, getKeyHead: () => undefined, scanKeys: () => [] },
+    snapshots: await PendingSnapshots.open(join(dir, 'snapshot')),
+    checkpoint: async () => NEW,
+    findForeign: async () => undefined,
+    signal: ending.signal,
+    errors,
+    logger,
+    onStep: () => undefined,
+    onSnapshot: () => undefined,
+    onSettled: () => undefined,
+    onPing: () => undefined,
+    onAhead: () => undefined,
+    onPicture,
+    onFailed: error => {
+      throw error;
+    },
+  });
+  const running = link.run().catch((error: unknown) => error);
+  try {
+    await work(link, errors);
+  } finally {
+    ending.abort();
+    await running;
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+test('an ensemble that breaks off behind a snapshot is not asked for one after the other', async () => {
+  await using leader = await FakeLeader.start(recorded('3.9.6'));
+  await follow(
+    leader,
+    () => 0,
+    async (link, errors) => {
+      await until(() => errors.recent.length > 0, 'the end of the connection');
+      await sleep(LONG_ENOUGH_MS);
+      expect([leader.connections, link.snapshots]).toEqual([1, 1]);
+    },
+  );
+});
+
+test('a snapshot that breaks off anywhere is none, and one that is whole is one', async () => {
+  const bytes = recorded('3.9.6');
+  const pictures: number[] = [];
+  const begin = async (length: number): Promise<void> => {
+    await using leader = await FakeLeader.start(bytes.subarray(0, length));
+    const ended = (_: EnsembleLink, errors: ErrorLog): Promise<void> =>
+      until(() => errors.recent.length > 0, 'the end of the connection');
+    await follow(
+      leader,
+      () => 0,
+      ended,
+      index => pictures.push(index),
+    );
+  };
+  // NEWLEADER tells that all has come which was under way.
+  const whole = bytes.indexOf(Buffer.from('BenWasHere')) + 10;
+  for (let part = 0; part <= 20; part += 1) await begin(Math.floor((whole * part) / 20));
+  expect(pictures).toEqual([]);
+  await begin(bytes.length);
+  expect(pictures.length).toBe(1);
+});
+
+test('a snapshot that is behind our state, and whose connection ends, is not gone on from', async () => {
+  await using leader = await FakeLeader.start(recorded('3.9.6'));
+  const ended = async (link: EnsembleLink, errors: ErrorLog): Promise<void> => {
+    await until(() => errors.recent.length > 0, 'the end of the connection');
+    // From its zxid the next leader would send a difference, and nobody would ask whose history that is.
+    await until(() => link.history.zxid === 0, 'the tree to be forgotten', 5_000);
+  };
+  await follow(leader, () => 0, ended, undefined, [], 2 ** 40);
+});
+
+test('whatever else answers at an address does not keep us from the leader', async () => {
+  // A proxy takes connections for servers that do not listen.
+  await using proxy = await FakeLeader.start(Buffer.alloc(0));
+  await using web = await FakeLeader.start(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'));
+  await using leader = await FakeLeader.start(recorded('3.9.6'), { stays: true });
+  const others = [addressOf(proxy), addressOf(web)];
+  const joined = (link: EnsembleLink): Promise<void> =>
+    until(() => link.snapshots > 0, 'a snapshot', 15_000);
+  await follow(leader, () => 0, joined, undefined, others);
+});
+
+test('it is left while too much waits for the destination, and followed again when there is room', async () => {
+  await using leader = await FakeLeader.start(recorded('3.9.6').subarray(0, 100));
+  let waiting = 1_000_000_000;
+  let isDurable = false;
+  // The state becomes durable without a word: the link has to look.
+  const makeRoom = (): void => {
+    if (isDurable) waiting = 0;
+  };
+  const work = async (): Promise<void> => {
+    await sleep(LONG_ENOUGH_MS);
+    expect(leader.connections).toBe(0);
+    isDurable = true;
+    await until(() => leader.connections > 0, 'a connection');
+  };
+  await follow(leader, () => waiting, work, undefined, [], 0, makeRoom);
+});
+
+test('it is left when too much has come that waits for the destination', async () => {
+  await using leader = await FakeLeader.start(recorded('3.9.6'), { stays: true });
+  let asked = 0;
+  // There is room until transactions come.
+  const waitingBytes = (): number => {
+    asked += 1;
+    return asked > 1 ? 1_000_000_000 : 0;
+  };
+  await follow(leader, waitingBytes, async (link, errors) => {
+    await until(() => errors.recent.some(({ code }) => code === 'ZOOKEEPER_LEFT'), 'to be told');
+    await until(() => link.server === undefined, 'the end of the connection');
+  });
+});
+
+test('a leader that drops the connection after the handshake is retried with a backoff', async () => {
+  // LEADERINFO alone, as from a leader whose maxConcurrentSnapSyncs is used up.
+  await using leader = await FakeLeader.start(recorded('3.9.6').subarray(0, 24));
+  await follow(
+    leader,
+    () => 0,
+    async (_, errors) => {
+      await until(() => leader.connections > 1, 'a second attempt');
+      await sleep(LONG_ENOUGH_MS);
+      expect(leader.connections).toBeLessThan(12);
+      expect(errors.recent[0]?.message).toContain('maxConcurrentSnapSyncs');
+    },
+  );
+});
+
+test('a complete snapshot is applied although the digests after it differ', async () => {
+  // Renames a node in the snapshot, so that our tree never has the leader's digest.
+  const bytes = Buffer.from(recorded('3.9.6'));
+  bytes.write('X', bytes.indexOf('/zookeeper') + 1);
+  await using leader = await FakeLeader.start(bytes, { stays: true });
+  const pictures: number[] = [];
+  const applied = async (link: EnsembleLink): Promise<void> => {
+    await until(() => pictures.length > 0, 'the snapshot', 5_000);
+    expect([link.history.digestDiffers, link.snapshots]).toEqual([true, 1]);
+  };
+  await follow(
+    leader,
+    () => 0,
+    applied,
+    index => pictures.push(index),
+  );
+});
+
+test('its ports are no client URLs of an etcd: nobody speaks gRPC to them', () => {
+  const given = { source: 'zookeeper', sourceEndpoints: 'zk1:2888,https://zk2:2888' };
+  const { ensemble, sourceEndpoints, auth } = loadConfig(given, {});
+  expect({ ensemble, sourceEndpoints, auth }).toEqual({
+    ensemble: ['zk1:2888', 'https://zk2:2888'],
+    sourceEndpoints: [],
+    auth: 'skip',
+  });
+});

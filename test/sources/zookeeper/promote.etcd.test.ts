@@ -1,0 +1,61 @@
+import { describe, expect, test } from 'vitest';
+import { longTest } from '../../kit/long.ts';
+import { Program } from '../../kit/program.ts';
+import { OperatorToken } from '../../mirror/check/operator-token.ts';
+import { holds, shellWith } from './kit/expect-keys.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
+import { RegistryPair } from './kit/registry-pair.ts';
+
+const SASL = 'zookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider';
+
+async function promote(pair: RegistryPair, ...args: readonly string[]): Promise<void> {
+  const { httpAddress, dataDir } = pair.syncer;
+  const local = [`--http-listen=${httpAddress}`, `--data-dir=${dataDir}`];
+  await using program = new Program(['promote', ...local, ...pair.args, ...args]);
+  expect(await program.exited(), program.stdout + program.stderr).toBe(0);
+}
+
+describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from ZooKeeper', () => {
+  longTest('a planned promotion waits for the pings of a long tickTime', async () => {
+    using token = new OperatorToken();
+    await using pair = await RegistryPair.start({ tickTime: 12_000, args: [token.flag] });
+    await using _ = await shellWith(pair.ensemble, '/a');
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    await promote(pair);
+    await holds(pair, '/a');
+  });
+
+  for (const [run, fault, each] of [
+    ['running', 'another ensemble', test],
+    ['stopped', 'refusing the login', test],
+    ['running', 'refusing the login', longTest],
+    ['stopped', 'another ensemble', longTest],
+    ['running', 'frozen', longTest],
+    ['stopped', 'frozen', longTest],
+  ] as const) {
+    each(`--accept-loss works with etcd-syncer ${run} and ZooKeeper ${fault}`, async () => {
+      using token = new OperatorToken();
+      const way = fault === 'refusing the login' ? 'client' : 'observer';
+      await using pair = await RegistryPair.start({ way, tickTime: 500, args: [token.flag] });
+      const { syncer, ensemble } = pair;
+      const server = await ensemble.leader();
+      await using _ = await shellWith(ensemble, '/a');
+      syncer.start();
+      await syncer.caughtUp();
+      await syncer.until(({ source }) => (source.heartbeat_seconds ?? 0) < 5);
+      if (run === 'stopped') await syncer.kill('SIGTERM');
+      if (fault === 'frozen') server.signal('SIGSTOP');
+      else {
+        await server.stop();
+        if (fault === 'another ensemble') server.wipe();
+        server.start(way === 'client' ? ['zookeeper.sessionRequireClientSASLAuth=true', SASL] : []);
+        await ensemble.ready();
+      }
+      await using __ =
+        fault === 'another ensemble' ? await shellWith(ensemble, '/b', '/c') : undefined;
+      await promote(pair, '--accept-loss');
+      await holds(pair, '/a');
+    });
+  }
+});

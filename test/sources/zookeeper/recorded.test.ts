@@ -1,0 +1,190 @@
+import { readdirSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { describe, expect, test } from 'vitest';
+import { Connection } from '../../../src/sources/zookeeper/connection.ts';
+import { History } from '../../../src/sources/zookeeper/history.ts';
+import { JuteWriter } from '../../../src/sources/zookeeper/jute.ts';
+import { Observer } from '../../../src/sources/zookeeper/observer.ts';
+import { decodeTransaction } from '../../../src/sources/zookeeper/transaction.ts';
+import { FakeLeader, recorded, type SentPacket } from './kit/fake-leader.ts';
+
+const RELEASES = readdirSync(
+  fileURLToPath(new URL('../../../testdata/zookeeper/', import.meta.url)),
+).map(name => name.replace('.bin.gz', ''));
+const SERVER_ID = 0x4000_0001n;
+const [OBSERVER_INFO, ACK_EPOCH, ACK, PING] = [16, 18, 3, 5];
+
+interface Replay {
+  readonly history: History;
+  readonly sent: readonly SentPacket[];
+  readonly configurations: readonly string[];
+  readonly error: unknown;
+}
+
+/** Observes a leader that sends these bytes, up to the end of the connection or the first error. */
+async function observe(
+  bytes: Buffer,
+  { pieces = bytes.length, serverId = SERVER_ID, history = new History() } = {},
+): Promise<Replay> {
+  await using leader = await FakeLeader.start(bytes, { pieces });
+  const address = { host: '127.0.0.1', port: leader.port, tls: undefined };
+  const connection = await Connection.open(address, new AbortController().signal);
+  const configurations: string[] = [];
+  const nothing = async (): Promise<void> => undefined;
+  const observer = new Observer({
+    connection,
+    history,
+    serverId,
+    onSnapshot: nothing,
+    onNodes: nothing,
+    onTransaction: () => undefined,
+    onSettled: () => undefined,
+    onPing: () => undefined,
+    onConfiguration: configuration => configurations.push(configuration),
+  });
+  const error = await observer
+    .join()
+    .then(() => observer.follow())
+    .catch((thrown: unknown) => thrown);
+  connection.close();
+  return { history, sent: leader.packets(), configurations, error };
+}
+
+describe.each(RELEASES)('what a leader of %s has sent to an observer under load', release => {
+  const bytes = recorded(release);
+  const hasDigest = !release.startsWith('3.5.');
+
+  test('each transaction leaves the tree that the leader has, however the bytes are cut', async () => {
+    const { history, error } = await observe(bytes);
+    expect(error).toMatchObject({ code: 'SOURCE_UNREACHABLE' });
+    expect(history.isSettled).toBe(true);
+    expect(history.tree.size).toBeGreaterThan(100);
+    const { proven, unproven } = history;
+    expect(hasDigest ? proven : unproven).toBeGreaterThan(300);
+    expect(hasDigest ? unproven : proven).toBe(0);
+    const again = (await observe(bytes, { pieces: 997 })).history;
+    expect([again.tree.digest, again.zxid]).toEqual([history.tree.digest, history.zxid]);
+  });
+
+  test('it is told who observes, that a start has ended, that we live, and nothing else', async () => {
+    const { sent } = await observe(bytes);
+    const [info, epoch, newLeader, upToDate, ...others] = sent;
+    expect(info).toMatchObject({ type: OBSERVER_INFO, zxid: 0n });
+    // Neither the epoch that a new leader would have to exceed, nor one that counts when it settles on its own.
+    expect(info?.data?.readBigInt64BE(0)).toBe(SERVER_ID);
+    expect(epoch).toMatchObject({ type: ACK_EPOCH, data: Buffer.from([255, 255, 255, 255]) });
+    expect([newLeader?.type, upToDate?.type]).toEqual([ACK, ACK]);
+    expect(upToDate?.zxid).toBe((newLeader?.zxid ?? 0n) & ~0xffff_ffffn);
+    expect(others.length).toBeGreaterThan(0);
+    // Null in place of nothing would end the leader's thread for us.
+    for (const packet of others)
+      expect(packet).toMatchObject({ type: PING, data: Buffer.alloc(0) });
+  });
+
+  test('an ID of its configuration is not taken: what we acknowledge would count for the quorum', async () => {
+    const { sent, error } = await observe(bytes, { serverId: 1n });
+    expect(error).toMatchObject({ code: 'ZOOKEEPER_SERVER_ID' });
+    expect(sent.filter(({ type }) => type === ACK)).toEqual([]);
+  });
+});
+
+function packet(type: number, data: Buffer = Buffer.alloc(0), zxid = 0): Buffer {
+  const head = Buffer.alloc(16);
+  head.writeInt32BE(type, 0);
+  head.writeBigInt64BE(BigInt(zxid), 4);
+  head.writeInt32BE(data.length, 12);
+  return Buffer.concat([head, data, Buffer.from([255, 255, 255, 255])]);
+}
+
+/** In the first epoch. */
+function transaction(zxid: number, type: number, body: Buffer = Buffer.alloc(0)): Buffer {
+  const head = Buffer.alloc(32);
+  head.writeUInt32BE(1, 12);
+  head.writeUInt32BE(zxid, 16);
+  head.writeInt32BE(type, 28);
+  return Buffer.concat([head, body]);
+}
+
+test('what a leader sends before the ensemble follows it may be lost with it', async () => {
+  const [first, session] = [2 ** 32 + 1, Buffer.alloc(4)];
+  const begun = [
+    ...[packet(17, Buffer.from([0, 1, 0, 0]), 2 ** 32), packet(13)],
+    ...[packet(2, transaction(1, -10, session), first), packet(4, undefined, first), packet(10)],
+  ];
+  const { history } = await observe(Buffer.concat(begun));
+  expect([history.zxid, history.committed]).toEqual([first, 0]);
+  const upToDate = await observe(Buffer.concat([...begun, packet(12)]));
+  expect(upToDate.history.committed).toBe(first);
+});
+
+test('the configuration is reported at the start and after a reconfig', async () => {
+  const bytes = recorded('3.9.6');
+  const { zxid } = (await observe(bytes)).history;
+  const added = 'server.9=zk9:2888:3888:participant';
+  const body = new JuteWriter().text('/zookeeper/config').text(added).int(-1).finish();
+  const reconfig = Buffer.concat([Buffer.alloc(8), transaction((zxid + 1) % 2 ** 32, 16, body)]);
+  const { configurations } = await observe(Buffer.concat([bytes, packet(19, reconfig)]));
+  expect(configurations).toEqual([expect.stringContaining('server.1='), added]);
+});
+
+describe('after a reconnect, which may lead to another ensemble', () => {
+  const leaderInfo = packet(17, Buffer.from([0, 1, 0, 0]), 2 ** 32);
+
+  test.each([
+    ['3.9.6', true],
+    ['3.5.10', false],
+  ])('a copy of %s continues without a snapshot: %s', async (release, continues) => {
+    const { history } = await observe(recorded(release));
+    const { zxid } = history;
+    const { sent } = await observe(Buffer.concat([leaderInfo, packet(5)]), { history });
+    expect(sent[1]).toMatchObject({ type: ACK_EPOCH, zxid: BigInt(continues ? zxid : 0) });
+  });
+
+  test.each([
+    ['another digest', '00007530000000020000000000000001'],
+    ['no digest', '00007530'],
+  ])('a transaction with %s is not committed', async (_, body) => {
+    const { history } = await observe(recorded('3.9.6'));
+    const { zxid } = history;
+    const next = packet(8, transaction((zxid + 1) % 2 ** 32, -10, Buffer.from(body, 'hex')));
+    const diff = Buffer.concat([leaderInfo, packet(13), packet(10), packet(12), next]);
+    expect((await observe(diff, { history })).error).toMatchObject({ code: 'ZOOKEEPER_COPY' });
+    expect(history.committed).toBe(zxid);
+  });
+});
+
+test.each([
+  ['a digest of version 2', '000000020000000000000009', undefined],
+  ['a digest of version 1', '000000010000000000000009', undefined],
+  ['a digest of version 3', '000000030000000000000009', undefined],
+  ['one path of the same size', '00000001000000042f616263', ['/abc']],
+])('the end of a session is decoded with %s', (_, body, paths) => {
+  const { closes } = decodeTransaction(transaction(1, -11, Buffer.from(body, 'hex')));
+  expect(closes).toEqual({ paths: paths?.map(path => Buffer.from(path)) });
+});
+
+describe('what no release known to us sends', () => {
+  const bytes = recorded('3.9.6');
+
+  test.each([
+    ['a packet', packet(20, Buffer.alloc(0)), 'packet of type 20'],
+    ['a transaction', packet(8, transaction(0, 22)), 'a transaction of type 22'],
+    ['a record that is longer', packet(8, transaction(0, -10, Buffer.alloc(30))), 'too many'],
+    ['a record that is shorter', packet(8, transaction(0, 1)), 'cut off'],
+    ['a length', Buffer.from('00000008000000000000000040000000', 'hex'), 'impossible length'],
+  ])('%s ends it, and nothing is passed over', async (_, strange, text) => {
+    const { error, history } = await observe(Buffer.concat([bytes, strange]));
+    expect(error).toMatchObject({
+      code: 'ZOOKEEPER_UNKNOWN',
+      message: expect.stringContaining(text),
+    });
+    expect(history.zxid).toBe((await observe(bytes)).history.zxid);
+  });
+
+  test('a gap in the transactions is no history', async () => {
+    const { zxid } = (await observe(bytes)).history;
+    const late = packet(8, transaction((zxid + 2) % 2 ** 32, -1, Buffer.alloc(4)));
+    const { error } = await observe(Buffer.concat([bytes, late]));
+    expect(error).toMatchObject({ code: 'ZOOKEEPER_COPY' });
+  });
+});

@@ -1,0 +1,181 @@
+import { rmSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { until } from '../../kit/until.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
+import { Shell } from './kit/java-client.ts';
+import { RegistryPair } from './kit/registry-pair.ts';
+
+const value = (text: string): string => Buffer.from(text).toString('base64');
+
+/** The ID of a lease that was granted, in hexadecimal. */
+async function grant({ destination }: RegistryPair, seconds: number): Promise<string> {
+  const printed = await destination.etcdctl(['lease', 'grant', String(seconds)]);
+  // Without leading zeros, as RegistryPair.keys has it.
+  return /lease 0*([0-9a-f]+) granted/.exec(printed)?.[1] ?? '';
+}
+
+describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in ZooKeeper', () => {
+  test('sessions are leases, and all kinds of nodes are keys', async () => {
+    await using pair = await RegistryPair.start({
+      properties: ['znode.container.checkIntervalMs=500'],
+      args: ['--lease-ttl-floor=0'],
+    });
+    const { syncer, destination } = pair;
+    await using shell = new Shell(pair.ensemble);
+    const [first = '', timeoutMs] = (await shell.run('open a 7000')).split(' ');
+    await shell.run('create a PERSISTENT /s');
+    await shell.run('create a EPHEMERAL /s/before 1');
+    syncer.start();
+    await syncer.caughtUp();
+    const second = (await shell.run('open b 9000')).split(' ')[0] ?? '';
+    const sequential = await shell.run('create b EPHEMERAL_SEQUENTIAL /s/n- 2');
+    await shell.run('create b CONTAINER /s/container');
+    await shell.run('create b PERSISTENT_WITH_TTL /s/ttl 3');
+    await shell.run('create b PERSISTENT /s/kept 4');
+    await until(async () => (await pair.keys()).has('/s/kept'), 'the last node');
+    const lease = (session: string): string =>
+      BigInt.asUintN(63, BigInt(`0x${session}`)).toString(16);
+    expect(sequential).toBe('/s/n-0000000001');
+    const keys = await pair.keys();
+    expect(keys.get('/s')).toEqual({ value: '', lease: '0' });
+    expect(keys.get('/s/before')).toEqual({ value: value('1'), lease: lease(first) });
+    expect(keys.get(sequential)).toEqual({ value: value('2'), lease: lease(second) });
+    expect(keys.get('/s/kept')).toEqual({ value: value('4'), lease: '0' });
+    const ttl = await destination.etcdctl(['lease', 'timetolive', lease(first)]);
+    expect(ttl).toContain(`granted with TTL(${Number(timeoutMs) / 1_000}s)`);
+    // Its server deletes the one that has lost its child, or its time.
+    await shell.run('create b PERSISTENT /s/container/child');
+    await shell.run('delete b /s/container/child');
+    await until(async () => {
+      const now = await pair.keys();
+      return !now.has('/s/container') && !now.has('/s/ttl');
+    }, 'the server to delete them');
+    await shell.run('close b');
+    await until(async () => !(await pair.keys()).has(sequential), 'the end of the session');
+    await until(async () => {
+      const leases = await destination.etcdctl(['lease', 'list']);
+      return leases.includes(lease(first)) && !leases.includes(lease(second));
+    }, 'the end of its lease');
+    expect(await pair.differences()).toEqual([]);
+  });
+
+  test('a transaction of several nodes is one of several keys', async () => {
+    await using pair = await RegistryPair.start();
+    const { syncer, destination } = pair;
+    await using shell = new Shell(pair.ensemble);
+    await shell.run('open a 7000');
+    await shell.run('create a PERSISTENT /m');
+    syncer.start();
+    await syncer.caughtUp();
+    await shell.run('multi a create:/m/a:1 set:/m:2 create:/m/b:3 delete:/m/a create:/m/c:4');
+    await expect(shell.run('multi a create:/m/d:1 delete:/m/none')).rejects.toThrow('NONODE');
+    await until(async () => (await pair.keys()).has('/m/c'), 'the transaction');
+    const found = JSON.parse(
+      await destination.etcdctl(['get', '/m', '--prefix', '--write-out=json']),
+    ) as { kvs: { mod_revision: number }[] };
+    expect(found.kvs.length).toBe(3);
+    expect(new Set(found.kvs.map(({ mod_revision }) => mod_revision)).size).toBe(1);
+    expect(await pair.differences()).toEqual([]);
+  });
+
+  test('prefixes are whole paths, with a name of their own at the destination', async () => {
+    await using pair = await RegistryPair.start({
+      args: ['--prefix=/dubbo', '--exclude-prefix=/dubbo/config', '--dest-prefix=/zk/dubbo'],
+    });
+    const { syncer, destination } = pair;
+    await using shell = new Shell(pair.ensemble);
+    await shell.run('open a 7000');
+    for (const path of [
+      '/dubbo',
+      '/dubbo/config',
+      '/dubbo/config/x',
+      '/dubbo/configurators',
+      '/dubbo2',
+    ]) {
+      await shell.run(`create a PERSISTENT ${path} 1`);
+    }
+    await destination.etcdctl(['put', '/zk/dubbo2/other', 'theirs']);
+    syncer.start();
+    await syncer.caughtUp();
+    await shell.run('create a PERSISTENT /dubbo/configurators2 1');
+    await shell.run('create a PERSISTENT /dubbo/config/y 1');
+    await shell.run('create a EPHEMERAL /dubbo/last 1');
+    await until(async () => (await pair.keys()).has('/zk/dubbo/last'), 'the last node');
+    expect([...(await pair.keys()).keys()]).toEqual([
+      '/zk/dubbo',
+      '/zk/dubbo/configurators',
+      '/zk/dubbo/configurators2',
+      '/zk/dubbo/last',
+      '/zk/dubbo2/other',
+    ]);
+  });
+
+  test('beside others, and without a data directory, a node that has gone takes its key along', async () => {
+    await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });
+    const { syncer } = pair;
+    await using shell = new Shell(pair.ensemble);
+    await shell.run('open a 30000');
+    for (const path of ['/stays', '/goes']) await shell.run(`create a EPHEMERAL ${path} ours`);
+    syncer.start();
+    await until(async () => (await pair.keys()).has('/goes'), 'the key');
+    await syncer.caughtUp();
+    await syncer.kill();
+    rmSync(syncer.dataDir, { recursive: true });
+    await shell.run('delete a /goes');
+    syncer.start();
+    await until(async () => !(await pair.keys()).has('/goes'), 'the key to go', 30_000);
+    expect([...(await pair.keys()).keys()]).toEqual(['/stays']);
+  });
+
+  test('who is registered in both keeps his keys', async () => {
+    await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });
+    const { syncer, destination } = pair;
+    await using shell = new Shell(pair.ensemble);
+    await shell.run('open a 7000');
+    await shell.run('create a PERSISTENT /p');
+    const theirs = await grant(pair, 600);
+    const register = async (key: string): Promise<void> => {
+      await destination.etcdctl(['put', key, 'theirs', `--lease=${theirs}`]);
+    };
+    // Before the first copy, before the node, and after it.
+    await register('/p/first');
+    await shell.run('create a EPHEMERAL /p/first ours');
+    syncer.start();
+    await syncer.caughtUp();
+    await register('/p/second');
+    await shell.run('create a EPHEMERAL /p/second ours');
+    await shell.run('create a EPHEMERAL /p/third ours');
+    await until(async () => (await pair.keys()).has('/p/third'), 'the third');
+    await register('/p/third');
+    await shell.run('create a EPHEMERAL /p/fourth ours');
+    await shell.run('set a /p/third again');
+    await shell.run('create a PERSISTENT /p/last');
+    await until(async () => (await pair.keys()).has('/p/last'), 'the last');
+    const held = { value: value('theirs'), lease: theirs };
+    const mine = ['/p/first', '/p/second', '/p/third'];
+    const before = await pair.keys();
+    for (const key of mine) expect(before.get(key)).toEqual(held);
+    expect(before.get('/p/fourth')?.value).toBe(value('ours'));
+    // Whoever leaves the destination alone leaves the key of his node.
+    const brief = await grant(pair, 600);
+    await destination.etcdctl(['put', '/p/fourth', 'theirs', `--lease=${brief}`]);
+    await destination.etcdctl(['lease', 'revoke', brief]);
+    await until(
+      async () => (await pair.keys()).get('/p/fourth')?.value === value('ours'),
+      'the key to come back',
+    );
+    await shell.run('close a');
+    await until(async () => !(await pair.keys()).has('/p/fourth'), 'the end of the session');
+    const after = await pair.keys();
+    for (const key of mine) expect(after.get(key)).toEqual(held);
+    // A restart compares, knows whose they are, and brings back what somebody has taken meanwhile.
+    await syncer.kill('SIGTERM');
+    await destination.etcdctl(['put', '/p/foreign', 'theirs']);
+    await destination.etcdctl(['del', '/p/last']);
+    syncer.start();
+    await syncer.caughtUp();
+    expect((await pair.keys()).get('/p/last')).toEqual({ value: '', lease: '0' });
+    expect((await pair.keys()).get('/p/foreign')?.value).toBe(value('theirs'));
+    for (const key of mine) expect((await pair.keys()).get(key)).toEqual(held);
+  });
+});

@@ -1,0 +1,84 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
+import { History } from '../../../src/sources/zookeeper/history.ts';
+import { StateScope, WHOLE_TREE } from '../../../src/sources/zookeeper/scope.ts';
+import { PictureIntake } from '../../../src/sources/zookeeper/snapshot-intake.ts';
+import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshots.ts';
+
+const AT_FIVE = { clusterId: 1n, index: 5, term: 0, revision: 1, writer: '', partsDone: 0 };
+
+/** Takes pictures of an ensemble while the destination is away, until it `comes`. */
+async function whileAway(
+  work: (
+    intake: PictureIntake,
+    history: History,
+    comes: (checkpoint: Checkpoint) => void,
+  ) => Promise<void>,
+  foreign?: string,
+): Promise<{ readonly pictures: readonly number[]; readonly failed: readonly string[] }> {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-intake-'));
+  const pictures: number[] = [];
+  const failed: string[] = [];
+  const history = new History();
+  let comes: (checkpoint: Checkpoint) => void = () => undefined;
+  const met = new Promise<Checkpoint>(resolve => {
+    comes = resolve;
+  });
+  try {
+    const intake = new PictureIntake({
+      history,
+      known: { resolved: { index: 0 }, getKeyHead: () => undefined, scanKeys: () => [] },
+      scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
+      snapshots: await PendingSnapshots.open(dir),
+      checkpoint: () => met,
+      findForeign: async () => foreign,
+      signal: new AbortController().signal,
+      onPicture: index => pictures.push(index),
+      onFailed: ({ message }) => failed.push(message),
+    });
+    await work(intake, history, comes);
+    await intake.idle();
+    return { pictures, failed };
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+async function take(intake: PictureIntake, history: History, zxid: number): Promise<void> {
+  history.begin(zxid);
+  await intake.begin();
+  history.settle();
+  intake.settle();
+}
+
+test('a newer snapshot takes the place of one that waits: a leader is not kept waiting', async () => {
+  const { pictures, failed } = await whileAway(async (intake, history, comes) => {
+    await take(intake, history, 7);
+    await take(intake, history, 8);
+    comes(AT_FIVE);
+  });
+  expect([pictures, failed]).toEqual([[8], []]);
+});
+
+test('what is not believed any more proves no other history', async () => {
+  const { pictures, failed } = await whileAway(async (intake, history, comes) => {
+    await take(intake, history, 7);
+    history.forget();
+    await intake.abandon();
+    comes(AT_FIVE);
+  });
+  expect([pictures, failed]).toEqual([[], []]);
+});
+
+test('nothing behind a picture of another history may be read', async () => {
+  const { failed } = await whileAway(async (intake, history, comes) => {
+    comes(AT_FIVE);
+    await take(intake, history, 7);
+    await intake.idle();
+    expect(intake.isComing).toBe(true);
+  }, 'a key was never so');
+  expect(failed).toHaveLength(1);
+});

@@ -1,0 +1,69 @@
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { emptyDataDir } from '../../../src/storage/data-dir/former-state.ts';
+import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
+
+const logger = createLogger({ level: 'silent', format: 'json' });
+
+async function inDataDir(work: (dataDir: string) => Promise<void>): Promise<void> {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-history-'));
+  try {
+    await work(dataDir);
+  } finally {
+    rmSync(dataDir, { recursive: true });
+  }
+}
+
+/** Everything that a replica writes there, and something of its administrator's. */
+async function fill(dataDir: string): Promise<void> {
+  await closeStorage(await openStorage(new DataDir(dataDir), 0xabcn, 1 << 30, () => undefined));
+  await new DataDir(dataDir).identity.write({ clusterId: 0xabcn, memberId: 5n, peerUrls: [] });
+  for (const name of ['source-diverged', 'replica-id', 'seat-left-5', 'notes']) {
+    writeFileSync(join(dataDir, name), 'text');
+  }
+  mkdirSync(join(dataDir, 'lost+found'));
+}
+
+test('a directory of a former history is emptied of all that is ours, and tells of its state until that is of no use', async () => {
+  await inDataDir(async dataDir => {
+    await fill(dataDir);
+    await emptyDataDir(new DataDir(dataDir));
+    expect(readdirSync(dataDir).sort()).toEqual(['former-state-abc', 'lost+found', 'notes']);
+    await new DataDir(dataDir).history.write(1_000);
+    const storage = await openStorage(new DataDir(dataDir), 0xdefn, 1 << 30, () => undefined);
+    expect([storage.history, storage.log.lastIndex]).toEqual([1_000, 0]);
+    expect((await storage.former.read(logger))?.revision).toBe(1);
+    await storage.former.drop();
+    expect(await storage.former.read(logger)).toBeUndefined();
+    await closeStorage(storage);
+  });
+});
+
+test('broken off at any step, it is still known to be of its source, or empty', async () => {
+  await inDataDir(async dataDir => {
+    await fill(dataDir);
+    // As if all but the two that tell had gone.
+    for (const name of readdirSync(dataDir)) {
+      if (name !== 'log' && name !== 'identity.json') {
+        rmSync(join(dataDir, name), { recursive: true });
+        expect(await new DataDir(dataDir).clusterId()).toBe(0xabcn);
+      }
+    }
+    await emptyDataDir(new DataDir(dataDir));
+    expect(await new DataDir(dataDir).clusterId()).toBeUndefined();
+    expect(existsSync(new DataDir(dataDir).former)).toBe(false);
+  });
+});
+
+test('a directory that names no history is of the first one; one that cannot be read is refused', async () => {
+  await inDataDir(async dataDir => {
+    const { history } = new DataDir(dataDir);
+    expect(await history.read()).toBeUndefined();
+    writeFileSync(history.path, 'soon');
+    await expect(history.read()).rejects.toMatchObject({ code: 'DATA_DIR' });
+  });
+});

@@ -1,0 +1,30 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+
+let dataDir: string;
+
+beforeEach(() => {
+  dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-heard-'));
+});
+afterEach(() => {
+  vi.useRealTimers();
+  rmSync(dataDir, { recursive: true });
+});
+
+test.each([
+  ['went on for an hour', 3_600_000, 3_600_000],
+  ['was put right by a second', -1_000, 0],
+  ['was set back by an hour: nothing is known', -3_600_000, undefined],
+])('how long ago the source was heard when the clock %s', async (_, passedMs, expected) => {
+  new DataDir(dataDir).sourceHeard.note();
+  await vi.waitFor(async () =>
+    expect(await new DataDir(dataDir).sourceHeard.sinceMs()).toBeDefined(),
+  );
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + passedMs });
+  const since = await new DataDir(dataDir).sourceHeard.sinceMs();
+  if (expected === undefined) expect(since).toBeUndefined();
+  else expect(Math.abs((since ?? Number.NaN) - expected)).toBeLessThan(1_000);
+});

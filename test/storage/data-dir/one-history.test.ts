@@ -1,0 +1,70 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test, vi } from 'vitest';
+import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { createLogger } from '../../../src/base/logger.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import {
+  historyLost,
+  inOneHistory,
+  readDivergence,
+} from '../../../src/storage/data-dir/one-history.ts';
+import { closing } from '../../../src/storage/data-dir/storage.ts';
+
+vi.mock('../../../src/base/util/pause.ts', () => ({ pause: async () => undefined }));
+
+test.each([
+  ['says less twice', [12, 13], 'SOURCE_HISTORY_DIVERGED'],
+  ['has just started', [12, 1_000], undefined],
+  ['has what the destination has', [1_000], undefined],
+  ['never answers', [undefined], undefined],
+])('a source that %s, and a checkpoint at entry 1000: %j, %s', async (_, answers, code) => {
+  const told = [...answers];
+  const { signal } = new AbortController();
+  const lost = await historyLost(1_000, async () => told.shift(), signal);
+  expect([lost?.code, told]).toEqual([code, []]);
+});
+
+test('a source that went back is not followed again, and a standby can tell before it leads', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-history-'));
+  try {
+    const told: string[] = [];
+    const tell = async (reason: string): Promise<void> => void told.push(reason);
+    await inOneHistory(new DataDir(dataDir), async () => undefined, tell);
+    expect(await readDivergence(new DataDir(dataDir))).toBeUndefined();
+    const diverged = new SyncerError('SOURCE_HISTORY_DIVERGED', 'entry 5 differs from ours');
+    const lose = () => Promise.reject(diverged);
+    await expect(inOneHistory(new DataDir(dataDir), lose, tell)).rejects.toBe(diverged);
+    expect((await readDivergence(new DataDir(dataDir)))?.message).toContain(
+      'entry 5 differs from ours',
+    );
+    const follow = () => Promise.reject(new Error('it was followed'));
+    await expect(inOneHistory(new DataDir(dataDir), follow, tell)).rejects.toMatchObject({
+      code: diverged.code,
+    });
+    // Only when it was found: a directory that comes back weeks later must not stop those that go on.
+    expect(told).toEqual(['entry 5 differs from ours']);
+  } finally {
+    rmSync(dataDir, { recursive: true });
+  }
+});
+
+test('it is noted also when the disk fails the closing of the storage behind it', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-history-'));
+  const logger = createLogger({ level: 'silent', format: 'json' });
+  const diverged = new SyncerError('SOURCE_HISTORY_DIVERGED', 'entry 5 differs from ours');
+  const full = new SyncerError('STATE_WRITE', 'no space left on device');
+  const close = () => Promise.reject(full);
+  try {
+    const follow = () => closing(() => Promise.reject(diverged), close, logger);
+    const tell = async (): Promise<void> => undefined;
+    await expect(inOneHistory(new DataDir(dataDir), follow, tell)).rejects.toBe(diverged);
+    expect((await readDivergence(new DataDir(dataDir)))?.message).toContain(
+      'entry 5 differs from ours',
+    );
+    await expect(closing(() => Promise.resolve(), close, logger)).rejects.toBe(full);
+  } finally {
+    rmSync(dataDir, { recursive: true });
+  }
+});

@@ -1,0 +1,42 @@
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { refuseLeft } from '../../../src/storage/data-dir/learner-notes.ts';
+import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
+import { Folder } from '../snapshot/file.ts';
+
+/**
+ * What `run --ha` of commit 719d9bc has left after k1 to k21 and a key with a lease were written at a source of 3.5.30, and
+ * `leave` after it.
+ */
+const RELEASED = join(import.meta.dirname, '../../../testdata/data-dir');
+
+test('a data directory of an earlier release is whole: seat, replica, versions, log and state', async () => {
+  using folder = new Folder();
+  cpSync(RELEASED, folder.dir, { recursive: true });
+  const dataDir = new DataDir(folder.dir);
+  const lock = await dataDir.lock();
+  const identity = await dataDir.identity.read();
+  if (identity === undefined) throw new Error('it has no identity');
+  expect(identity).toMatchObject({
+    memberId: 0x6fd549d7a21820bn,
+    peerUrls: ['http://127.0.0.1:31390'],
+    sourcePeers: ['http://127.0.0.1:31380'],
+  });
+  expect(await dataDir.clusterId()).toBe(identity.clusterId);
+  expect(await dataDir.replicaId()).toBe('c45e24fa-8550-4bed-b0f8-654f29ccf523');
+  expect(await dataDir.sourceVersions.read()).toEqual({ now: ['3.5.30'], eras: [] });
+  await expect(refuseLeft(dataDir, identity.memberId)).rejects.toMatchObject({ code: 'SEAT_LEFT' });
+
+  const storage = await openStorage(dataDir, identity.clusterId, 1 << 30, () => undefined);
+  const { log, state, history } = storage;
+  expect([history, log.base.index, log.lastIndex]).toEqual([0, 0, 29]);
+  expect([state.confirmed.index, state.revision]).toEqual([29, 23]);
+  const keys = state.liveKeys(utf8ToByteString(''), undefined);
+  const leased = state.getKey(utf8ToByteString('leased'));
+  expect([keys.length, leased && state.getLease(leased.lease)?.ttl]).toEqual([22, 3_600]);
+  await closeStorage(storage);
+  await lock.release();
+});

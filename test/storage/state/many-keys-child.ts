@@ -1,0 +1,161 @@
+/*
+ * Begun by many-keys.test.ts, with a small heap: an entry that deletes very many keys, each bound to a lease, goes its
+ * whole way from the log through what the destination is sent into the state.
+ */
+import { sourceProfile } from '../../../src/apply/semantics.ts';
+import { type ByteString, prefixEnd } from '../../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { txnLimits } from '../../../src/config/txn-limits.ts';
+import { Writer } from '../../../src/etcd/wire/cursor.ts';
+import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
+import type { Entry } from '../../../src/etcd/wire/types.ts';
+import { ApplyLoop, type ApplyLoopOptions } from '../../../src/mirror/pipeline/apply-loop.ts';
+import { partsOf } from '../../../src/mirror/writer/oversize.ts';
+import { planBatch } from '../../../src/mirror/writer/planner/batch.ts';
+import type { Checkpoint, EntryEffects } from '../../../src/mirror/writer/types.ts';
+import {
+  RaftSteps,
+  type RaftStepsOptions,
+} from '../../../src/sources/raft/entries/raft-entries.ts';
+import type { SegmentedLog } from '../../../src/storage/log/segmented-log.ts';
+import { encodeKeyRecord, encodeLeaseRecord } from '../../../src/storage/state/record-codec.ts';
+import { State } from '../../../src/storage/state/state.ts';
+import { attachmentKey, leaseKey } from '../../../src/storage/state/state-tables.ts';
+
+const [, , dir = '', keys = '0'] = process.argv;
+const KEYS = Number(keys);
+const KEYS_OF_A_LEASE = 1_000;
+const PIECE = 10_000;
+const LIMITS = txnLimits(128, 1_572_864);
+const CHECKPOINT_PREFIX = '__etcd_syncer__/' as ByteString;
+const CHECKPOINT: Checkpoint = {
+  clusterId: 5n,
+  index: 1,
+  term: 1,
+  revision: 2,
+  writer: 'before',
+  partsDone: 0,
+};
+const PREFIX = '/registry/events/' as ByteString;
+/** InternalRaftRequest with delete_range (5) of the prefix. */
+const DELETE: Entry = {
+  type: 0,
+  term: 1,
+  index: 2,
+  data: new Writer()
+    .bytesField(
+      5,
+      new Writer()
+        .byteStringField(1, PREFIX)
+        .byteStringField(2, prefixEnd(PREFIX) ?? PREFIX)
+        .finish(),
+    )
+    .finish(),
+};
+
+const state = await filled();
+const loop: ApplyLoop = new ApplyLoop({
+  steps: new RaftSteps({
+    log: { base: { index: 0, term: 0 }, read: async () => [DELETE] } as unknown as SegmentedLog,
+    state,
+    profile: () => sourceProfile(['3.5.30'], 3, 2),
+    settler: { profileOf: (_, profile) => profile } as RaftStepsOptions['settler'],
+  }),
+  state,
+  writer: {
+    keepLeases: async () => undefined,
+    revokeLeftOver: async () => undefined,
+    reconcileLeases: async () => undefined,
+    room: async () => undefined,
+    submit: (entry: EntryEffects) => {
+      loop.stop();
+      sent = send(entry);
+    },
+  } as unknown as ApplyLoopOptions['writer'],
+  filter: new KeyFilter({
+    prefixes: [],
+    excludePrefixes: [],
+    destPrefix: undefined,
+    checkpointPrefix: CHECKPOINT_PREFIX,
+  }),
+  onApplied: () => undefined,
+  install: { isDue: false, run: async () => undefined, compareWithState: async () => undefined },
+  sourceIndex: () => undefined,
+});
+let sent: Promise<string> | undefined;
+loop.committed(2);
+await loop.run(CHECKPOINT);
+const what = await sent;
+await state.confirm(2, 2);
+const { key, attachment } = await tables();
+process.stdout.write(`${what}; left: ${key} keys, ${attachment} bindings\n`);
+
+/** As the writer sends it, to a destination that holds the same keys. */
+async function send(entry: EntryEffects): Promise<string> {
+  const planned = planBatch([entry], LIMITS);
+  if (planned === undefined || !('oversize' in planned)) throw new Error('it fits');
+  const parts = await partsOf(planned.oversize, {
+    client: { range: async request => held(request) },
+    limits: LIMITS,
+    checkpointKey: CHECKPOINT_PREFIX,
+    keepsForeign: false,
+  });
+  return `${planned.oversize.batch.ops.size} deletes in ${parts.length} part`;
+}
+
+function held({ key, range_end, limit }: pb.IRangeRequest): pb.RangeResponse {
+  const [start, end] = [key, range_end].map(
+    bytes => Buffer.from(bytes ?? []).toString('latin1') as ByteString,
+  );
+  const kvs: pb.IRangeResponse['kvs'] = [];
+  for (const [name] of state.confirmedReader.scanKeys(
+    start as ByteString,
+    end === '\0' ? undefined : end,
+  )) {
+    if (kvs.length === Number(limit)) break;
+    kvs.push({ key: Buffer.from(name, 'latin1') });
+  }
+  return new pb.RangeResponse({ kvs });
+}
+
+/** A state whose store holds the keys. */
+async function filled(): Promise<State> {
+  const opened = await State.open(dir, 5n);
+  const store = await opened.openGeneration(1);
+  for (let from = 0; from < KEYS; from += PIECE) {
+    await store.load(() => {
+      for (let number = from; number < Math.min(KEYS, from + PIECE); number += 1) {
+        const lease = BigInt(1 + (number % (KEYS / KEYS_OF_A_LEASE)));
+        const name = `${PREFIX}default/pod-${String(number).padStart(16, '0')}` as ByteString;
+        const record = {
+          createRevision: 2,
+          modRevision: 2,
+          version: 1,
+          lease,
+          value: Buffer.of(1),
+        };
+        store.key.put(name, encodeKeyRecord(record));
+        store.attachment.put(attachmentKey(lease, name), Buffer.alloc(0));
+        if (number < KEYS / KEYS_OF_A_LEASE) {
+          store.lease.put(leaseKey(lease), encodeLeaseRecord({ ttl: 3_600, remainingTtl: 0 }));
+        }
+      }
+    });
+  }
+  await store.commit(
+    { ...store.meta, position: { index: 1, term: 1 }, revision: 2 },
+    () => undefined,
+  );
+  await opened.switchTo(store, 1);
+  return opened;
+}
+
+async function tables(): Promise<{ readonly key: number; readonly attachment: number }> {
+  const left = [...state.confirmedReader.scanKeys('' as ByteString, undefined)].length;
+  let bound = 0;
+  for (const [id] of state.confirmedReader.leases()) {
+    bound += [...state.confirmedReader.scanAttachments(id)].length;
+  }
+  await state.close();
+  return { key: left, attachment: bound };
+}
