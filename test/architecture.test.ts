@@ -9,47 +9,24 @@ const files = readdirSync(src, { recursive: true, encoding: 'utf8' }).filter(
   name => name.endsWith('.ts') && !name.includes('generated'),
 );
 
-/** The rooms of src/ from the ground up: files of a room import from it and from those before it, types included. */
-const ROOMS = [
-  'model',
-  'ops',
-  'wire',
+/** The folders of src/ from the bottom up. A file imports from its own folder and from earlier ones, types included. */
+const FOLDERS = [
+  'base',
   'etcd',
-  'log',
-  'raft',
+  'storage',
   'apply',
-  'state',
-  'snapshot',
-  'wal',
+  'raft',
   'transport',
-  'auth',
-  'destination',
-  'data',
   'config',
-  'access',
-  'source',
-  'pair',
-  'ha',
-  'seat',
-  'watch',
-  'zookeeper',
-  'pipeline',
-  'verify',
-  'promote',
-  'status',
-  'bootstrap',
-  'standby',
-  'preflight',
-  'syncer',
+  'server',
+  'mirror',
+  'sources',
+  'replica',
   'cli',
 ];
-/** Rooms of one kind of source: all others know the port in src/mirror/source. */
-const KINDS = {
-  raft: ['raft', 'apply', 'transport', 'wal', 'seat', 'standby'],
-  watch: ['watch'],
-  zookeeper: ['zookeeper'],
-};
-const PURE = /^(model|wire|raft|apply|destination\/planner|standby\/core)\//;
+/** These serve the learner. The server and mirror mode know sources only through mirror/source. */
+const LEARNER_ONLY = ['apply', 'raft', 'transport'];
+const PURE = /^(base\/model|etcd\/wire|raft|apply|mirror\/writer\/planner|replica\/core)\//;
 /** Lines after which a file is sure to have a second job. */
 const MOST_LINES = 640;
 
@@ -58,42 +35,53 @@ function textOf(file: string): string {
 }
 
 function importsOf(file: string, text: string): readonly string[] {
-  return [...text.matchAll(/from '(\.[^']+)'/g)].map(([, path = '']) =>
+  return [...text.matchAll(/(?:from |import\()'(\.[^']+)'/g)].map(([, path = '']) =>
     relative(src, join(src, dirname(file), path)),
   );
 }
 
-function roomOf(file: string): string {
+function folderOf(file: string): string {
   return file.split('/')[0] ?? '';
 }
 
-test('every file is in a room that is listed', () => {
-  expect(files.filter(file => !ROOMS.includes(roomOf(file)))).toEqual([]);
-});
-
-test('imports go down, from room to room', () => {
-  const upwards = files.flatMap(file =>
+/** Lists the imports for which `isForbidden` holds. */
+function imports(isForbidden: (from: string, to: string) => boolean): readonly string[] {
+  return files.flatMap(file =>
     importsOf(file, textOf(file))
-      .filter(imported => ROOMS.indexOf(roomOf(imported)) > ROOMS.indexOf(roomOf(file)))
+      .filter(imported => isForbidden(file, imported))
       .map(imported => `${file} -> ${imported}`),
   );
-  expect(upwards).toEqual([]);
+}
+
+test('every file is in a listed folder', () => {
+  expect(files.filter(file => !FOLDERS.includes(folderOf(file)))).toEqual([]);
 });
 
-test('what is of one kind of source is known to it, to folders of its name, and to the composition', () => {
-  const nosy = Object.entries(KINDS).flatMap(([kind, rooms]) =>
-    files
-      .filter(file => ![...rooms, 'syncer'].includes(roomOf(file)) && !file.includes(`/${kind}/`))
-      .flatMap(file =>
-        importsOf(file, textOf(file))
-          .filter(imported => rooms.includes(roomOf(imported)))
-          .map(imported => `${file} -> ${imported}`),
-      ),
+test('imports point down', () => {
+  const level = (file: string): number => FOLDERS.indexOf(folderOf(file));
+  expect(imports((from, to) => level(to) > level(from))).toEqual([]);
+});
+
+test('no source imports another', () => {
+  const sourceOf = (file: string) => /^sources\/(\w+)/.exec(file)?.[1];
+  const crosses = (from: string, to: string): boolean =>
+    sourceOf(from) !== undefined && sourceOf(to) !== undefined && sourceOf(from) !== sourceOf(to);
+  expect(imports(crosses)).toEqual([]);
+});
+
+test("only the raft source and replica mode use the learner's folders", () => {
+  const isNeutral = (file: string): boolean =>
+    /^(config|server|mirror|sources\/(?!raft))/.test(file);
+  expect(imports((from, to) => isNeutral(from) && LEARNER_ONLY.includes(folderOf(to)))).toEqual([]);
+});
+
+test('there are no barrel files', () => {
+  expect(files.filter(file => /^export (\*|(type )?\{[^}]*\}) from/m.test(textOf(file)))).toEqual(
+    [],
   );
-  expect(nosy).toEqual([]);
 });
 
-test('the pure rooms have no file, socket, clock, timer or random number', () => {
+test('the pure folders have no file, socket, clock, timer or random number', () => {
   const impure = files
     .filter(file => PURE.test(file))
     .filter(file =>
@@ -102,7 +90,7 @@ test('the pure rooms have no file, socket, clock, timer or random number', () =>
   expect(impure).toEqual([]);
 });
 
-test('no import goes round in a circle, be it of types', () => {
+test('there are no import cycles, types included', () => {
   const done = new Set<string>();
   const circles: string[] = [];
   const visit = (file: string, path: readonly string[]): void => {

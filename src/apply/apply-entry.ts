@@ -9,7 +9,7 @@ import { CONF_CHANGE_SWITCHES, evaluateReadings, relevantSwitches } from './read
 import type { SourceProfile } from './types.ts';
 
 /*
- * Room `apply`: what etcd does with an entry, for each release. Read this file, then applier-stack.ts. Pure: the same entry and state
+ * What etcd does with an entry, for each release. Read this file, then applier-stack.ts. Pure: the same entry and state
  * give the same changes wherever it runs.
  */
 

@@ -6,15 +6,16 @@ import type { Config } from '../config/options.ts';
 import { requireEndpoints, requireRunnable } from '../config/required.ts';
 import { Bootstrap, type BootstrapReport } from '../mirror/bootstrap/bootstrap.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
-import { logPreflight } from '../mirror/preflight/log-preflight.ts';
+import { Server } from '../server/server.ts';
 import { refuseExisting } from '../storage/snapshot/new-file.ts';
 import { answer, sideLogger, stopOnSignal } from './answering.ts';
 import { addOptions, parseClusterId, parseCount } from './command-options.ts';
 import { loadKeyConfig, requireMirror } from './load-config.ts';
+import { logPreflight } from './log-preflight.ts';
 import { newStandby, type StandbyFlags } from './new-standby.ts';
 import { parseMembers } from './next-commands.ts';
 import { ProgressBar } from './progress-bar.ts';
-import { kindOf } from './sources.ts';
+import { sourceOf } from './sources.ts';
 
 const POLL_MS = 100;
 
@@ -122,7 +123,7 @@ async function fromFile(
     logger,
     snapshot,
     clusterId: flags.clusterId,
-    meet: kindOf(config).meet,
+    meet: sourceOf(config).identify,
     dryRun: flags.dryRun === true,
   });
   stopOnSignal(() => bootstrap.stop());
@@ -140,9 +141,10 @@ async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger)
   await requireRunnable(config, process.env);
   // Refuse an existing file now: failing later would make the leader send its snapshot again and again.
   if (flags.snapshotOut !== undefined) await refuseExisting(flags.snapshotOut);
-  const replicator = new MirrorMode(config, process.env, logger, flags.snapshotOut);
+  const context = { config, environment: process.env, logger };
+  const replicator = new Server(context, run => new MirrorMode(run, sourceOf(config), flags));
   const ended = new AbortController();
-  const preflight = logPreflight(config, process.env, logger, ended.signal, kindOf(config).lookAt);
+  const preflight = logPreflight(context, ended.signal);
   stopOnSignal(() => replicator.stop());
   using _ = new ProgressBar(process.stderr, () => replicator.status().bootstrap);
   let reached: number | undefined;

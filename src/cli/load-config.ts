@@ -2,12 +2,12 @@ import { SyncerError } from '../base/errors/errors.ts';
 import type { Config } from '../config/options.ts';
 import { sideLogger } from './answering.ts';
 import { configOf } from './command-options.ts';
-import { kindOf } from './sources.ts';
+import { sourceOf } from './sources.ts';
 
-/** The configuration of a command that works with keys. Errors: those of loadConfig and KindOfSource.complete. */
+/** The configuration of a command that works with keys. Errors: those of loadConfig and Source.complete. */
 export async function loadKeyConfig(options: Record<string, unknown>): Promise<Config> {
   const config = configOf(options);
-  return (await kindOf(config).complete?.(config, process.env, sideLogger(config))) ?? config;
+  return (await sourceOf(config).complete?.(config, process.env, sideLogger(config))) ?? config;
 }
 
 /** Refuses a command that works on a destination's checkpoint, which replica mode has not. Errors: CONFIG_INVALID. */

@@ -7,7 +7,7 @@ import { takeWords } from './command-words.ts';
 import { COMMANDS } from './commands.ts';
 
 /*
- * Room `cli`: commands. Each reads its options, calls a room below, and prints the result.
+ * Commands. Each reads its options, calls the folders below, and prints the result.
  */
 
 /** Flags that ask for the version. They are handled early: a first word that is no command would load all commands. */

@@ -4,7 +4,7 @@ import { NewStandby, type NewStandbyReport } from '../mirror/bootstrap/new-stand
 import { answer, stopOnSignal } from './answering.ts';
 import { restoreCommands, runCommandOf, type StandbyMember } from './next-commands.ts';
 import { ProgressBar } from './progress-bar.ts';
-import { kindOf } from './sources.ts';
+import { sourceOf } from './sources.ts';
 
 export interface StandbyFlags {
   readonly snapshot?: string;
@@ -28,7 +28,7 @@ export async function newStandby(
     logger,
     snapshot,
     clusterId: flags.clusterId,
-    meet: kindOf(config).meet,
+    meet: sourceOf(config).identify,
     out,
     revision: flags.standbyRevision,
   });

@@ -1,12 +1,10 @@
 import type { Command } from 'commander';
 import type { Finding } from '../base/errors/finding.ts';
 import type { Config } from '../config/options.ts';
-import { requireReplica, requireRunnable } from '../config/required.ts';
-import { preflight } from '../mirror/preflight/preflight.ts';
 import { sideLogger, untilInterrupted } from './answering.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
-import { kindOf } from './sources.ts';
+import { modeOf } from './modes.ts';
 
 const EXIT_FAILED = 3;
 const LABEL = {
@@ -35,8 +33,7 @@ export function preflightCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
       const config = await loadKeyConfig(options);
-      if (config.mode === 'replica') requireReplica(config);
-      else await requireRunnable(config, process.env);
+      await modeOf(config).validate(config, process.env);
       const findings = await collect(config, options.json === true ? undefined : print);
       if (options.json === true) {
         process.stdout.write(`${JSON.stringify({ findings }, null, 2)}\n`);
@@ -49,9 +46,8 @@ async function collect(config: Config, tell = (_: Finding): void => undefined): 
   const logger = sideLogger(config);
   const signal = untilInterrupted('stopped before all was looked at');
   const findings: Finding[] = [];
-  const { lookAt: lookAtSource } = kindOf(config);
-  const options = { config, environment: process.env, logger, signal, lookAtSource };
-  for await (const finding of preflight({ ...options, withInbound: true })) {
+  const options = { config, environment: process.env, logger, signal, withInbound: true };
+  for await (const finding of modeOf(config).preflight(options)) {
     signal.throwIfAborted();
     tell(finding);
     findings.push(finding);

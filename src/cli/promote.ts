@@ -21,12 +21,14 @@ import {
   type PromotionRequest,
   type PromotionStatus,
 } from '../server/promotion/types.ts';
+import { Server } from '../server/server.ts';
 import type { Status } from '../server/status/status.ts';
 import { answer, sideLogger, stopOnSignal, untilInterrupted } from './answering.ts';
 import { addOptions, parseCount } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
 import { answerOf, promotionText } from './promote-report.ts';
 import { PromotionSteps } from './promotion-steps.ts';
+import { sourceOf } from './sources.ts';
 import { fetchStatus } from './status.ts';
 
 const POLL_MS = 200;
@@ -262,8 +264,9 @@ async function byOurselves(
   await requireRunnable(config, process.env);
   // The steps are drawn on a terminal, and log lines of the replication would get between them.
   if (process.stderr.isTTY === true && config.logLevel === 'info') logger.level = 'error';
-  const replicator = new MirrorMode(config, process.env, logger);
-  replicator.promoteAtStart(request);
+  const context = { config, environment: process.env, logger };
+  const replicator = new Server(context, run => new MirrorMode(run, sourceOf(config)));
+  replicator.mode.promoteAtStart(request);
   stopOnSignal(() => replicator.stop());
   using watch = new PromotionSteps(process.stderr, logger);
   let standby: string | undefined;

@@ -4,7 +4,7 @@ import { type ResyncReport, resync } from '../mirror/check/resync.ts';
 import { answer, sideLogger } from './answering.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig, requireMirror } from './load-config.ts';
-import { kindOf } from './sources.ts';
+import { sourceOf } from './sources.ts';
 
 const EXAMPLES = `
 Examples:
@@ -37,7 +37,7 @@ export function resyncCommand(parent: Command): void {
         config,
         environment: process.env,
         logger: sideLogger(config),
-        meet: kindOf(config).meet,
+        meet: sourceOf(config).identify,
         dryRun,
         isForced: options.force === true,
       });

@@ -3,12 +3,11 @@ import type { Command } from 'commander';
 import { logStrayWords } from '../base/console-capture.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { createLogger } from '../base/logger.ts';
-import { requireReplica, requireRunnable } from '../config/required.ts';
-import { logPreflight } from '../mirror/preflight/log-preflight.ts';
+import { Server } from '../server/server.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
-import { syncerOf } from './modes.ts';
-import { kindOf } from './sources.ts';
+import { logPreflight } from './log-preflight.ts';
+import { modeOf } from './modes.ts';
 
 const EXAMPLES = `
 Examples:
@@ -33,13 +32,15 @@ export function runCommand(parent: Command): void {
       const config = await loadKeyConfig(options);
       const logger = createLogger({ level: config.logLevel, format: config.logFormat });
       logStrayWords(logger);
-      const replicator = syncerOf(config, process.env, logger);
+      const context = { config, environment: process.env, logger };
+      const mode = modeOf(config);
+      const server = new Server(context, mode.create);
       let stopping = false;
       const stop = (): void => {
         if (stopping) process.exit(3);
         stopping = true;
         logger.info('draining; a second signal stops at once');
-        replicator.stop();
+        server.stop();
       };
       // Without this, Node.js would end the process with its own exit code and no error code in the log.
       const crash = (error: unknown): never => {
@@ -57,18 +58,9 @@ export function runCommand(parent: Command): void {
       const ended = new AbortController();
       let preflight: Promise<void> | undefined;
       try {
-        if (config.mode === 'replica') requireReplica(config);
-        else {
-          await requireRunnable(config, process.env);
-          preflight = logPreflight(
-            config,
-            process.env,
-            logger,
-            ended.signal,
-            kindOf(config).lookAt,
-          );
-        }
-        await replicator.run();
+        await mode.validate(config, process.env);
+        preflight = logPreflight(context, ended.signal);
+        await server.run();
       } catch (error) {
         if (error instanceof SyncerError)
           logger.fatal({ code: error.code, ...error.details }, error.message);

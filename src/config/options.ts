@@ -10,7 +10,7 @@ import { REPLICATION_OPTIONS } from './options/replication.ts';
 import { SOURCE_OPTIONS } from './options/source.ts';
 
 /*
- * Room `config`: options from flags, environment and file. Read this file, then load.ts. Nothing here connects to anybody.
+ * Options from flags, environment and file. Read this file, then load.ts. Nothing here connects to anybody.
  */
 
 /** The groups by their headings, in the order of the help and of docs/options.md. */

@@ -8,7 +8,7 @@ import { loadLogin, tlsFilesOf } from './load.ts';
 import type { SourceConfig } from './options/source.ts';
 
 /*
- * Room `access`: clients for both sides and for a running etcd-syncer, made of options and passwords.
+ * Clients for both sides, made of options and passwords.
  */
 
 /** A client of the source's --source-endpoints, or of some of its members. Errors: those of loadLogin and TlsSource. */

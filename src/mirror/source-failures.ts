@@ -1,10 +1,8 @@
 import { existsSync } from 'node:fs';
 import { isOfSource } from '../base/errors/error-codes.ts';
-import type { ErrorLog } from '../base/errors/error-log.ts';
 import { errorText, type SyncerError } from '../base/errors/errors.ts';
-import type { Logger } from '../base/logger.ts';
 import { withTimeout } from '../base/util/pause.ts';
-import type { Config } from '../config/options.ts';
+import type { ModeContext } from '../server/mode.ts';
 import { State } from '../storage/state/state.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
 import type { Checkpoint } from './writer/types.ts';
@@ -13,12 +11,6 @@ import type { Checkpoint } from './writer/types.ts';
 const RETRY_MS = { first: 10_000, last: 300_000 };
 
 interface SourceFailuresOptions {
-  readonly config: Config;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
-  readonly errors: ErrorLog;
-  /** Aborted when the process is told to stop. */
-  readonly signal: AbortSignal;
   /** True when a promotion waits for replication to be started again. */
   readonly isPromotionRequested: () => boolean;
   /** Called when the process stays up without replicating. */
@@ -32,11 +24,13 @@ interface SourceFailuresOptions {
  * live use at the destination and must not depend on a supervisor: while it has leased keys, the process stays up instead.
  */
 export class SourceFailures {
+  readonly #context: ModeContext;
   readonly #options: SourceFailuresOptions;
   #retryMs = RETRY_MS.first;
   #resumedMs = 0;
 
-  constructor(options: SourceFailuresOptions) {
+  constructor(context: ModeContext, options: SourceFailuresOptions) {
+    this.#context = context;
     this.#options = options;
   }
 
@@ -46,7 +40,7 @@ export class SourceFailures {
    * told to stop while it waits.
    */
   async handle(failure: SyncerError): Promise<boolean> {
-    const { config, errors, logger, signal, onWaiting } = this.#options;
+    const { config, errors, logger, signal } = this.#context;
     // After `leave`, replication has ended on purpose.
     if (signal.aborted || !isOfSource(failure.code) || failure.code === 'SEAT_LEFT') return false;
     const hold = await this.#readLeases();
@@ -55,7 +49,7 @@ export class SourceFailures {
       await hold.renewOnce(signal);
       return false;
     }
-    onWaiting();
+    this.#options.onWaiting();
     errors.report(failure);
     logger.warn('replication has stopped; staying up to renew the leases of the sessions');
     const mayResume = await this.#wait(hold, failure.code === 'SOURCE_HISTORY_DIVERGED');
@@ -66,7 +60,8 @@ export class SourceFailures {
 
   /** Waits for a promotion, a resync or, unless only an operator can resolve the failure, for the next attempt. */
   async #wait(hold: LeaseHold, isDiverged: boolean): Promise<boolean> {
-    const { config, signal, isPromotionRequested } = this.#options;
+    const { config, signal } = this.#context;
+    const { isPromotionRequested } = this.#options;
     const history = (await config.dataDir.history.read()) ?? 0;
     const isOver = (checkpoint: Checkpoint): boolean => {
       const isResynced =
@@ -89,13 +84,13 @@ export class SourceFailures {
 
   /** undefined when the data directory has no state, or it cannot be read. */
   async #readLeases(): Promise<LeaseHold | undefined> {
-    const { config, logger } = this.#options;
+    const { config, environment, logger } = this.#context;
     try {
       const clusterId = await config.dataDir.clusterId();
       if (clusterId === undefined || !existsSync(config.dataDir.state)) return undefined;
       const state = await State.open(config.dataDir.state, clusterId);
       try {
-        return new LeaseHold({ ...this.#options, clusterId }, state.confirmedReader);
+        return new LeaseHold({ config, environment, logger, clusterId }, state.confirmedReader);
       } finally {
         await state.close();
       }

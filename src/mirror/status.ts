@@ -1,44 +1,20 @@
-import type { NotedError } from '../base/errors/error-log.ts';
+import type { Metrics } from '../base/metrics.ts';
 import { stepsBetween } from '../base/model/position.ts';
-import { VERSION } from '../base/version.ts';
-import { NO_THROUGHPUT, type Throughput } from '../server/status/history.ts';
-import type { Phase } from '../server/status/phase.ts';
-import type { Status } from '../server/status/status.ts';
+import type { Traffic } from '../server/status/history.ts';
+import type { ModeStatus } from '../server/status/status-of.ts';
 import { revisionsOf } from './guards/revisions.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 
-/** Gathers the answer of /status; before the seat is taken most of it is empty. */
-export function statusOf(
-  phase: Phase,
-  uptimeSeconds: number,
-  lastErrors: readonly NotedError[],
-  pipeline: Pipeline | undefined,
-  throughput: Throughput = NO_THROUGHPUT,
-): Status {
-  return {
-    version: VERSION,
-    phase,
-    uptime_seconds: uptimeSeconds,
-    ...(pipeline === undefined ? NOTHING : statusOfParts(pipeline)),
-    throughput,
-    last_errors: lastErrors,
-  };
-}
-
-type PartStatus = Omit<
-  Status,
-  'version' | 'phase' | 'uptime_seconds' | 'last_errors' | 'throughput'
->;
-
-function statusOfParts(pipeline: Pipeline): PartStatus {
+export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
   const { source, destination, lag, progress, stall, confirmed } = pipeline;
-  const { backlog, received, committed } = source;
+  const { committed } = source;
+  const { backlog, received, status, sections } = source.stats();
   const { client, leases, writer, auth } = destination;
   const { state } = pipeline.storage;
   return {
     ...(progress === undefined ? {} : { bootstrap: progress }),
     ...(stall === undefined ? {} : { stall }),
-    source: source.status,
+    source: status,
     positions: {
       received,
       committed,
@@ -67,36 +43,30 @@ function statusOfParts(pipeline: Pipeline): PartStatus {
       blocked: pipeline.isBlocked,
     },
     log_bytes: backlog.sizeBytes,
-    ...source.sections,
+    ...sections,
     auth_held: auth?.held ?? [],
   };
 }
 
-const NOTHING: PartStatus = {
-  source: { cluster_id: '0', member_id: '0', leader: '0', term: 0, silent_seconds: 0, peers: [] },
-  positions: {
-    received: 0,
-    committed: 0,
-    durable: 0,
-    resolved: 0,
-    confirmed: 0,
-    checkpoint: 0,
-    source_revision: 0,
-  },
-  lag: { entries: 0, bytes: 0, seconds: 0 },
-  destination: {
-    cluster_id: undefined,
-    endpoint: '',
-    revision: 0,
-    revision_state: undefined,
-    leases: 0,
-    batches: 0,
-    operations: 0,
-    guard_failures: 0,
-    retries: 0,
-    consistent: true,
-    blocked: false,
-  },
-  log_bytes: 0,
-  auth_held: [],
-};
+export function trafficOf({ confirmedEntries, destination, source }: Pipeline): Traffic {
+  const { receivedBytes } = source.stats();
+  return { entries: confirmedEntries, bytes: destination.writer.stats.bytes, receivedBytes };
+}
+
+export function exportCounters(metrics: Metrics, pipeline: Pipeline): void {
+  const { destination, storage, outcomes, source } = pipeline;
+  const { writer, leases } = destination;
+  for (const [outcome, count] of outcomes.take())
+    metrics.add('etcd_syncer_entries_total', count, { outcome });
+  metrics.total('etcd_syncer_batches_total', writer.stats.batches);
+  metrics.total('etcd_syncer_batch_operations_total', writer.stats.operations);
+  metrics.total('etcd_syncer_batch_bytes_total', writer.stats.bytes);
+  metrics.total('etcd_syncer_guard_failures_total', writer.stats.guardFailures);
+  metrics.total('etcd_syncer_destination_retries_total', writer.stats.retries);
+  metrics.total('etcd_syncer_split_entries_total', writer.stats.splitEntries);
+  metrics.set('etcd_syncer_leases', leases.size);
+  metrics.total('etcd_syncer_lease_keepalives_total', leases.stats.keepalives);
+  metrics.total('etcd_syncer_leases_lost_total', leases.stats.lost);
+  metrics.set('etcd_syncer_overlay_bytes', storage.state.overlayBytes);
+  for (const [name, total] of source.stats().totals) metrics.total(name, total);
+}

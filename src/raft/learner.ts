@@ -14,7 +14,7 @@ import { RejectThrottle } from './reject-throttle.ts';
 import type { RaftEvent, Ready } from './types.ts';
 
 /*
- * Room `raft`: the learner as a function of messages and time. Read this file; the seat does what it says. Pure: no socket, file or
+ * The learner as a function of messages and time. Read this file; the seat does what it says. Pure: no socket, file or
  * clock.
  */
 

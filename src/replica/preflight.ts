@@ -6,12 +6,14 @@ import { standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { lookAtServerEnds } from '../mirror/preflight/certificate-expiry.ts';
 import { lookAtMembers } from '../mirror/preflight/members.ts';
+import { hostPreflight } from '../mirror/preflight/preflight.ts';
 import type { LookAtSourceOptions } from '../mirror/source/source.ts';
 import { assumedQuota } from '../mirror/source/transfer-limit.ts';
 import type { SourceIdentity } from '../mirror/writer/refuse-source.ts';
 import { serversOfStandby } from '../server/status/certificate-watch.ts';
 import { lookAtInbound } from '../sources/raft/preflight/inbound.ts';
 import { askSource } from '../sources/raft/preflight/source.ts';
+import { raftSource } from '../sources/raft/source.ts';
 import { openSource, type SourceAccess } from '../sources/raft/source-access.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
 import { VersionCache } from '../transport/version-cache.ts';
@@ -24,8 +26,13 @@ import {
 } from './cluster.ts';
 import { mayDiffer, refuseVersions } from './versions.ts';
 
-/** Checks the standby for --mode=replica. Errors: those of openSource; all others are findings. */
-export async function* lookAtStandby(
+export async function* replicaPreflight(options: LookAtSourceOptions): AsyncGenerator<Finding> {
+  yield* hostPreflight(options);
+  const identity = yield* raftSource.preflight(options);
+  if (!options.signal.aborted) yield* checkStandby(options, identity);
+}
+
+async function* checkStandby(
   options: LookAtSourceOptions,
   identity: SourceIdentity | undefined,
 ): AsyncGenerator<Finding> {

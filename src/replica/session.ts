@@ -1,12 +1,9 @@
-import type { ErrorLog } from '../base/errors/error-log.ts';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import type { Logger } from '../base/logger.ts';
-import type { Metrics } from '../base/metrics.ts';
 import { utf8ToByteString } from '../base/model/bytes.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { pause } from '../base/util/pause.ts';
 import { retry } from '../base/util/retry.ts';
-import type { Config } from '../config/options.ts';
+import type { RunContext } from '../config/context.ts';
 import { readHeader } from '../etcd/client/header.ts';
 import { toNumber } from '../etcd/client/int64.ts';
 import type { ClientStreams } from '../mirror/source/database-sizes.ts';
@@ -60,11 +57,6 @@ const LOST_ELECTION_TIMEOUTS = 5;
 const TIME_TO_LIVE_PATH = '/leases/internal';
 
 export interface FedStandbyOptions {
-  readonly config: Config;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-  readonly errors: ErrorLog;
   readonly source: SourceAccess;
   /** Our identity towards the standby, which usually has another CA than the source. */
   readonly standbyTls: TlsSource;
@@ -85,7 +77,7 @@ export class FedStandby implements LedStandby {
   readonly hashes: HashWatch;
   readonly sender: SnapshotSender;
   readonly directWrites: DirectWrites;
-  readonly #options: FedStandbyOptions;
+  readonly #options: RunContext & FedStandbyOptions;
   readonly #lag = new LagClock();
   readonly #catchUp: CatchUp;
   readonly #end = new AbortController();
@@ -105,7 +97,7 @@ export class FedStandby implements LedStandby {
   /** The error that ended the feeding; undefined = we were told to stop. */
   #failure: SyncerError | undefined;
 
-  private constructor(options: FedStandbyOptions, record: LeaderRecord | undefined) {
+  private constructor(options: RunContext & FedStandbyOptions, record: LeaderRecord | undefined) {
     const { config, logger, errors, source, storage, seat, cluster, signal } = options;
     const { client } = source;
     if (client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
@@ -243,7 +235,8 @@ export class FedStandby implements LedStandby {
   }
 
   /** Errors: DATA_DIR, STANDBY_MEMBERS. */
-  static async open(options: FedStandbyOptions): Promise<FedStandby> {
+  static async open(context: RunContext, parts: FedStandbyOptions): Promise<FedStandby> {
+    const options = { ...context, ...parts };
     const { config, seat, cluster } = options;
     const of = { source: seat.clusterId, standby: cluster.clusterId };
     const record = await readRecord(config.dataDir.standby, of);

@@ -1,30 +1,11 @@
-import type { NotedError } from '../base/errors/error-log.ts';
-import { statusOf } from '../mirror/status.ts';
-import type { Throughput } from '../server/status/history.ts';
-import type { Phase } from '../server/status/phase.ts';
-import type { Status } from '../server/status/status.ts';
-import type { StandbyCutOver } from './promote/promotion.ts';
+import { EMPTY_STATUS, type ModeStatus } from '../server/status/status-of.ts';
+import { learnerStats } from '../sources/raft/learner-stats.ts';
 import type { Transfer } from './seeding/snapshot-sender.ts';
 import type { FedStandby } from './session.ts';
 
-export interface ReplicaStatusOptions {
-  readonly phase: Phase;
-  readonly uptimeSeconds: number;
-  readonly errors: readonly NotedError[];
-  readonly throughput: Throughput;
-  /** undefined until there is a seat. */
-  readonly fed: FedStandby | undefined;
-  readonly promotion: StandbyCutOver | undefined;
-}
-
-/** The answer of /status with --mode=replica: fields that only the other mode has are zero. */
-export function replicaStatus(options: ReplicaStatusOptions): Status {
-  const { phase, uptimeSeconds, errors, throughput, fed, promotion } = options;
-  const empty = statusOf(phase, uptimeSeconds, errors, undefined, throughput);
-  if (fed === undefined || phase === 'stopped') return empty;
+export function replicaStatus(fed: FedStandby): ModeStatus {
   const { link, node } = fed;
   const { leader } = node;
-  const { learner, transport, waitingMs } = link;
   const { commit: committed, received } = link.node;
   const { confirmed } = leader;
   const { count, at } = fed.hashes.done;
@@ -34,19 +15,10 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
   // Without writes at the source no lag shows that the members have gone.
   const lacksMajority = 2 * there.length <= leader.members.length && !fed.hasEnded;
   return {
-    ...empty,
-    phase: promotion?.phase ?? (isFed && fed.isCaughtUp ? 'replicating' : 'catching-up'),
-    ...(promotion === undefined ? {} : { promotion: promotion.status }),
-    source: {
-      cluster_id: fed.seat.clusterId.toString(16),
-      member_id: fed.seat.memberId.toString(16),
-      leader: learner.leader.toString(16),
-      term: learner.term,
-      silent_seconds: Math.round(waitingMs) / 1_000,
-      peers: transport.peers().map(peer => ({ ...peer, id: peer.id.toString(16) })),
-    },
+    phase: isFed && fed.isCaughtUp ? 'replicating' : 'catching-up',
+    source: learnerStats(link, fed.seat).status,
     positions: {
-      ...empty.positions,
+      ...EMPTY_STATUS.positions,
       received,
       committed,
       durable: fed.log.durableIndex,
@@ -59,7 +31,7 @@ export function replicaStatus(options: ReplicaStatusOptions): Status {
       seconds: fed.lagSeconds,
     },
     destination: {
-      ...empty.destination,
+      ...EMPTY_STATUS.destination,
       cluster_id: fed.cluster.clusterId.toString(16),
       endpoint: fed.cluster.real[0]?.peerUrls[0] ?? '',
       blocked: !leader.isLeading || lacksMajority,

@@ -24,7 +24,7 @@ import {
 import { VersionCache } from './version-cache.ts';
 
 /*
- * Room `transport`: the peer port and the streams to members of the source. Read this file, then peer.ts. It hands messages on and
+ * The peer port and the streams to members of the source. Read this file, then peer.ts. It hands messages on and
  * decides nothing about them.
  */
 

@@ -1,11 +1,11 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
-import { FINISH } from '../../src/mirror/promote/promotion-queue.ts';
 import type { ClientStreams } from '../../src/mirror/source/database-sizes.ts';
 import type { DirectWrite } from '../../src/replica/promote/direct-writes.ts';
+import { startPromotion } from '../../src/replica/promote/promoter.ts';
 import { type LedStandby, StandbyCutOver } from '../../src/replica/promote/promotion.ts';
-import { StandbyCutOverQueue } from '../../src/replica/promote/promotion-queue.ts';
+import { FINISH, PromotionQueue } from '../../src/server/promotion/queue.ts';
 import type { PromotionRequest } from '../../src/server/promotion/types.ts';
 
 const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, ...open });
@@ -204,11 +204,14 @@ test('members that are never level under steady writes do not block a promotion'
 
 test('a dry run neither blocks a promotion nor cancels it', async () => {
   const standby = new LevelStandby(10);
-  const queue = new StandbyCutOverQueue({
-    standby: () => standby,
-    logger: pino({ enabled: false }),
-    signal: new AbortController().signal,
-  });
+  const { signal } = new AbortController();
+  const queue: PromotionQueue = new PromotionQueue(request =>
+    startPromotion(
+      { promotions: queue, logger: pino({ enabled: false }), signal },
+      standby,
+      request,
+    ),
+  );
   const real = { ...FINISH, acceptLoss: false };
   const dryRun = { ...real, dryRun: true };
   queue.begin(dryRun);

@@ -1,8 +1,8 @@
 import type { ErrorCode } from './error-codes.ts';
 
 /*
- * Room `ops`: what a service needs whatever it does, errors with a code, logs, metrics, files, TLS and HTTP. Read this file, then
- * retry.ts. It knows neither etcd nor what is replicated.
+ * What a service needs whatever it does, errors with a code, logs, metrics, files, TLS and HTTP. Read this file, then
+ * util/retry.ts. It knows neither etcd nor what is replicated.
  */
 
 /** The error every part throws for what an operator can meet; the catalogue explains its code. */

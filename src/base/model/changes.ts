@@ -1,8 +1,8 @@
 import type { ByteString } from './bytes.ts';
 
 /*
- * Room `model`: the types that all other rooms share: keys, leases, users and their changes, as etcd has them. Pure:
- * types and small helpers, no file, socket or clock. It imports no other room.
+ * The types that all other folders share: keys, leases, users and their changes, as etcd has them. Pure:
+ * types and small helpers, no file, socket or clock. It imports no other folder.
  */
 
 /** The newest record of a live key. Revisions and version are safe integers. */

@@ -18,7 +18,7 @@ import { toId, toLong } from './int64.ts';
 import { asBuffer } from './opened-call.ts';
 
 /*
- * Room `etcd`: the v3 client for both sides. Read this file, then connection.ts for how calls reach a server, and
+ * The v3 client for both sides. Read this file, then connection.ts for how calls reach a server, and
  * grpc-errors.ts for how etcd's errors become ours. Retries are left to the callers.
  */
 

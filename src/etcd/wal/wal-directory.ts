@@ -5,7 +5,7 @@ import type { Entry } from '../wire/types.ts';
 import { damaged, readWalFile, reread } from './wal-file.ts';
 
 /*
- * Room `wal`: the log of an etcd member that has stopped, for tools and tests. Nothing here writes.
+ * The log of an etcd member that has stopped, for tools and tests. Nothing here writes.
  */
 
 interface WalFile {

@@ -2,7 +2,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { Permission } from '../../base/model/changes.ts';
 
 /*
- * Room `wire`: bytes of etcd's protocols and files, in both directions. Read this file, then cursor.ts. Pure: it decides nothing and
+ * Bytes of etcd's protocols and files, in both directions. Read this file, then cursor.ts. Pure: it decides nothing and
  * answers hostile bytes with a WireError.
  */
 

@@ -13,6 +13,7 @@ import { HttpServer } from '../../server/http/server.ts';
 import { exportMetrics } from '../../server/status/export-metrics.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import type { Status } from '../../server/status/status.ts';
+import { statusOf } from '../../server/status/status-of.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { lookAtCheckpoint } from '../guards/read-checkpoint.ts';
@@ -20,7 +21,6 @@ import { refuseReversed } from '../guards/refuse-reversed.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import type { MeetSource } from '../source/source.ts';
-import { statusOf } from '../status.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import { keepsForeign, neededSeeding } from '../writer/on-nonempty.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
@@ -31,7 +31,7 @@ import type { SeedingPreview } from './seeding-preview.ts';
 import { previewSeeding } from './seeding-preview.ts';
 
 /*
- * Room `bootstrap`: a destination from a snapshot file, without replication. Read this file, then new-standby.ts for one that is
+ * A destination from a snapshot file, without replication. Read this file, then new-standby.ts for one that is
  * born full.
  */
 
@@ -81,11 +81,7 @@ export class Bootstrap {
   constructor(options: BootstrapOptions) {
     this.#options = options;
     this.#errors = new ErrorLog(options.logger, this.#metrics);
-    exportMetrics(
-      this.#metrics,
-      () => this.status(),
-      () => undefined,
-    );
+    exportMetrics(this.#metrics, () => this.status());
   }
 
   get progress(): Progress | undefined {

@@ -29,8 +29,8 @@ import { settledDifferences } from './settle.ts';
 import type { Difference, DifferenceKind } from './types.ts';
 
 /*
- * Room `verify`: compares source and destination by what their clients would read, and plans repairs. Read this file, then
- * key-check.ts. In this room only `resync` and `probe` write.
+ * Compares source and destination by what their clients would read, and plans repairs. Read this file, then
+ * key-check.ts. Only `resync` and `probe` write.
  */
 
 /** How long one request is repeated while a cluster is away. */

@@ -55,7 +55,7 @@ export function repairRoute(pipeline: () => Pipeline | undefined): Route {
 
 function reasonNot(pipeline: Pipeline | undefined, clusterId: string): string | undefined {
   if (pipeline === undefined) return 'this replica does not write';
-  const ours = pipeline.source.clusterId.toString(16);
+  const ours = pipeline.source.identity.clusterId.toString(16);
   if (ours !== clusterId) return `it follows cluster ${ours}, not ${clusterId}`;
   const { phase, isFrozen } = pipeline;
   if (isFrozen) return 'the destination is being promoted';

@@ -3,11 +3,8 @@ import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Metrics } from '../../base/metrics.ts';
+import type { RunContext } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
-import type { FilterConfig } from '../../config/key-filter.ts';
-import type { ChecksConfig } from '../../config/options/checks.ts';
-import type { DestinationConfig } from '../../config/options/destination.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { CheckStatus } from '../../server/status/status.ts';
 import { Check, checkOptionsOf } from './check.ts';
@@ -35,10 +32,8 @@ export interface ScheduledCheckOptions {
 }
 
 /** The replication that is checked. */
-interface CheckedPipeline
-  extends Omit<ScheduledCheckOptions, 'intervalSeconds' | 'compare' | 'close'> {
-  readonly config: SourceConfig & DestinationConfig & FilterConfig & ChecksConfig;
-  readonly environment: NodeJS.ProcessEnv;
+interface CheckedPipeline {
+  readonly isReplicating: () => boolean;
   readonly confirmedIndex: () => number;
   readonly lagSeconds: () => number;
 }
@@ -62,15 +57,21 @@ export class ScheduledCheck {
   }
 
   /** undefined without --check-interval. Errors: those of opening the clients. */
-  static async start(options: CheckedPipeline): Promise<ScheduledCheck | undefined> {
-    const { config, environment, logger } = options;
+  static async start(
+    context: RunContext,
+    options: CheckedPipeline,
+  ): Promise<ScheduledCheck | undefined> {
+    const { config, environment, logger, metrics, errors } = context;
     if (config.checkInterval === 0) return undefined;
     // Checks have their own clients: a slow read must not make the writer fail over to another endpoint.
     const source = await openSourceClient(config, environment, logger, { usesHttp2: true });
     try {
       const destination = await openDestinationClient(config, environment, logger);
       return new ScheduledCheck({
-        ...options,
+        isReplicating: options.isReplicating,
+        metrics,
+        errors,
+        logger,
         intervalSeconds: config.checkInterval,
         compare: (run, signal) =>
           new Check({

@@ -13,7 +13,7 @@ import type { Checkpoint } from '../writer/types.ts';
 import { checkpointsAmong, pairReversed, wayBack } from './upstream.ts';
 
 /*
- * Room `pair`: who else writes to either side. Two histories are never merged, and nothing goes round in a circle. Read this file, then
+ * Who else writes to either side. Two histories are never merged, and nothing goes round in a circle. Read this file, then
  * upstream-watch.ts.
  */
 

@@ -4,19 +4,11 @@ import type { SourceKind } from '../../base/model/position.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { RevisionState } from '../../server/status/status.ts';
 import { readWriters } from './refuse-reversed.ts';
 
 /** A number of revisions beyond what a source gives out in years: at 1,000 writes a second they last for ten. */
 const YEARS = 3e11;
-
-/**
- * How the destination's revision stands to the source's.
- *
- * high: it gives out none that the source has given out, or will in years;
- * overtaken: the source will come to those that it has given out;
- * low: it will give out those that the source has given out.
- */
-export type RevisionState = 'high' | 'overtaken' | 'low';
 
 interface RevisionVerdict {
   readonly state: RevisionState;
@@ -71,7 +63,7 @@ export function hasRevisions(source: SourceKind): boolean {
 }
 
 interface Parts {
-  readonly source: { readonly kind: SourceKind };
+  readonly source: { readonly identity: { readonly kind: SourceKind } };
   readonly destination: { readonly writer: { readonly revision: number } };
   readonly storage: { readonly state: { readonly revision: number } };
 }
@@ -79,7 +71,7 @@ interface Parts {
 /** How the revisions of both sides stand to each other; undefined until both are known, or if the source has none. */
 export function revisionsOf(parts: Parts): RevisionVerdict | undefined {
   const { destination, storage } = parts;
-  if (!hasRevisions(parts.source.kind)) return undefined;
+  if (!hasRevisions(parts.source.identity.kind)) return undefined;
   const source = storage.state.revision;
   const { revision } = destination.writer;
   return source === 0 || revision === 0 ? undefined : judgeRevisions(source, revision);

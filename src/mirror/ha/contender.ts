@@ -28,7 +28,7 @@ import { fencedBy, Leadership } from './leadership.ts';
 import { isDeaf } from './source-contact.ts';
 
 /*
- * Room `ha`: several processes of which one writes. Read this file, then leadership.ts. It does not know how a source is followed.
+ * Several processes of which one writes. Read this file, then leadership.ts. It does not know how a source is followed.
  */
 
 /** How often a standby looks who leads: a leader that left in order is followed within this. */
@@ -56,7 +56,19 @@ const PERMANENT: ReadonlySet<ErrorCode> = new Set([
   'TLS_FILES',
 ]);
 
-export interface ContenderOptions<Has> {
+/** How an instance follows one kind of source while it is passive. */
+export interface PassiveRole<Has> {
+  /** Opens what a standby needs. */
+  readonly standBy: () => Promise<Follower<Has>>;
+  /** Closes a standby's data when it does not come to lead. */
+  close(had: Has): Promise<void>;
+  /** The longest time between two messages of a healthy source, in milliseconds. */
+  readonly heardEachMs: number;
+  /** Rejects when the source is not reached from here. */
+  readonly meetSource: () => Promise<unknown>;
+}
+
+export interface ContenderOptions<Has> extends PassiveRole<Has> {
   readonly config: Config;
   readonly clusterId: bigint;
   readonly replicaId: string;
@@ -65,20 +77,12 @@ export interface ContenderOptions<Has> {
   readonly logger: Logger;
   readonly errors: ErrorLog;
   readonly signal: AbortSignal;
-  /** Opens what a standby needs. */
-  readonly standBy: () => Promise<Follower<Has>>;
-  /** Closes a standby's data when it does not come to lead. */
-  readonly close: (had: Has) => Promise<void>;
-  /** The longest time between two messages of a healthy source, in milliseconds. */
-  readonly heardEachMs: number;
-  /** Rejects when the source is not reached from here. */
-  readonly meetSource: () => Promise<unknown>;
   /** True when, as leader, we finish a promotion that was begun; otherwise we end with DEST_PROMOTED. */
   readonly finishesPromotion: () => boolean;
   /** True when a promotion was asked of us: that is one way to go on when the source has another history. */
   readonly isPromoting: () => boolean;
   /** Runs in the background while no instance may lead; its signal is aborted when that ends. */
-  readonly whileHalted?: (signal: AbortSignal) => Promise<void>;
+  readonly whileHalted?: (follower: Follower<Has>, signal: AbortSignal) => Promise<void>;
 }
 
 /** A term of leadership. */
@@ -269,7 +273,7 @@ export class Contender<Has> {
       } catch (error) {
         const failure = toSyncerError(error);
         if (PERMANENT.has(failure.code)) throw failure;
-        if (failure.code === 'SOURCE_HISTORY_DIVERGED') this.#halt(failure);
+        if (failure.code === 'SOURCE_HISTORY_DIVERGED') this.#halt(failure, standby);
         else errors.note(failure);
         logger.debug({ code: failure.code, reason: failure.message }, 'could not look who leads');
       }
@@ -279,12 +283,14 @@ export class Contender<Has> {
   }
 
   /** Halts the campaign. The process stays up so that it can be asked, and goes on once an operator has decided. */
-  #halt(error: SyncerError): void {
+  #halt(error: SyncerError, follower: Follower<Has>): void {
     const { errors, whileHalted } = this.#options;
     if (this.#halted === undefined) {
       errors.report(error);
       this.#haltEnded = new AbortController();
-      whileHalted?.(this.#haltEnded.signal).catch(cause => errors.report(toSyncerError(cause)));
+      whileHalted?.(follower, this.#haltEnded.signal).catch(cause =>
+        errors.report(toSyncerError(cause)),
+      );
     }
     this.#halted = error;
   }

@@ -1,9 +1,11 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { StandbyStatus } from '../../server/status/ha-status.ts';
+import type { State } from '../../storage/state/state.ts';
 
 /** Keeps a replica up to date while another one writes, so that it can take over with its data, of type `Has`. */
 export interface Follower<Has> {
   readonly status: StandbyStatus;
+  readonly state: State;
   /** The error that has stopped the follower; undefined = it is running. */
   readonly failure: SyncerError | undefined;
   /** The number of the source's history that the follower's data belongs to. */

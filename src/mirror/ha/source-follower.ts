@@ -6,7 +6,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { StandbyStatus } from '../../server/status/ha-status.ts';
-import { MAX_SILENT_BYTES } from '../../storage/state/state.ts';
+import { MAX_SILENT_BYTES, type State } from '../../storage/state/state.ts';
 import { applySilently } from '../pipeline/apply-silently.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import type { KeptSource } from '../source/kept-source.ts';
@@ -85,6 +85,10 @@ export class SourceStandby implements Follower<KeptSource> {
     return this.#failure;
   }
 
+  get state(): State {
+    return this.#options.source.kept.state;
+  }
+
   get history(): number {
     return this.#options.source.kept.history;
   }
@@ -103,8 +107,8 @@ export class SourceStandby implements Follower<KeptSource> {
 
   /** The source is heard here. */
   get hearsSource(): boolean {
-    const silentMs = this.#stream?.silentMs;
-    const limitMs = Math.max(HEARD_MS, 2 * (this.#stream?.heartbeatMs ?? 0));
+    const { silentMs, heartbeatMs = 0 } = this.#stream?.contact ?? {};
+    const limitMs = Math.max(HEARD_MS, 2 * heartbeatMs);
     return silentMs !== undefined && silentMs < limitMs && !this.#options.source.hasFailed;
   }
 
@@ -114,7 +118,7 @@ export class SourceStandby implements Follower<KeptSource> {
 
   get status(): StandbyStatus {
     const { state } = this.#options.source.kept;
-    const { durableIndex = 0 } = this.#stream?.backlog ?? {};
+    const { durableIndex = 0 } = this.#stream?.stats().backlog ?? {};
     const confirmed = state.confirmed.index;
     return {
       warm: this.isWarm,
@@ -178,7 +182,7 @@ export class SourceStandby implements Follower<KeptSource> {
       },
       signal,
     );
-    await stream.meet(this.#checkpoint as Checkpoint);
+    await stream.verify(this.#checkpoint as Checkpoint);
     return stream;
   }
 

@@ -1,22 +1,20 @@
 import { isOfSource } from '../../base/errors/error-codes.ts';
-import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import type { Metrics } from '../../base/metrics.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { stepsBetween } from '../../base/model/position.ts';
-import type { FilterConfig } from '../../config/key-filter.ts';
-import type { DestinationConfig } from '../../config/options/destination.ts';
-import type { ProgramConfig } from '../../config/options/program.ts';
+import type { RunContext } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import { CatchUp } from '../../server/status/catch-up.ts';
 import { LagClock } from '../../server/status/lag.ts';
 import type { Phase, Progress } from '../../server/status/phase.ts';
+import type { Stall, StallSample } from '../../server/status/stall.ts';
+import { StallMonitor } from '../../server/status/stall-monitor.ts';
 import type { KeptState } from '../../storage/data-dir/storage.ts';
 import { tellRevisions } from '../guards/revisions.ts';
 import { UpstreamWatch } from '../guards/upstream-watch.ts';
-import type { End, GivenUp, SourceContext, SourceStream } from '../source/source.ts';
+import type { OpenedSource } from '../source/driver.ts';
+import type { End, GivenUp, SourceStream } from '../source/source.ts';
 import { logUnmatchedPrefixes } from '../source/unmatched-prefixes.ts';
 import { settleAtStart } from '../writer/auth/settle-held.ts';
 import { LeaseSweep } from '../writer/lease-sweep.ts';
@@ -28,12 +26,10 @@ import { ApplyLoop } from './apply-loop.ts';
 import { buildDestination, type Destination } from './destination.ts';
 import { OutcomeCounts } from './outcome-counts.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
-import type { Stall, StallSample } from './stall.ts';
-import { StallMonitor } from './stall-monitor.ts';
 import { StateCommits } from './state-commits.ts';
 
 /*
- * Room `pipeline`: from a source to the destination. Read this file, then apply-loop.ts. It knows sources only through
+ * From a source to the destination. Read this file, then apply-loop.ts. It knows sources only through
  * source.ts.
  */
 
@@ -41,16 +37,9 @@ const DRAIN_MS = 10_000;
 
 /** The parts that a pipeline is built from, and its callbacks. */
 interface PipelineOptions {
-  readonly config: DestinationConfig & FilterConfig & ProgramConfig;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-  readonly errors: ErrorLog;
-  readonly storage: KeptState;
+  readonly source: OpenedSource;
   /** Client of the destination. */
   readonly client: EtcdClient;
-  readonly openSource: (context: SourceContext) => SourceStream;
-  /** True when the source is already being followed, and only its events are handed to us from now on. */
-  readonly isFollowed?: boolean;
   /** With --ha: the proof that this replica leads. */
   readonly fence?: (() => Fence) | undefined;
   /** Refuses to go on when another etcd-syncer replicates the other way; see the function `refuseReversed`. */
@@ -73,6 +62,7 @@ export class Pipeline {
   readonly outcomes = new OutcomeCounts();
   /** How many entries the destination has confirmed of this source since it was opened; those of snapshots do not count. */
   confirmedEntries = 0;
+  readonly #context: RunContext;
   readonly #options: PipelineOptions;
   readonly #stateCommits: StateCommits;
   readonly #apply: ApplyLoop;
@@ -98,9 +88,12 @@ export class Pipeline {
   #applying: Promise<void> = Promise.resolve();
   #writing: Promise<void> = Promise.resolve();
 
-  constructor(options: PipelineOptions) {
-    const { config, logger, metrics, storage, client } = options;
+  constructor(context: RunContext, options: PipelineOptions) {
+    const { config, logger, metrics, errors } = context;
+    const { client } = options;
+    const { storage } = options.source;
     const { state } = storage;
+    this.#context = context;
     this.#options = options;
     this.storage = storage;
     this.#stateCommits = new StateCommits(state);
@@ -109,11 +102,11 @@ export class Pipeline {
       logUnmatchedPrefixes(config, state, logger);
       options.onCaughtUp?.();
     });
-    this.#stalls = new StallMonitor(() => this.#stallSample(), options.errors, logger);
+    this.#stalls = new StallMonitor(() => this.#stallSample(), errors, logger);
     this.#ended = new Promise(resolve => {
       this.#end = resolve;
     });
-    this.source = options.openSource({
+    this.source = options.source.openStream({
       signal: this.#abort.signal,
       isStandingBy: () => false,
       isCaughtUp: () => this.phase === 'replicating',
@@ -124,18 +117,18 @@ export class Pipeline {
       onPicture: () => this.#apply.wake(),
       onFailed: error => this.#fail(error),
     });
-    this.destination = buildDestination(config, client, this.source.clusterId, logger, {
+    this.destination = buildDestination(config, client, this.source.identity.clusterId, logger, {
       onConfirmed: (position, checkpointIndex) =>
         this.#onConfirmed(position.index, checkpointIndex),
       onBatch: (_, seconds) => metrics.observe('etcd_syncer_batch_seconds', seconds),
       onRetry: error => {
         this.#isBlocked = true;
-        options.errors.note(error);
+        errors.note(error);
       },
       onRecovered: () => {
         this.#isBlocked = false;
       },
-      onTrouble: error => options.errors.note(error),
+      onTrouble: error => errors.note(error),
       fence: options.fence,
     });
     this.#install = new SnapshotInstall({
@@ -156,7 +149,7 @@ export class Pipeline {
       filter: this.destination.filter,
       onApplied: ({ outcome, changes }) => {
         this.outcomes.count(outcome);
-        if (outcome.kind === 'left-out') this.source.leftOut();
+        if (outcome.kind === 'left-out') this.source.steps.skipped?.();
         this.#upstream?.applied(changes);
       },
       onReady: () => this.#reached(state.confirmed.index),
@@ -188,7 +181,7 @@ export class Pipeline {
 
   /** Progress of a bootstrap under way; undefined outside. */
   get progress(): Progress | undefined {
-    const reading = this.source.pictureProgress;
+    const reading = this.source.incomingSnapshot?.progress;
     const progress = reading && { ...reading, writes: 0 };
     return this.#install.progress ?? progress;
   }
@@ -209,7 +202,7 @@ export class Pipeline {
   }
 
   get received(): number {
-    return this.source.received;
+    return this.source.stats().received;
   }
 
   get committed(): number {
@@ -218,7 +211,7 @@ export class Pipeline {
 
   /** Last entry that the source is known to have committed, whether or not it has come. */
   get sourceCommitted(): number {
-    return Math.max(this.committed, this.source.stand.index);
+    return Math.max(this.committed, this.source.progress.index);
   }
 
   /** Last entry that the destination has. */
@@ -243,20 +236,20 @@ export class Pipeline {
   }
 
   get silentMs(): number | undefined {
-    return this.source.silentMs;
+    return this.source.contact.silentMs;
   }
 
   get sinceLevelMs(): number | undefined {
-    return this.source.stand.sinceLevelMs;
+    return this.source.progress.sinceLevelMs;
   }
 
   get sourceRate(): number {
-    return this.source.stand.rate;
+    return this.source.progress.rate;
   }
 
   /** A snapshot is being received, or brought to the destination. */
   get isSnapshotComing(): boolean {
-    return this.source.isPictureComing || this.progress !== undefined;
+    return this.source.incomingSnapshot !== undefined || this.progress !== undefined;
   }
 
   /** An index that was committed when this was called; undefined when the source told none in time. */
@@ -280,7 +273,7 @@ export class Pipeline {
   }
 
   async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
-    return await this.source.giveUp(end, signal);
+    return await this.source.retire(end, signal);
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
@@ -290,7 +283,7 @@ export class Pipeline {
   /** Replicates until `stop` or an error that a retry cannot fix, with which it rejects. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      if (this.#options.isFollowed === true) this.#joinSource();
+      if (this.#options.source.isStarted === true) this.#joinSource();
       else await this.source.start(signal);
       this.#write(signal);
       this.#stalls.start(this.#abort.signal);
@@ -327,19 +320,21 @@ export class Pipeline {
   }
 
   async #writeToDestination(): Promise<void> {
-    const { storage, logger } = this.#options;
+    const { storage } = this;
+    const { logger } = this.#context;
+    const { clusterId, kind, memberId } = this.source.identity;
     const { writer } = this.destination;
     const checkpoint = await writer.open({
-      clusterId: this.source.clusterId,
-      source: this.source.kind,
-      seat: this.source.seat,
+      clusterId,
+      source: kind,
+      seat: memberId,
       confirmed: storage.state.confirmed,
       checkpointIndex: storage.state.checkpointIndex,
       history: storage.history,
       refuseReversed: this.#options.refuseReversed,
     });
     logger.info({ index: checkpoint.index, term: checkpoint.term }, 'claimed the checkpoint');
-    await this.source.meet(checkpoint);
+    await this.source.verify(checkpoint);
     if (checkpoint.seeding === undefined) await storage.former.drop();
     this.#isNew = checkpoint.index === 0;
     this.#watchUpstream(this.#isNew);
@@ -362,7 +357,7 @@ export class Pipeline {
     const isWhole = partsDone === 0 && seeding === undefined && isChangingAuth === undefined;
     if (auth === undefined || !isWhole || checkpointIndex !== index) return;
     const wanted = renamedAuth(confirmedReader.auth, filter);
-    await settleAtStart({ client, auth, wanted, logger: this.#options.logger });
+    await settleAtStart({ client, auth, wanted, logger: this.#context.logger });
   }
 
   /**
@@ -370,8 +365,8 @@ export class Pipeline {
    * after us. The new one gives way, and the other one waits for that.
    */
   #watchUpstream(isNew: boolean): void {
-    const { config, client } = this.#options;
-    const { clusterId } = client;
+    const { config } = this.#context;
+    const { clusterId } = this.#options.client;
     if (config.destIsClone || clusterId === undefined) return;
     const { state } = this.storage;
     const { writer } = this.destination;
@@ -402,7 +397,7 @@ export class Pipeline {
   async #sweepLeases(): Promise<void> {
     const sweep = new LeaseSweep({
       ...this.destination,
-      logger: this.#options.logger,
+      logger: this.#context.logger,
       signal: this.#abort.signal,
       isDue: () => this.isReady && !this.#isFrozen,
     });
@@ -415,7 +410,7 @@ export class Pipeline {
     const options = {
       client,
       filter,
-      logger: this.#options.logger,
+      logger: this.#context.logger,
       signal: this.#abort.signal,
       isThere: (key: ByteString) => !this.#isFrozen && state.getKeyHead(key) !== undefined,
       repair: (keys: readonly ByteString[]) =>
@@ -443,16 +438,16 @@ export class Pipeline {
 
   #reached(index: number): void {
     this.lag.confirmed(index);
-    this.#options.metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', Date.now() / 1000);
+    this.#context.metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', Date.now() / 1000);
     this.#catchUp.confirmed(this.confirmed);
-    const { provenSeat } = this.source;
+    const { memberId, isMemberProven } = this.source.identity;
     const { writer } = this.destination;
-    if (provenSeat !== undefined && writer.checkpoint?.seat !== provenSeat)
-      writer.nameSeat(provenSeat);
+    if (memberId !== undefined && isMemberProven === true && writer.checkpoint?.seat !== memberId)
+      writer.nameSeat(memberId);
   }
 
   #followStand(): void {
-    const { index, isMissing } = this.source.stand;
+    const { index, isMissing } = this.source.progress;
     // The source may signal other news before it has told its first index.
     if (index > 0) {
       this.lag.committed(index, Math.floor(performance.now()));
@@ -471,17 +466,18 @@ export class Pipeline {
     const side = isHere || this.isBlocked ? 'destination' : 'source';
     // Leases are also polled, so their changes are no sign that missing entries arrive.
     const leaseWork = isHere || !this.isReady ? leases.stats.granted + leases.stats.revoked : 0;
-    const transfer = { step: 'receiving', done: source.pictureBytes ?? 0 };
+    const incoming = source.incomingSnapshot;
     return {
       waitingFor: isBehind ? side : undefined,
       confirmed,
       work: leaseWork + (writer.checkpoint?.partsDone ?? 0),
-      snapshot: progress ?? (source.isPictureComing ? transfer : undefined),
+      snapshot: progress ?? (incoming && { step: 'receiving', done: incoming.bytes ?? 0 }),
     };
   }
 
   async #shutDown(): Promise<void> {
-    const { logger, storage } = this.#options;
+    const { storage } = this;
+    const { logger } = this.#context;
     const { writer } = this.destination;
     this.#isDraining = true;
     this.#apply.stop();

@@ -5,10 +5,9 @@ import { tlsFilesOf } from '../../config/load.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import { lookAtStandby } from '../../replica/preflight.ts';
 import { serversOfDestination } from '../../server/status/certificate-watch.ts';
 import { hasRevisions } from '../guards/revisions.ts';
-import type { LookAtSource, LookAtSourceOptions } from '../source/source.ts';
+import type { LookAtSourceOptions, Source } from '../source/source.ts';
 import { checkPrefixes } from '../source/unmatched-prefixes.ts';
 import type { SourceIdentity } from '../writer/refuse-source.ts';
 import { lookAtOwnEnds, lookAtServerEnds } from './certificate-expiry.ts';
@@ -24,31 +23,28 @@ import { lookAtDisk, lookAtEnvironment, lookAtHttpPort, lookAtOperators } from '
 import { lookAtMembers } from './members.ts';
 
 /*
- * Room `preflight`: checks all that a start depends on, and changes nothing. Checks for one kind of source are in a
- * folder of that name.
+ * Preflight checks change nothing on either side, and yield each finding as soon as it is known. Only CONFIG_FILE,
+ * CONFIG_INVALID and TLS_FILES are thrown. The checks for a particular source are in its folder.
  */
 
-interface PreflightOptions extends LookAtSourceOptions {
-  readonly lookAtSource: LookAtSource;
-}
-
-/**
- * Looks at everything that a start depends on, in order, and changes nothing on either side. Each finding is handed
- * over as soon as it is there. Errors: CONFIG_FILE, CONFIG_INVALID and TLS_FILES alone; all others are findings.
- */
-export async function* preflight(options: PreflightOptions): AsyncGenerator<Finding> {
-  const { config, environment, logger, signal } = options;
+/** Checks this host, in any mode. */
+export async function* hostPreflight(options: LookAtSourceOptions): AsyncGenerator<Finding> {
+  const { config, environment } = options;
   yield* lookAtEnvironment(environment);
   yield* await look('disk', () => lookAtDisk(config));
   yield* lookAtOperators(config);
   // `run` already holds the port when it runs these checks.
   if (options.withInbound) yield* await look('http port', () => lookAtHttpPort(config));
   yield* await look('our certificates', () => lookAtOwnEnds(config));
-  const identity = yield* options.lookAtSource(options);
-  if (config.mode === 'replica') {
-    yield* lookAtStandby(options, identity);
-    return;
-  }
+}
+
+export async function* mirrorPreflight(
+  options: LookAtSourceOptions,
+  { preflight }: Pick<Source, 'preflight'>,
+): AsyncGenerator<Finding> {
+  const { config, environment, logger, signal } = options;
+  yield* hostPreflight(options);
+  const identity = yield* preflight(options);
   const isReachable = config.sourceEndpoints.length > 0;
   const source = isReachable ? await openSourceClient(config, environment, logger) : undefined;
   const destination = await openDestinationClient(config, environment, logger);
@@ -80,7 +76,7 @@ export async function* preflight(options: PreflightOptions): AsyncGenerator<Find
 }
 
 async function* lookAtDestination(
-  { config, signal }: PreflightOptions,
+  { config, signal }: LookAtSourceOptions,
   source: EtcdClient | undefined,
   destination: EtcdClient,
   tls: TlsSource,

@@ -36,8 +36,8 @@ import { settlePromoted } from './settle-promoted.ts';
 import { grantWitness } from './witness.ts';
 
 /*
- * Room `promote`: the cut-over, from the question whether it can be done to the last lease. Read this file, then
- * promotion-outlook.ts. What it has done is noted at the destination, so that another process can go on.
+ * The cut-over, from the question whether it can be done to the last lease. Read this file, then
+ * readiness.ts. What it has done is noted at the destination, so that another process can go on.
  */
 
 /** A dry run waits no longer for what is on its way. */

@@ -1,7 +1,5 @@
-import type { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { retry } from '../../base/util/retry.ts';
-import type { Config } from '../../config/options.ts';
+import type { RunContext } from '../../config/context.ts';
 import type { MeetSource } from './source.ts';
 
 const MAX_DELAY_MS = 2_000;
@@ -11,11 +9,9 @@ const MAX_DELAY_MS = 2_000;
  * DATA_DIR, those of `meet` that a retry can't fix, the signal's reason.
  */
 export async function findClusterId(
+  { config, environment, logger, errors }: RunContext,
   meet: MeetSource,
-  config: Config,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
-  { signal, onRetry }: { signal: AbortSignal; onRetry: (error: SyncerError) => void },
+  signal: AbortSignal,
 ): Promise<bigint> {
   const known = await config.dataDir.clusterId();
   if (known !== undefined) return known;
@@ -24,7 +20,7 @@ export async function findClusterId(
     signal,
     what: 'meet the source',
     maxDelayMs: MAX_DELAY_MS,
-    onRetry,
+    onRetry: error => errors.note(error),
   });
   return clusterId;
 }

@@ -1,15 +1,22 @@
 import type { SourceKind } from '../../base/model/position.ts';
+import type { RunContext } from '../../config/context.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { closeKeptState, type KeptState, openKeptState } from '../../storage/data-dir/storage.ts';
-import type {
-  OpenedSource,
-  OpenSourceOptions,
-  SeatlessKind,
-  SourceContext,
-  SourceStream,
-} from './source.ts';
+import type { SourceConsumer, SourceStream } from './source.ts';
 
 const RECORD_MS = 1_100;
+
+/** The files and clients of a source. */
+export interface Connection {
+  readonly open: (consumer: SourceConsumer) => SourceStream;
+  readonly close: () => void;
+}
+
+export type OpenConnection = (
+  context: RunContext,
+  clusterId: bigint,
+  kept: KeptState,
+) => Promise<Connection>;
 
 /**
  * An open source, with its data on our disk. It can serve two consumers in turn: first a replica that stands by, then the
@@ -18,13 +25,13 @@ const RECORD_MS = 1_100;
 export class KeptSource {
   readonly kind: SourceKind;
   readonly kept: KeptState;
-  readonly #opened: OpenedSource;
+  readonly #opened: Connection;
   readonly #recording: NodeJS.Timeout;
   #relay: SourceRelay | undefined;
   #stream: SourceStream | undefined;
   #isFollowed = false;
 
-  private constructor(kind: SourceKind, kept: KeptState, opened: OpenedSource, dataDir: DataDir) {
+  private constructor(kind: SourceKind, kept: KeptState, opened: Connection, dataDir: DataDir) {
     this.kind = kind;
     this.kept = kept;
     this.#opened = opened;
@@ -32,7 +39,10 @@ export class KeptSource {
     const { sourceHeard, sourceLevel } = dataDir;
     this.#recording = setInterval(() => {
       if (this.#stream === undefined) return;
-      const { silentMs, stand } = this.#stream;
+      const {
+        contact: { silentMs },
+        progress: stand,
+      } = this.#stream;
       if (silentMs !== undefined) sourceHeard.note(silentMs);
       if (stand.sinceLevelMs !== undefined) sourceLevel.note(stand.sinceLevelMs, stand.rate);
     }, RECORD_MS).unref();
@@ -40,14 +50,14 @@ export class KeptSource {
 
   /** Errors: those of openKeptState and of its kind; nothing is left open then. */
   static async open(
-    options: OpenSourceOptions,
-    kind: SeatlessKind,
+    context: RunContext,
+    connect: OpenConnection,
     clusterId: bigint,
   ): Promise<KeptSource> {
-    const { dataDir, source } = options.config;
+    const { dataDir, source } = context.config;
     const kept = await openKeptState(dataDir, clusterId, source);
     try {
-      return new KeptSource(source, kept, await kind.open(options, clusterId, kept), dataDir);
+      return new KeptSource(source, kept, await connect(context, clusterId, kept), dataDir);
     } catch (error) {
       await closeKeptState(kept);
       throw error;
@@ -65,7 +75,7 @@ export class KeptSource {
   }
 
   /** Returns the stream, whose events go to `context` from now on instead of the previous context. */
-  readonly open = (context: SourceContext): SourceStream => {
+  readonly open = (context: SourceConsumer): SourceStream => {
     if (this.#relay === undefined) this.#relay = new SourceRelay(context);
     else this.#relay.handTo(context);
     this.#stream ??= this.#opened.open(this.#relay);
@@ -73,7 +83,7 @@ export class KeptSource {
   };
 
   /** Starts the source for a replica that stands by. Errors: those of SourceStream.start, after which it has failed. */
-  async follow(context: SourceContext, signal: AbortSignal): Promise<SourceStream> {
+  async follow(context: SourceConsumer, signal: AbortSignal): Promise<SourceStream> {
     const stream = this.open(context);
     try {
       await stream.start(signal);
@@ -105,12 +115,12 @@ export class KeptSource {
 }
 
 /** Forwards a source's calls to the current context, since a source knows only one context for its whole life. */
-class SourceRelay implements SourceContext {
+class SourceRelay implements SourceConsumer {
   readonly #ended = new AbortController();
-  #context: SourceContext;
+  #context: SourceConsumer;
   #hasFailed = false;
 
-  constructor(context: SourceContext) {
+  constructor(context: SourceConsumer) {
     this.#context = context;
     this.handTo(context);
   }
@@ -119,7 +129,7 @@ class SourceRelay implements SourceContext {
     return this.#hasFailed;
   }
 
-  handTo(context: SourceContext): void {
+  handTo(context: SourceConsumer): void {
     this.#context.signal.removeEventListener('abort', this.end);
     this.#context = context;
     if (context.signal.aborted) this.end();
@@ -134,12 +144,12 @@ class SourceRelay implements SourceContext {
 
   readonly isStandingBy = (): boolean => this.#context.isStandingBy();
   readonly isCaughtUp = (): boolean => this.#context.isCaughtUp();
-  readonly checkpoint: SourceContext['checkpoint'] = () => this.#context.checkpoint();
-  readonly held: SourceContext['held'] = () => this.#context.held();
+  readonly checkpoint: SourceConsumer['checkpoint'] = () => this.#context.checkpoint();
+  readonly held: SourceConsumer['held'] = () => this.#context.held();
   readonly onCommitted = (index: number): void => this.#context.onCommitted(index);
   readonly onStand = (): void => this.#context.onStand();
   readonly onPicture = (): void => this.#context.onPicture();
-  readonly onFailed: SourceContext['onFailed'] = error => {
+  readonly onFailed: SourceConsumer['onFailed'] = error => {
     this.fail();
     this.#context.onFailed(error);
   };

@@ -21,7 +21,7 @@ import type { Checkpoint, EntryEffects, Promoted } from './types.ts';
 import type { LocalPosition } from './validate-checkpoint.ts';
 
 /*
- * Room `destination`: brings effects to the destination, each exactly once. Read this file, then batch-sender.ts and
+ * Brings effects to the destination, each exactly once. Read this file, then batch-sender.ts and
  * guarded-commits.ts; planner/ is the pure part. It does not know what kind of source there is.
  */
 

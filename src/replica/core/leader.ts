@@ -49,7 +49,7 @@ interface Read {
  * for.
  *
  * 1. Nothing is sent but in terms that a majority has voted for us in, and after the record of them is on the disk.
- * 2. A term and an index name one entry, and all before it, whoever has sent it (terms.ts, places.ts).
+ * 2. A term and an index name one entry, and all before it, whoever has sent it (terms.ts, log-map.ts).
  * 3. A member is told that entries are committed when a majority has them on their disks, and never of more than it has itself
  *    shown to have since it was last connected (followers.ts).
  * 4. A log that we can't continue is never guessed at: all members begin anew with a database, behind all that they have.

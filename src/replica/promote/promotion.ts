@@ -5,6 +5,7 @@ import { pause, withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import type { ClientStreams } from '../../mirror/source/database-sizes.ts';
+import type { Promotion } from '../../server/promotion/queue.ts';
 import type {
   PromotionRequest,
   PromotionStatus,
@@ -94,7 +95,7 @@ export interface StandbyCutOverOptions {
  * Promotes the standby: the source is asked for its commit index, writes wait until the standby has all entries, and a
  * real member leads. Clients that already use the standby wait for some tenths of a second.
  */
-export class StandbyCutOver {
+export class StandbyCutOver implements Promotion {
   readonly request: PromotionRequest;
   readonly #options: StandbyCutOverOptions;
   readonly #startedMs = performance.now();
@@ -124,6 +125,10 @@ export class StandbyCutOver {
 
   get hasEnded(): boolean {
     return this.#step === 'done' || this.#step === 'refused';
+  }
+
+  get isMarked(): boolean {
+    return this.#step === 'ending replication' || this.#promotedAt !== undefined;
   }
 
   /** The phase to show in the status; undefined = the standby's own phase. */

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import { z } from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
-import type { CutOverQueue } from '../../mirror/promote/promotion-queue.ts';
 import type { Route } from '../http/routes.ts';
+import type { PromotionQueue } from './queue.ts';
 import { bumpLimitOf, LEASE_LIMIT_SECONDS, type PromotionRequest } from './types.ts';
 
 const count = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
@@ -26,9 +26,7 @@ export const CALL_OFF_PATH = '/v1/promote/call-off';
  * POST /v1/promote begins a promotion, or joins the one under way; /status shows its progress. With the same body
  * /v1/promote/call-off calls it off, and answers with its status.
  */
-export function promotionRoutes(
-  promotions: Pick<CutOverQueue, 'begin' | 'callOff'>,
-): readonly Route[] {
+export function promotionRoutes(promotions: PromotionQueue): readonly Route[] {
   return [
     {
       method: 'POST',

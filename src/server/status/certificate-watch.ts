@@ -38,8 +38,6 @@ interface CertificateWatchOptions {
   readonly members: () => readonly string[];
   readonly metrics: Metrics;
   readonly logger: Logger;
-  /** True where no preflight checks run at the start. Otherwise they warn, and the first warning here is a day later. */
-  readonly warnsAtStart?: boolean;
 }
 
 /** Exports the expiry of each certificate that `run` depends on as a metric, and logs once a day those that expire soon. */
@@ -50,12 +48,11 @@ export class CertificateWatch {
   /** The expiry of our certificate files, as of the last time that all could be read. */
   #files: readonly CertificateEnd[] = [];
   #timer: NodeJS.Timeout | undefined;
-  /** Time of the next warning. */
-  #warnMs: number;
+  /** Time of the next warning. The preflight checks give the first one, at the start. */
+  #warnMs = Date.now() + WARN_MS;
 
   constructor(options: CertificateWatchOptions) {
     this.#options = options;
-    this.#warnMs = options.warnsAtStart === true ? 0 : Date.now() + WARN_MS;
   }
 
   start(): void {

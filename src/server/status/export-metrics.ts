@@ -1,7 +1,6 @@
 import type { Metrics } from '../../base/metrics.ts';
 import type { Outcome } from '../../base/model/changes.ts';
 import { VERSION } from '../../base/version.ts';
-import type { Pipeline } from '../../mirror/pipeline/pipeline.ts';
 import type { HaStatus } from './ha-status.ts';
 import { ROLES } from './ha-status.ts';
 import { PHASES } from './phase.ts';
@@ -9,21 +8,13 @@ import type { Status } from './status.ts';
 
 const OUTCOMES: readonly Outcome['kind'][] = ['applied', 'refused', 'none', 'ambiguous'];
 
-/** Has the metrics filled in from the status and the pipeline's own counters whenever they are scraped. */
-export function exportMetrics(
-  metrics: Metrics,
-  status: () => Status,
-  pipeline: () => Pipeline | undefined,
-): void {
+/** Fills in the metrics from the status whenever they are scraped. */
+export function exportMetrics(metrics: Metrics, status: () => Status): void {
   metrics.set('etcd_syncer_build_info', 1, { version: VERSION });
   // Prometheus sees no increase in a series that begins with its first event.
   for (const granted of ['true', 'false']) metrics.add('etcd_syncer_votes_total', 0, { granted });
   for (const outcome of OUTCOMES) metrics.add('etcd_syncer_entries_total', 0, { outcome });
-  metrics.collect(() => {
-    exportStatus(metrics, status());
-    const current = pipeline();
-    if (current !== undefined) exportCounters(metrics, current);
-  });
+  metrics.collect(() => exportStatus(metrics, status()));
 }
 
 function exportStatus(metrics: Metrics, now: Status): void {
@@ -96,22 +87,4 @@ function exportReplica(
   }
   if (compared_at === undefined) return;
   metrics.set('etcd_syncer_check_last_success_timestamp_seconds', Date.parse(compared_at) / 1_000);
-}
-
-function exportCounters(metrics: Metrics, pipeline: Pipeline): void {
-  const { destination, storage, outcomes, source } = pipeline;
-  const { writer, leases } = destination;
-  for (const [outcome, count] of outcomes.take())
-    metrics.add('etcd_syncer_entries_total', count, { outcome });
-  metrics.total('etcd_syncer_batches_total', writer.stats.batches);
-  metrics.total('etcd_syncer_batch_operations_total', writer.stats.operations);
-  metrics.total('etcd_syncer_batch_bytes_total', writer.stats.bytes);
-  metrics.total('etcd_syncer_guard_failures_total', writer.stats.guardFailures);
-  metrics.total('etcd_syncer_destination_retries_total', writer.stats.retries);
-  metrics.total('etcd_syncer_split_entries_total', writer.stats.splitEntries);
-  metrics.set('etcd_syncer_leases', leases.size);
-  metrics.total('etcd_syncer_lease_keepalives_total', leases.stats.keepalives);
-  metrics.total('etcd_syncer_leases_lost_total', leases.stats.lost);
-  metrics.set('etcd_syncer_overlay_bytes', storage.state.overlayBytes);
-  for (const [name, total] of source.totals) metrics.total(name, total);
 }

@@ -1,12 +1,19 @@
-/** The replicator's lag and counters at one moment. */
-export interface Reading {
+/** Running totals. They start from zero again whenever the source is opened. */
+export interface Traffic {
+  /** Entries that the destination has confirmed, and bytes sent to it. */
+  readonly entries: number;
+  readonly bytes: number;
+  /** Bytes received from the source. */
+  readonly receivedBytes: number;
+}
+
+export const NO_TRAFFIC: Traffic = { entries: 0, bytes: 0, receivedBytes: 0 };
+
+/** The lag and the totals at one moment. */
+export interface Reading extends Traffic {
   readonly lagEntries: number;
   readonly lagBytes: number;
   readonly lagSeconds: number;
-  /** Growing totals: entries confirmed and bytes sent to the destination, bytes received from the source. */
-  readonly entries: number;
-  readonly bytes: number;
-  readonly receivedBytes: number;
 }
 
 /** Mean rates over the last seconds. */

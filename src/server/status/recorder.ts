@@ -1,9 +1,8 @@
 import { replyJson } from '../../base/http/reply.ts';
 import type { Logger } from '../../base/logger.ts';
 import { formatSeconds } from '../../base/util/units.ts';
-import type { Pipeline } from '../../mirror/pipeline/pipeline.ts';
 import type { Route } from '../http/routes.ts';
-import { History, type Throughput } from './history.ts';
+import { History, type Throughput, type Traffic } from './history.ts';
 import type { Status, Verdict } from './status.ts';
 
 const EVERY_MS = 1_000;
@@ -13,13 +12,13 @@ export class Recorder {
   readonly #history = new History();
   readonly #log: VerdictLog;
   readonly #status: () => Status;
-  readonly #pipeline: () => Pipeline | undefined;
+  readonly #traffic: () => Traffic;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(status: () => Status, pipeline: () => Pipeline | undefined, logger: Logger) {
+  constructor(status: () => Status, traffic: () => Traffic, logger: Logger) {
     this.#log = new VerdictLog(logger);
     this.#status = status;
-    this.#pipeline = pipeline;
+    this.#traffic = traffic;
   }
 
   get throughput(): Throughput {
@@ -51,15 +50,12 @@ export class Recorder {
     const status = this.#status();
     const { lag } = status;
     this.#log.note(status, Date.now());
-    const pipeline = this.#pipeline();
     this.#history.note(
       {
         lagEntries: lag.entries,
         lagBytes: lag.bytes,
         lagSeconds: lag.seconds,
-        entries: pipeline?.confirmedEntries ?? 0,
-        bytes: pipeline?.destination.writer.stats.bytes ?? 0,
-        receivedBytes: pipeline?.source.receivedBytes ?? 0,
+        ...this.#traffic(),
       },
       performance.now(),
       Date.now() / 1_000,

@@ -1,9 +1,9 @@
 import { formatBytes, formatCount, formatEntries } from '../../base/util/units.ts';
-import type { PublishStatus, WatchStatus, ZooKeeperStatus } from '../../mirror/source/source.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import { describeStep } from '../promotion/types.ts';
 import type { HaStatus } from './ha-status.ts';
 import { describeProgress } from './phase.ts';
+import type { PublishStatus, WatchStatus, ZooKeeperStatus } from './source-status.ts';
 import type { CheckStatus, Status } from './status.ts';
 import { describeSnapshot } from './verdict.ts';
 

@@ -1,14 +1,22 @@
-import type { RevisionState } from '../../mirror/guards/revisions.ts';
-import type { Stall } from '../../mirror/pipeline/stall.ts';
-import type { SourceSections, SourceStatus } from '../../mirror/source/source.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import type { HaStatus } from './ha-status.ts';
 import type { Throughput } from './history.ts';
 import type { Phase, Progress } from './phase.ts';
+import type { SourceSections, SourceStatus } from './source-status.ts';
+import type { Stall } from './stall.ts';
 
 /*
- * Room `status`: the view of a running process for people and their tools. Read this file, then verdict.ts.
+ * The view of a running process for people and their tools. Read this file, then verdict.ts.
  */
+
+/**
+ * How the destination's revision stands to the source's.
+ *
+ * high: it gives out none that the source has given out, or will in years;
+ * overtaken: the source will come to those that it has given out;
+ * low: it will give out those that the source has given out.
+ */
+export type RevisionState = 'high' | 'overtaken' | 'low';
 
 /** How a check ended; times are ISO 8601. */
 export interface CheckStatus {

@@ -1,7 +1,7 @@
 import { ERROR_CODES, isErrorCode, isOfSource } from '../../base/errors/error-codes.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../../base/util/units.ts';
-import { describeStall } from '../../mirror/pipeline/stall.ts';
 import { describeStep } from '../promotion/types.ts';
+import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
 
 /** A lag that nobody has to look at. */

@@ -25,7 +25,9 @@ interface GiveUpOptions {
   readonly signal: AbortSignal;
 }
 
-export interface HeardSource extends Pick<SourceStream, 'received' | 'barrier' | 'writesAfter'> {
+export interface HeardSource extends Pick<SourceStream, 'barrier' | 'writesAfter'> {
+  /** The last index that has arrived. */
+  readonly received: number;
   /** Asks the source to remove the seat, without its client API; false when it was not seen to do so in time. */
   leave(timeoutMs: number, signal: AbortSignal): Promise<boolean>;
 }

@@ -6,7 +6,7 @@ import type { RevisionPart } from './messages.ts';
 /*
  * An entry of the log holds revisions that came together, integers big-endian:
  *
- *   n x { u48 revision, u48 length, data }      see step-data.ts; no data = no watched key changed up to there
+ *   n x { u48 revision, u48 length, data }      see entry-codec.ts; no data = no watched key changed up to there
  *
  * An entry's index is only its number, and its term the last revision in it: so the log finds a revision as raft finds
  * a term.
@@ -23,7 +23,7 @@ const NEWEST_ENTRIES = 4;
 
 /** A revision of the source, as the pipeline takes it: its index is the revision. */
 export interface RevisionStep extends Entry {
-  /** The revision's leases and events, see step-data.ts. `data` stays empty: a watch does not show requests. */
+  /** The revision's leases and events, see entry-codec.ts. `data` stays empty: a watch does not show requests. */
   readonly events: Uint8Array;
 }
 

@@ -2,7 +2,7 @@ import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
 import { pause } from '../../base/util/pause.ts';
-import type { PictureProgress, SourceContext } from '../../mirror/source/source.ts';
+import type { PictureProgress, SourceConsumer } from '../../mirror/source/source.ts';
 import { Comparison, type ComparisonOptions } from './comparison.ts';
 import { DatabaseCopy, isEverything, type SaveDatabase } from './database-copy.ts';
 import type { RevisionPart } from './messages.ts';
@@ -35,7 +35,7 @@ export interface FollowingOptions
  */
 export class Following {
   readonly #options: FollowingOptions;
-  readonly #context: SourceContext;
+  readonly #context: SourceConsumer;
   readonly #questions: Questions;
   #feed: WatchFeed | undefined;
   /** Ends the watches that run. */
@@ -58,7 +58,7 @@ export class Following {
   /** A look ahead of its time, for events that wait for it. */
   #looking: Promise<void> | undefined;
 
-  constructor(options: FollowingOptions, context: SourceContext) {
+  constructor(options: FollowingOptions, context: SourceConsumer) {
     this.#options = options;
     this.#context = context;
     this.#questions = options.questions;

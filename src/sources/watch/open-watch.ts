@@ -1,6 +1,7 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import { prefixEnd } from '../../base/model/bytes.ts';
 import { FROM_KEY, type KeyRange } from '../../base/model/ranges.ts';
+import type { RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
@@ -8,8 +9,9 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { DatabaseSizes } from '../../mirror/source/database-sizes.ts';
+import type { Connection } from '../../mirror/source/kept-source.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
-import type { MeetSource, OpenedSource, OpenSourceOptions } from '../../mirror/source/source.ts';
+import type { MeetSource } from '../../mirror/source/source.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import type { KeptState } from '../../storage/data-dir/storage.ts';
 import { StepLog } from './entry-log.ts';
@@ -37,10 +39,10 @@ async function memberIdsOf(client: EtcdClient): Promise<readonly bigint[]> {
 
 /** Errors: those of openSourceClient and StepLog.open. */
 export async function openWatch(
-  parts: OpenSourceOptions,
+  parts: RunContext,
   clusterId: bigint,
   kept: KeptState,
-): Promise<OpenedSource> {
+): Promise<Connection> {
   const { config, environment, logger, errors, metrics } = parts;
   const onTlsTrouble = (error: SyncerError): void => void errors.note(error);
   const client = await openSourceClient(config, environment, logger, {

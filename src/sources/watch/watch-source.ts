@@ -7,15 +7,21 @@ import type {
   Backlog,
   End,
   GivenUp,
-  PictureProgress,
-  SourceContext,
-  SourceSections,
+  IncomingSnapshot,
+  SourceConsumer,
+  SourceContact,
   SourceStand,
-  SourceStatus,
+  SourceStats,
   SourceStream,
   Steps,
+  StreamIdentity,
 } from '../../mirror/source/source.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
+import {
+  type SourceSections,
+  type SourceStatus,
+  singlePeer,
+} from '../../server/status/source-status.ts';
 import { decide } from './entry-codec.ts';
 import type { RevisionStep } from './entry-log.ts';
 import { Following, type FollowingOptions } from './following.ts';
@@ -46,12 +52,11 @@ export interface OpenWatch
  * for what a revision does, Unwatched for what no event tells.
  */
 export class WatchSource implements SourceStream {
-  readonly kind = 'watch';
-  readonly clusterId: bigint;
+  readonly identity: StreamIdentity;
   readonly steps: Steps<RevisionStep>;
-  readonly backlog: Backlog;
+  readonly #backlog: Backlog;
   readonly #options: OpenWatch;
-  readonly #context: SourceContext;
+  readonly #context: SourceConsumer;
   readonly #questions: Questions;
   readonly #history: SourceHistory;
   readonly #leases: LeaseBook;
@@ -60,11 +65,11 @@ export class WatchSource implements SourceStream {
   readonly #following: Following;
   #running: Promise<unknown> = Promise.resolve();
 
-  constructor(options: OpenWatch, context: SourceContext) {
+  constructor(options: OpenWatch, context: SourceConsumer) {
     const { log, client } = options;
     this.#options = options;
     this.#context = context;
-    this.clusterId = options.clusterId;
+    this.identity = { kind: 'watch', clusterId: options.clusterId };
     const { signal } = context;
     const readable = options.ranges[0]?.start || FROM_KEY;
     const questions = new Questions({ ...options, readable, signal });
@@ -108,7 +113,7 @@ export class WatchSource implements SourceStream {
       decide: step => this.#decide(step),
       beside: () => this.#unwatched.take(),
     };
-    this.backlog = {
+    this.#backlog = {
       get durableIndex() {
         return log.durable;
       },
@@ -119,71 +124,57 @@ export class WatchSource implements SourceStream {
     };
   }
 
-  get received(): number {
-    return this.#options.log.last;
-  }
-
   get committed(): number {
     return this.#following.committed;
   }
 
-  get stand(): SourceStand {
+  get progress(): SourceStand {
     return this.#asked;
   }
 
-  get silentMs(): number | undefined {
-    return this.#questions.silentMs;
+  get contact(): SourceContact {
+    return { silentMs: this.#questions.silentMs };
   }
 
-  get isPictureComing(): boolean {
-    return this.pictureProgress !== undefined;
+  get incomingSnapshot(): IncomingSnapshot | undefined {
+    const { progress } = this.#following;
+    return progress && { progress };
   }
 
-  get pictureProgress(): PictureProgress | undefined {
-    return this.#following.progress;
+  stats(): SourceStats {
+    const { receivedBytes, comparisons } = this.#following;
+    return {
+      received: this.#options.log.last,
+      receivedBytes,
+      backlog: this.#backlog,
+      status: this.#status,
+      sections: this.#sections,
+      totals: [['etcd_syncer_source_comparisons_total', comparisons]],
+    };
   }
 
-  get receivedBytes(): number {
-    return this.#following.receivedBytes;
-  }
-
-  get status(): SourceStatus {
+  get #status(): SourceStatus {
+    const { silentMs, version } = this.#questions;
     const { memberId, isOpen } = this.#following;
     const server = memberId.toString(16);
-    const silentSeconds = Math.round(this.silentMs ?? 0) / 1_000;
+    const silentSeconds = Math.round(silentMs ?? 0) / 1_000;
+    const secondsSinceHeard = silentMs === undefined ? undefined : silentSeconds;
+    const url = this.#options.client.endpoint;
     return {
-      cluster_id: this.clusterId.toString(16),
+      cluster_id: this.identity.clusterId.toString(16),
       // A watch is no member of the source.
       member_id: '0',
       leader: server,
       term: 0,
       silent_seconds: silentSeconds,
-      peers: [
-        {
-          id: server,
-          url: this.#options.client.endpoint,
-          version: this.#questions.version,
-          msgappStream: isOpen,
-          messageStream: isOpen,
-          servedMessageStream: isOpen,
-          secondsSinceHeard: this.silentMs === undefined ? undefined : silentSeconds,
-          lastError: undefined,
-        },
-      ],
+      peers: [singlePeer({ id: server, url, version, secondsSinceHeard }, isOpen)],
     };
   }
 
-  get sections(): SourceSections {
+  get #sections(): SourceSections {
     const { seesLeases, seesAuth } = this.#unwatched;
     const { comparisons } = this.#following;
     return { watch: { comparisons, all_leases: seesLeases, auth: seesAuth } };
-  }
-
-  readonly seat = undefined;
-  readonly provenSeat = undefined;
-
-  get totals(): SourceStream['totals'] {
-    return [['etcd_syncer_source_comparisons_total', this.#following.comparisons]];
   }
 
   async start(signal: AbortSignal): Promise<void> {
@@ -211,7 +202,7 @@ export class WatchSource implements SourceStream {
     return worth.broken === undefined && index >= log.base && index <= log.last;
   }
 
-  async meet({ index }: Checkpoint): Promise<void> {
+  async verify({ index }: Checkpoint): Promise<void> {
     // Users change without a revision: a first copy at the checkpoint's own may have others than the destination.
     if (index > 0 && this.#options.state.confirmed.index === 0) this.#unwatched.doubtAuth();
     this.#history.expect(index);
@@ -220,8 +211,6 @@ export class WatchSource implements SourceStream {
   async confirmed(): Promise<void> {
     await this.#following.trim();
   }
-
-  leftOut(): void {}
 
   async barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
     return await this.#questions.within(timeoutMs, signal, async late => {
@@ -234,7 +223,7 @@ export class WatchSource implements SourceStream {
     });
   }
 
-  async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
+  async retire(end: End, signal: AbortSignal): Promise<GivenUp> {
     try {
       const ask = (): Promise<number> => this.#history.check();
       return givenUp(end, await this.#questions.within(LAST_LOOK_MS, signal, ask));

@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
+import type { RunContext } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
-import type { MeetSource, OpenedSource, OpenSourceOptions } from '../../mirror/source/source.ts';
+import type { Connection } from '../../mirror/source/kept-source.ts';
+import type { MeetSource } from '../../mirror/source/source.ts';
 import type { KeptState } from '../../storage/data-dir/storage.ts';
 import { ClientPort } from './client-port.ts';
 import type { Address } from './connection.ts';
@@ -29,10 +31,10 @@ function numberOf(name: string): bigint {
 
 /** Errors: SOURCE_CLUSTER_MISMATCH when the data directory is of another source, DATA_DIR, TLS_FILES. */
 export async function openZooKeeper(
-  { config, environment, logger, errors }: OpenSourceOptions,
+  { config, environment, logger, errors }: RunContext,
   id: bigint,
   { state, snapshots }: KeptState,
-): Promise<OpenedSource> {
+): Promise<Connection> {
   if (id !== idOf(config)) {
     const text = `${config.dataDir} is of another source than "${config.sourceName}"`;
     throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);

@@ -8,16 +8,21 @@ import type {
   Backlog,
   End,
   GivenUp,
-  PictureProgress,
-  SourceContext,
-  SourcePeer,
-  SourceSections,
+  IncomingSnapshot,
+  SourceConsumer,
+  SourceContact,
   SourceStand,
-  SourceStatus,
+  SourceStats,
   SourceStream,
   Steps,
+  StreamIdentity,
 } from '../../mirror/source/source.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
+import {
+  type SourceSections,
+  type SourceStatus,
+  singlePeer,
+} from '../../server/status/source-status.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { ManyKeys } from '../../storage/state/live-ahead.ts';
 import type { State } from '../../storage/state/state.ts';
@@ -56,13 +61,11 @@ export interface ZooKeeperSourceOptions {
  * Only the state is kept on disk: after a restart the whole tree is sent again, and only the differences are written.
  */
 export class ZooKeeperSource implements SourceStream {
-  readonly kind = 'zookeeper';
-  readonly seat = undefined;
-  readonly provenSeat = undefined;
+  readonly identity: StreamIdentity;
   readonly steps: Steps<ZooKeeperStep>;
-  readonly backlog: Backlog;
+  readonly #backlog: Backlog;
   readonly #options: ZooKeeperSourceOptions;
-  readonly #context: SourceContext;
+  readonly #context: SourceConsumer;
   readonly #queue = new StepQueue();
   readonly #link: EnsembleLink;
   readonly #stand: Stand;
@@ -73,8 +76,9 @@ export class ZooKeeperSource implements SourceStream {
   #committed = 0;
   #following: Promise<void> = Promise.resolve();
 
-  constructor(options: ZooKeeperSourceOptions, context: SourceContext) {
+  constructor(options: ZooKeeperSourceOptions, context: SourceConsumer) {
     const { state } = options;
+    this.identity = { kind: 'zookeeper', clusterId: options.id };
     this.#options = options;
     this.#context = context;
     this.#link = new EnsembleLink({
@@ -100,16 +104,17 @@ export class ZooKeeperSource implements SourceStream {
       onFailed: context.onFailed,
     });
     this.#stand = new Stand({
-      received: () => this.received,
+      received: () => this.#link.history.zxid,
       onTold: context.onStand,
-      isResponsive: () => this.#link.isResponsive(Math.max(TELL_MS, 2 * (this.heartbeatMs ?? 0))),
+      isResponsive: () =>
+        this.#link.isResponsive(Math.max(TELL_MS, 2 * (options.port.heartbeatMs ?? 0))),
     });
     const queue = this.#queue;
     this.steps = {
       read: async (from, to) => queue.read(from, to, READ_AT_ONCE),
       decide: step => decide(step, state),
     };
-    this.backlog = {
+    this.#backlog = {
       durableIndex: 0,
       get sizeBytes() {
         return queue.bytes;
@@ -118,45 +123,37 @@ export class ZooKeeperSource implements SourceStream {
     };
   }
 
-  get clusterId(): bigint {
-    return this.#options.id;
-  }
-
-  get received(): number {
-    return this.#link.history.zxid;
-  }
-
   get committed(): number {
     return this.#committed;
   }
 
-  get stand(): SourceStand {
+  get progress(): SourceStand {
     return this.#stand;
   }
 
-  get silentMs(): number | undefined {
-    return this.#link.silentMs;
+  get contact(): SourceContact {
+    return { silentMs: this.#link.silentMs, heartbeatMs: this.#options.port.heartbeatMs };
   }
 
-  get heartbeatMs(): number | undefined {
-    return this.#options.port.heartbeatMs;
+  get incomingSnapshot(): IncomingSnapshot | undefined {
+    return this.#link.isPictureComing ? { progress: this.#link.progress } : undefined;
   }
 
-  get pictureProgress(): PictureProgress | undefined {
-    return this.#link.progress;
+  stats(): SourceStats {
+    return {
+      received: this.#link.history.zxid,
+      receivedBytes: this.#link.receivedBytes,
+      backlog: this.#backlog,
+      status: this.#status,
+      sections: this.#sections,
+      totals: this.#totals,
+    };
   }
 
-  get isPictureComing(): boolean {
-    return this.#link.isPictureComing;
-  }
-
-  get receivedBytes(): number {
-    return this.#link.receivedBytes;
-  }
-
-  get status(): SourceStatus {
+  get #status(): SourceStatus {
     const { epoch, server, silentMs = 0 } = this.#link;
-    const { heartbeatMs } = this;
+    const { heartbeatMs } = this.#options.port;
+
     const silentSeconds = Math.round(silentMs) / 1_000;
     return {
       cluster_id: this.#options.id.toString(16),
@@ -165,11 +162,19 @@ export class ZooKeeperSource implements SourceStream {
       term: epoch,
       silent_seconds: silentSeconds,
       ...(heartbeatMs === undefined ? {} : { heartbeat_seconds: Math.round(heartbeatMs) / 1_000 }),
-      peers: server === undefined ? [] : [servedBy(server, silentSeconds)],
+      peers:
+        server === undefined
+          ? []
+          : [
+              singlePeer(
+                { id: server, url: server, version: undefined, secondsSinceHeard: silentSeconds },
+                true,
+              ),
+            ],
     };
   }
 
-  get sections(): SourceSections {
+  get #sections(): SourceSections {
     const { history, snapshots } = this.#link;
     const { tree, proven, unproven, mismatches, digestDiffers } = history;
     return {
@@ -187,7 +192,7 @@ export class ZooKeeperSource implements SourceStream {
     };
   }
 
-  get totals(): SourceStream['totals'] {
+  get #totals(): SourceStats['totals'] {
     const { history, snapshots, receivedBytes } = this.#link;
     return [
       ['etcd_syncer_zookeeper_proven_total', history.proven],
@@ -214,7 +219,7 @@ export class ZooKeeperSource implements SourceStream {
     return !this.#link.isPictureComing && this.#queue.has(index);
   }
 
-  async meet(checkpoint: Checkpoint): Promise<void> {
+  async verify(checkpoint: Checkpoint): Promise<void> {
     this.#meet(checkpoint);
     const { seeding, keepsForeign = false } = checkpoint;
     if (seeding === undefined || keepsForeign || !this.#options.scope.hasChanged) return;
@@ -226,13 +231,11 @@ export class ZooKeeperSource implements SourceStream {
     this.#queue.drop(this.#options.state.durable.index);
   }
 
-  leftOut(): void {}
-
   async barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
     return await this.#stand.next(timeoutMs, signal);
   }
 
-  async giveUp({ index }: End, signal: AbortSignal): Promise<GivenUp> {
+  async retire({ index }: End, signal: AbortSignal): Promise<GivenUp> {
     const told = await this.barrier(TELL_MS, signal);
     const missed = told === undefined ? undefined : this.#queue.writesAfter(index);
     return { text: NO_PLACE, missed };
@@ -262,20 +265,6 @@ export class ZooKeeperSource implements SourceStream {
     this.#committed = Math.max(index, this.#link.history.committed);
     this.#context.onCommitted(this.#committed);
   }
-}
-
-/** Describes the server as a peer with all streams up: everything runs over one connection, both ways. */
-function servedBy(server: string, secondsSinceHeard: number): SourcePeer {
-  return {
-    id: server,
-    url: server,
-    version: undefined,
-    msgappStream: true,
-    messageStream: true,
-    servedMessageStream: true,
-    secondsSinceHeard,
-    lastError: undefined,
-  };
 }
 
 /** Decides a step synchronously, unless a session has so many nodes that reading them would hold up the event loop. */

@@ -12,7 +12,7 @@ import { SETTLED, type SettledEntries } from './resolved-entries.ts';
 import { type Format, LINE, SeatNotes, Slot } from './slot.ts';
 
 /*
- * Room `data`: the data directory, which files it has and what each is for. Read this file, then storage.ts. A
+ * The data directory, which files it has and what each is for. Read this file, then storage.ts. A
  * directory written by any released version can be opened in full.
  */
 

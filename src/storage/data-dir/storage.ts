@@ -92,7 +92,7 @@ export async function closeStorage({ state, log, former }: Storage): Promise<voi
  * closing fails too, that is only logged. Errors: those of `work`, else those of `close`.
  */
 export async function closing(
-  work: () => Promise<void>,
+  work: () => Promise<unknown>,
   close: () => Promise<void>,
   logger: Logger,
 ): Promise<void> {

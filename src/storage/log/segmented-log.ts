@@ -15,7 +15,7 @@ import { scanSegment } from './segment-scan.ts';
 import { WriteBuffer } from './write-buffer.ts';
 
 /*
- * Room `log`: steps that were received, durable on our disk. Read this file, then records.ts. It does not know what an entry means.
+ * Steps that were received, durable on our disk. Read this file, then records.ts. It does not know what an entry means.
  */
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;

@@ -14,7 +14,7 @@ import { readSmallBuckets, type SmallBuckets } from './small-buckets.ts';
 import { checkTrailer, chunksOf, hasTrailer, TRAILER_BYTES } from './trailer.ts';
 
 /*
- * Room `snapshot`: database files of etcd, read, checked and written. Read this file, then load-state.ts. No file is
+ * Database files of etcd, read, checked and written. Read this file, then load-state.ts. No file is
  * trusted, whoever sent it.
  */
 

@@ -20,7 +20,7 @@ import {
 import { type Meta, Store } from './store.ts';
 
 /*
- * Room `state`: the source's data at a position, durable as far as the destination has it, beyond that in memory. Read
+ * The source's data at a position, durable as far as the destination has it, beyond that in memory. Read
  * this file, then store.ts. It takes changes and does not ask where they come from.
  */
 

@@ -28,12 +28,15 @@ async function replicate(
   const storage = await openKeptState(config.dataDir, NOOP_CLUSTER, 'watch');
   const client = await openDestinationClient(config, {}, logger);
   const metrics = new Metrics();
-  const pipeline = new Pipeline({
-    ...{ config, logger, metrics, storage, client },
-    errors: new ErrorLog(logger, metrics),
-    openSource: context => new NoopSource(storage.state, context),
-    refuseReversed: async () => undefined,
-  });
+  const errors = new ErrorLog(logger, metrics);
+  const pipeline = new Pipeline(
+    { config, environment: {}, logger, metrics, errors },
+    {
+      client,
+      source: { storage, openStream: consumer => new NoopSource(storage.state, consumer) },
+      refuseReversed: async () => undefined,
+    },
+  );
   const source = pipeline.source as NoopSource;
   try {
     const running = pipeline.run(new AbortController().signal);

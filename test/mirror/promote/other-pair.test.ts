@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { promoteCommand } from '../../../src/cli/promote.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { statusOf } from '../../../src/mirror/status.ts';
+import { statusOf } from '../../../src/server/status/status-of.ts';
 import { DEAD, fakeMember } from '../check/fake-member.ts';
 
 /** Replicates into cluster b; tells what it was asked to do. */

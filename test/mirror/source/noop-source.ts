@@ -3,37 +3,28 @@ import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import type { StateReader } from '../../../src/base/model/changes.ts';
 import type { Position, Step } from '../../../src/base/model/position.ts';
 import { WriteTxn } from '../../../src/base/model/write-txn.ts';
-import type { SourceContext, SourceStream, Steps } from '../../../src/mirror/source/source.ts';
+import type {
+  SourceConsumer,
+  SourceStats,
+  SourceStream,
+  Steps,
+} from '../../../src/mirror/source/source.ts';
+import { EMPTY_STATUS } from '../../../src/server/status/status-of.ts';
 
 export const NOOP_CLUSTER = 0x900bn;
 
 /** The least that the port asks for: a source without a server, whose steps are `key=value` as a test gives them. */
 export class NoopSource implements SourceStream {
-  readonly kind = 'watch';
-  readonly clusterId = NOOP_CLUSTER;
-  readonly seat = undefined;
-  readonly provenSeat = undefined;
-  readonly silentMs = 0;
-  readonly isPictureComing = false;
-  readonly receivedBytes = 0;
-  readonly sections = {};
-  readonly totals = [];
-  readonly backlog = { durableIndex: 0, sizeBytes: 0, bytesAfter: () => 0 };
-  readonly status = {
-    cluster_id: '',
-    member_id: '',
-    leader: '',
-    term: 0,
-    silent_seconds: 0,
-    peers: [],
-  };
+  readonly identity = { kind: 'watch', clusterId: NOOP_CLUSTER } as const;
+  readonly contact = { silentMs: 0 };
+  readonly incomingSnapshot = undefined;
   readonly steps: Steps;
   readonly #log: Step[] = [];
-  readonly #context: SourceContext;
+  readonly #context: SourceConsumer;
   isStopped = false;
   nextIndex = 1;
 
-  constructor(state: StateReader, context: SourceContext) {
+  constructor(state: StateReader, context: SourceConsumer) {
     this.#context = context;
     this.steps = {
       read: async (from, to) => this.#log.filter(({ index }) => index >= from && index <= to),
@@ -63,11 +54,18 @@ export class NoopSource implements SourceStream {
     return this.#log.at(-1)?.index ?? 0;
   }
 
-  get received(): number {
-    return this.committed;
+  stats(): SourceStats {
+    return {
+      received: this.committed,
+      receivedBytes: 0,
+      backlog: { durableIndex: 0, sizeBytes: 0, bytesAfter: () => 0 },
+      status: EMPTY_STATUS.source,
+      sections: {},
+      totals: [],
+    };
   }
 
-  get stand(): SourceStream['stand'] {
+  get progress(): SourceStream['progress'] {
     return { index: this.committed, isMissing: false, sinceLevelMs: 0, rate: 0 };
   }
 
@@ -87,12 +85,11 @@ export class NoopSource implements SourceStream {
     return this.committed - index;
   }
 
-  async giveUp(): ReturnType<SourceStream['giveUp']> {
+  async retire(): ReturnType<SourceStream['retire']> {
     return { text: '', missed: 0 };
   }
 
   async start(): Promise<void> {}
-  async meet(): Promise<void> {}
+  async verify(): Promise<void> {}
   async confirmed(): Promise<void> {}
-  leftOut(): void {}
 }

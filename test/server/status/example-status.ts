@@ -1,5 +1,5 @@
-import { statusOf } from '../../../src/mirror/status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
+import { statusOf } from '../../../src/server/status/status-of.ts';
 
 const EMPTY = statusOf('replicating', 1, [], undefined);
 

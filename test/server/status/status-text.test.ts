@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { formatBytes, formatCount } from '../../../src/base/util/units.ts';
-import { statusOf } from '../../../src/mirror/status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
+import { statusOf } from '../../../src/server/status/status-of.ts';
 import { formatStatus, formatStatusLine } from '../../../src/server/status/status-text.ts';
 import { FOLLOWING } from './example-status.ts';
 

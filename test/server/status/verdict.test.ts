@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
-import { statusOf } from '../../../src/mirror/status.ts';
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
 import { PHASES } from '../../../src/server/status/phase.ts';
 import type { Status } from '../../../src/server/status/status.ts';
+import { statusOf } from '../../../src/server/status/status-of.ts';
 import { VerdictWatch } from '../../../src/server/status/verdict.ts';
 import { FOLLOWING } from './example-status.ts';
 

@@ -17,7 +17,7 @@ import type { HeldSince } from './held-auth.ts';
 import { RolePermissions } from './role-permissions.ts';
 
 /*
- * Room `auth`: users and roles at the destination. Read this file, then held-auth.ts for what can't be carried over. No password
+ * Users and roles at the destination. Read this file, then held-auth.ts for what can't be carried over. No password
  * in clear comes here.
  */
 

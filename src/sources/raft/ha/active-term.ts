@@ -1,14 +1,10 @@
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
-import type { Logger } from '../../../base/logger.ts';
 import { retry } from '../../../base/util/retry.ts';
-import type { SeatConfig } from '../../../config/options/learner.ts';
-import type { ProgramConfig } from '../../../config/options/program.ts';
-import type { SourceConfig } from '../../../config/options/source.ts';
+import type { Context } from '../../../config/context.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import type { Contender, Lead } from '../../../mirror/ha/contender.ts';
 import type { Leadership } from '../../../mirror/ha/leadership.ts';
 import type { HandOver } from '../../../mirror/ha/learner-record.ts';
+import type { Term } from '../../../mirror/source/driver.ts';
 import { identityOf } from '../../../storage/data-dir/identity.ts';
 import { closeStorage, type Storage } from '../../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
@@ -16,15 +12,6 @@ import type { Seat } from '../learner-member.ts';
 import { promotedSeat } from '../learner-promoted.ts';
 import type { SourceAccess } from '../source-access.ts';
 import { handOverSeat, noteCaughtUp, noteSeatPromoted, takeReplicaSeat } from './shared-learner.ts';
-
-interface SeatLeadOptions extends Lead<Storage> {
-  readonly config: SourceConfig & SeatConfig & ProgramConfig;
-  readonly logger: Logger;
-  readonly clusterId: bigint;
-  /** Client of the destination, with short deadlines. */
-  readonly client: EtcdClient;
-  readonly replica: Contender<Storage>;
-}
 
 interface SharedSeatOptions {
   readonly source: SourceAccess;
@@ -44,12 +31,14 @@ export class SeatLead {
   readonly leadership: Leadership;
   readonly signal: AbortSignal;
   readonly clusterId: bigint;
-  readonly #options: SeatLeadOptions;
+  readonly #context: Context;
+  readonly #options: Term<Storage>;
   /** Aborted when the seat record is ours to write no longer. */
   readonly #handedOver = new AbortController();
   #storage: Storage | undefined;
 
-  constructor(options: SeatLeadOptions) {
+  constructor(context: Context, options: Term<Storage>) {
+    this.#context = context;
     this.#options = options;
     this.#storage = options.has;
     this.leadership = options.leadership;
@@ -62,6 +51,11 @@ export class SeatLead {
     const storage = this.#storage;
     this.#storage = undefined;
     return storage;
+  }
+
+  /** True when this much silence means that the instance has lost the source. */
+  isDeaf(silentMs: number | undefined): boolean {
+    return this.#options.instance.isDeaf(silentMs);
   }
 
   /** Resigns from leadership; call when nothing is written any more and the seat is handed over. */
@@ -77,7 +71,8 @@ export class SeatLead {
 
   /** Errors: as of takeReplicaSeat, DATA_DIR; unreachable is retried. */
   async takeSeat({ source, storage, ...given }: SharedSeatOptions): Promise<Seat> {
-    const { config, logger, clusterId } = this.#options;
+    const { config, logger } = this.#context;
+    const { clusterId } = this;
     const { client } = source;
     if (client === undefined) {
       throw new SyncerError('CONFIG_INVALID', 'name the source with --source-endpoints');
@@ -130,7 +125,7 @@ export class SeatLead {
 
   /** Records that we have caught up, so that the next seat is not delayed. */
   caughtUp(): void {
-    const { logger } = this.#options;
+    const { logger } = this.#context;
     const signal = AbortSignal.any([this.signal, this.#handedOver.signal]);
     const what = 'note that we caught up';
     retry(() => noteCaughtUp(this.#record), { logger, signal, what }).catch((error: unknown) => {
@@ -140,7 +135,7 @@ export class SeatLead {
 
   /** Hands the seat over; call when we acknowledge no more and all is durable. A failure only costs a new seat. */
   async handOver(seat: Seat, { log }: Storage): Promise<void> {
-    const { logger } = this.#options;
+    const { logger } = this.#context;
     this.#handedOver.abort();
     const { term, vote } = log.hardState;
     const left = { index: log.lastIndex, term: log.lastTerm, hardTerm: term, vote };
@@ -152,12 +147,12 @@ export class SeatLead {
   }
 
   get #record() {
-    const { client, leadership, replica } = this.#options;
+    const { client, leadership, instance } = this.#options;
     return {
       client,
       leadership,
-      recordKey: replica.recordKey,
-      replicaId: replica.self.id,
+      recordKey: instance.recordKey,
+      replicaId: instance.self.id,
     };
   }
 }

@@ -14,7 +14,7 @@ import type { StandbyStatus } from '../../../server/status/ha-status.ts';
 import type { LastHeard } from '../../../storage/data-dir/last-heard.ts';
 import type { SettledEntries } from '../../../storage/data-dir/resolved-entries.ts';
 import type { Storage } from '../../../storage/data-dir/storage.ts';
-import { MAX_SILENT_BYTES } from '../../../storage/state/state.ts';
+import { MAX_SILENT_BYTES, type State } from '../../../storage/state/state.ts';
 import { applyInTurns } from '../entries/raft-entries.ts';
 import { Settler } from '../entries/settler.ts';
 import { SourceVersions } from '../source-versions.ts';
@@ -99,6 +99,10 @@ export class Standby implements Follower<Storage> {
   }
 
   /** The number of the source's history that the log and the state belong to. */
+  get state(): State {
+    return this.#options.storage.state;
+  }
+
   get history(): number {
     return this.#options.storage.history;
   }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { StallDetector, type StallSample } from '../../../src/mirror/pipeline/stall.ts';
+import { StallDetector, type StallSample } from '../../../src/server/status/stall.ts';
 
 /** The seconds at which a stall begins and ends. */
 function changes(seconds: number, sampleAt: (second: number) => Partial<StallSample>): number[] {

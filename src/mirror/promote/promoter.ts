@@ -1,20 +1,13 @@
 import { ERROR_CODES, type ErrorCode, isOfSource } from '../../base/errors/error-codes.ts';
-import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import {
-  commandOf,
-  LEASE_LIMIT_SECONDS,
-  type PromotionRequest,
-  type PromotionStatus,
-} from '../../server/promotion/types.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import { FINISH, type Promotion } from '../../server/promotion/queue.ts';
+import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import type { HaStatus } from '../../server/status/ha-status.ts';
-import type { Phase } from '../../server/status/phase.ts';
 import type { State } from '../../storage/state/state.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
-import type { IsAnswering, OpenLeftOver } from '../source/source.ts';
+import type { Source } from '../source/source.ts';
 import { promoteOffline, type WithoutSource } from './promote-offline.ts';
 import { CutOver, type CutOverOptions } from './promotion.ts';
 import { compareAll } from './promotion-check.ts';
@@ -22,14 +15,10 @@ import { compareAll } from './promotion-check.ts';
 /** How long a seat is looked for before a promotion goes on without it, or is refused. */
 const SEAT_MS = { withLoss: 5_000, withoutLoss: 10_000 };
 
-interface CutOverQueueOptions {
-  readonly config: Config;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
-  readonly errors: ErrorLog;
-  /** Opens what the source has left in the data directory. */
-  readonly openLeftOver: OpenLeftOver;
-  readonly isAnswering: IsAnswering;
+type PromoterContext = Omit<ModeContext, 'signal' | 'metrics'>;
+
+interface PromoterOptions {
+  readonly source: Pick<Source, 'openOffline' | 'isAnswering'>;
   /** The replication that writes at the moment. */
   readonly pipeline: () => Pipeline | undefined;
   /** undefined without --ha. */
@@ -39,51 +28,38 @@ interface CutOverQueueOptions {
 /** Cluster ID for a promotion that ends before it asks anything of a source. */
 const NO_CLUSTER = 0n;
 
-/** The request that finishes a marked promotion; the options of the original request are stored in the mark. */
-export const FINISH: PromotionRequest = {
-  dryRun: false,
-  acceptLoss: true,
-  check: false,
-  bumpMargin: undefined,
-  bumpLimit: 0,
-  leaseGrace: 0,
-  leaseLimit: LEASE_LIMIT_SECONDS,
-};
-
 const SOURCE_NOT_REACHED =
   'the source was not reached yet; if it is dead, run this with --accept-loss';
 
-/** The stage of the most recently requested promotion. */
-type Stage =
-  /** Waiting for a replication that writes, or for the end of the search for a seat. */
-  | {
-      readonly kind: 'waiting';
-      readonly request: PromotionRequest;
-      /** The status of an attempt that a failure of the source has interrupted. */
-      readonly interrupted?: PromotionStatus;
-    }
-  | { readonly kind: 'begun'; readonly promotion: CutOver };
+/** A promotion that waits until a pipeline writes, or until the source is given up on. */
+class WaitingPromotion implements Promotion {
+  readonly phase = undefined;
+  readonly hasEnded = false;
+  readonly isMarked = false;
+  readonly request: PromotionRequest;
+  /** The status of an attempt that a failure of the source has interrupted. */
+  readonly status: PromotionStatus | undefined;
+  readonly callOff: () => boolean;
 
-/** The promotions of a replicator: at most one is under way. */
-export class CutOverQueue {
-  readonly #options: CutOverQueueOptions;
-  #stage: Stage | undefined;
+  constructor(request: PromotionRequest, callOff: () => boolean, interrupted?: PromotionStatus) {
+    this.request = request;
+    this.callOff = callOff;
+    this.status = interrupted;
+  }
+}
+
+/** Starts the promotions of mirror mode: through the running pipeline, or from the data directory when the source is gone. */
+export class Promoter {
+  readonly #context: PromoterContext;
+  readonly #options: PromoterOptions;
   /** Aborted when the waiting promotion goes on without a seat. */
   #search = new AbortController();
   /** This process is `etcd-syncer promote`, not `run`, which goes on after a promotion that came to nothing. */
   #isPromoteCommand = false;
-  #ended: Promise<void> = Promise.resolve();
 
-  constructor(options: CutOverQueueOptions) {
+  constructor(context: PromoterContext, options: PromoterOptions) {
+    this.#context = context;
     this.#options = options;
-  }
-
-  get status(): PromotionStatus | undefined {
-    return this.#stage?.kind === 'waiting' ? this.#stage.interrupted : this.#promotion?.status;
-  }
-
-  get phase(): Phase | undefined {
-    return this.#promotion?.phase;
   }
 
   /** True once clients may come; only leases remain to be settled. */
@@ -92,13 +68,11 @@ export class CutOverQueue {
   }
 
   /**
-   * Begins a promotion, or joins the one under way if it has the same options. Returns at once. Errors:
-   * PROMOTE_UNDER_WAY, PROMOTE_STANDBY; unless loss is accepted, PROMOTE_SOURCE_SILENT while there is no seat, and
-   * DEST_UNREACHABLE while nothing can be written.
+   * See Mode.startPromotion. Throws PROMOTE_STANDBY at a passive instance. Unless loss is accepted, also PROMOTE_SOURCE_SILENT
+   * while the source is not open, and DEST_UNREACHABLE while nothing can be written.
    */
-  begin(request: PromotionRequest): PromotionStatus | undefined {
+  start(request: PromotionRequest): void {
     const { pipeline, ha } = this.#options;
-    if (this.#isUnderWay(request)) return this.status;
     const status = ha();
     // While replicas are halted, none writes until an operator steps in, so any of them may promote.
     const mayLead = request.acceptLoss && status?.halted !== undefined;
@@ -108,7 +82,7 @@ export class CutOverQueue {
     const current = pipeline();
     if (current?.isWriting === true) {
       this.#runWith(request, current, false);
-      return this.status;
+      return;
     }
     if (!request.acceptLoss) {
       // With a seat, we are waiting for the destination: accepting loss would not help.
@@ -116,28 +90,13 @@ export class CutOverQueue {
         ? new SyncerError('DEST_UNREACHABLE', 'the destination took no write of ours yet')
         : new SyncerError('PROMOTE_SOURCE_SILENT', SOURCE_NOT_REACHED);
     }
-    this.#stage = { kind: 'waiting', request };
+    this.#wait(request);
     this.#endSearch('promoted without the source');
-    return undefined;
-  }
-
-  /**
-   * Calls off the promotion with these options, unless the destination is being marked, and waits for its end. Returns
-   * its status; undefined = none was requested. Errors: PROMOTE_UNDER_WAY when it has other options.
-   */
-  async callOff(request: PromotionRequest): Promise<PromotionStatus | undefined> {
-    const under = this.#request;
-    if (under === undefined) return undefined;
-    // A left-over promotion was requested earlier, with whatever options.
-    if (under !== FINISH) refuseOther(under, request);
-    const promotion = this.#promotion ?? this.#new(under, NO_CLUSTER);
-    if (promotion.callOff()) await this.#ended;
-    return promotion.status;
   }
 
   /** Queues the request of a `promote` process. It begins once there is a seat, or after a while without one. */
   beginAtStart(request: PromotionRequest): void {
-    this.#stage = { kind: 'waiting', request };
+    this.#wait(request);
     this.#isPromoteCommand = true;
     if (request.dryRun) this.#endSearch('a dry run takes no seat');
   }
@@ -161,27 +120,29 @@ export class CutOverQueue {
 
   /** Fails a promotion that has not begun: another replica may lead by now, and has to be asked instead. */
   onDeposed(): void {
-    if (this.#stage?.kind !== 'waiting' || this.#isPromoteCommand) return;
+    const waiting = this.#waiting;
+    if (waiting === undefined || this.#isPromoteCommand) return;
     const text = 'this replica has lost the leadership: ask the one that writes';
-    const promotion = this.#new(this.#stage.request, NO_CLUSTER);
+    const promotion = this.#new(waiting.request, NO_CLUSTER);
     promotion.failed(new SyncerError('PROMOTE_STANDBY', text));
   }
 
   /** True while a promotion waits for a seat, or for the end of the search for one. */
   get awaitsSeat(): boolean {
-    return this.#stage?.kind === 'waiting';
+    return this.#waiting !== undefined;
   }
 
   /** True when this process should finish a promotion that another process left unfinished. */
   get finishesPromotion(): boolean {
-    return this.#options.config.afterPromote || this.awaitsSeat;
+    return this.#context.config.afterPromote || this.awaitsSeat;
   }
 
   /** Begins the waiting promotion, if any, now that a replication writes. */
   onWriting(pipeline: Pipeline): void {
-    if (this.#stage?.kind !== 'waiting') return;
+    const waiting = this.#waiting;
+    if (waiting === undefined) return;
     // An operator who runs a standalone `promote` is watching, and knows the state of the source.
-    this.#runWith(this.#stage.request, pipeline, !this.#isPromoteCommand);
+    this.#runWith(waiting.request, pipeline, !this.#isPromoteCommand);
   }
 
   /**
@@ -192,7 +153,7 @@ export class CutOverQueue {
     const { code, message } = toSyncerError(error);
     const request = this.#dueWithoutSeat(code);
     if (request === undefined) return undefined;
-    this.#options.logger.info({ code, reason: message }, 'promoting without a seat');
+    this.#context.logger.info({ code, reason: message }, 'promoting without a seat');
     const seatless = ERROR_CODES[code].about === 'seat' ? { code, text: message } : undefined;
     const diverged = code === 'SOURCE_HISTORY_DIVERGED' ? message : undefined;
     const isLeftOver = code === 'DEST_PROMOTED';
@@ -232,7 +193,14 @@ export class CutOverQueue {
   /** See promoteOffline. */
   async withoutSource(promotion: CutOver, without: WithoutSource): Promise<boolean> {
     const isPromoteCommand = this.#isPromoteCommand;
-    return await promoteOffline(promotion, { ...this.#options, ...without, isPromoteCommand });
+    const { openOffline: openLeftOver, isAnswering } = this.#options.source;
+    return await promoteOffline(promotion, {
+      ...this.#context,
+      ...without,
+      openLeftOver,
+      isAnswering,
+      isPromoteCommand,
+    });
   }
 
   /** Gives leases their true lifetimes, then waits to be stopped. Errors: those of CutOver.settle. */
@@ -243,7 +211,7 @@ export class CutOverQueue {
 
   /** Waits for the signal after a promotion: a process that exited by itself would be restarted in vain. */
   async waitForStop(signal: AbortSignal): Promise<void> {
-    const { logger } = this.#options;
+    const { logger } = this.#context;
     // A standalone `promote` exits now, and a dry run has promoted nothing.
     if (!this.#isPromoteCommand)
       logger.info('the promotion is done: stop this process when you like');
@@ -253,48 +221,45 @@ export class CutOverQueue {
 
   /** Waits for the running promotion to end; none may be running when the parts are closed. */
   async idle(): Promise<void> {
-    await this.#ended;
+    await this.#context.promotions.idle();
   }
 
   get #promotion(): CutOver | undefined {
-    return this.#stage?.kind === 'begun' ? this.#stage.promotion : undefined;
+    const { current } = this.#context.promotions;
+    return current instanceof CutOver ? current : undefined;
   }
 
-  get #request(): PromotionRequest | undefined {
-    return this.#stage?.kind === 'waiting' ? this.#stage.request : this.#promotion?.request;
+  get #waiting(): WaitingPromotion | undefined {
+    const { current } = this.#context.promotions;
+    return current instanceof WaitingPromotion ? current : undefined;
+  }
+
+  #wait(request: PromotionRequest, interrupted?: PromotionStatus): void {
+    const callOff = (): boolean => this.#new(request, NO_CLUSTER).callOff();
+    this.#context.promotions.add(new WaitingPromotion(request, callOff, interrupted));
   }
 
   #emptyDataDir(reason: string, cause?: unknown): SyncerError {
-    const { dataDir } = this.#options.config;
+    const { dataDir } = this.#context.config;
     const text = `${reason}, and ${dataDir} holds nothing to promote with: ask the etcd-syncer that runs with --http-url, or name the directory of the one that ran with --data-dir. If that is lost, start \`etcd-syncer run\` first; when the source is dead, see "By hand" in docs/cut-over.md`;
     return new SyncerError('DATA_DIR', text, {}, { cause });
   }
 
-  /** Returns true when this promotion is already under way; a dry run blocks nothing. Errors: PROMOTE_UNDER_WAY. */
-  #isUnderWay(request: PromotionRequest): boolean {
-    const under = this.#request;
-    if (under === undefined || under.dryRun) return false;
-    // The remaining steps follow the request from before the mark, whatever is asked now.
-    if (this.#promotion?.isMarked === true) return true;
-    if (this.#promotion?.hasEnded === true) return false;
-    if (under !== FINISH) refuseOther(under, request);
-    return true;
-  }
-
   /** Returns the request to run after the search for a seat has ended with `code`; undefined = none. */
   #dueWithoutSeat(code: ErrorCode): PromotionRequest | undefined {
-    if (this.#stage?.kind !== 'waiting') {
-      return code === 'DEST_PROMOTED' && this.#options.config.afterPromote ? FINISH : undefined;
+    const waiting = this.#waiting;
+    if (waiting === undefined) {
+      return code === 'DEST_PROMOTED' && this.#context.config.afterPromote ? FINISH : undefined;
     }
     const isDue = this.#search.signal.aborted || endsSource(code) || code === 'DEST_PROMOTED';
-    return isDue ? this.#stage.request : undefined;
+    return isDue ? waiting.request : undefined;
   }
 
   #startSearchTimer(): NodeJS.Timeout {
-    const waiting = this.#stage;
-    const waitMs = this.#request?.acceptLoss === true ? SEAT_MS.withLoss : SEAT_MS.withoutLoss;
+    const waiting = this.#waiting;
+    const waitMs = waiting?.request.acceptLoss === true ? SEAT_MS.withLoss : SEAT_MS.withoutLoss;
     return setTimeout(() => {
-      if (this.#stage === waiting) this.#endSearch(`no seat was had within ${waitMs / 1_000} s`);
+      if (this.#waiting === waiting) this.#endSearch(`no seat was had within ${waitMs / 1_000} s`);
     }, waitMs);
   }
 
@@ -302,13 +267,14 @@ export class CutOverQueue {
     this.#search.abort(new SyncerError('PROMOTE_SOURCE_SILENT', reason));
   }
 
-  /** Creates the promotion and makes it the current stage, so that no request is waiting any more. */
+  /** Creates the promotion and makes it the current one, so that no request is waiting any more. */
   #new(
     request: PromotionRequest,
     clusterId: bigint,
     more: Pick<CutOverOptions, 'seatless' | 'diverged' | 'isLate' | 'isLeftOver'> = {},
   ): CutOver {
-    const { config, environment, logger, errors, pipeline } = this.#options;
+    const { config, environment, logger, errors, promotions } = this.#context;
+    const { pipeline } = this.#options;
     const confirmedIndex = (): number | undefined => pipeline()?.confirmed;
     const promotion = new CutOver({
       ...more,
@@ -320,15 +286,15 @@ export class CutOverQueue {
       errors,
       compare: signal => compareAll(config, environment, logger, confirmedIndex, signal),
     });
-    this.#stage = { kind: 'begun', promotion };
+    promotions.add(promotion);
     // Replication may go on after it, and need another seat some day.
     this.#search = new AbortController();
     return promotion;
   }
 
   #runWith(request: PromotionRequest, pipeline: Pipeline, isLate: boolean): void {
-    const promotion = this.#new(request, pipeline.source.clusterId, { isLate });
-    this.#ended = this.#run(promotion, pipeline);
+    const promotion = this.#new(request, pipeline.source.identity.clusterId, { isLate });
+    this.#context.promotions.add(promotion, () => this.#run(promotion, pipeline));
   }
 
   async #run(promotion: CutOver, pipeline: Pipeline): Promise<void> {
@@ -338,17 +304,13 @@ export class CutOverQueue {
     } catch (thrown) {
       if (isInterruptedBySource(promotion, pipeline)) {
         // Queued again: once replication has ended with that error, the promotion restarts without the source.
-        this.#stage = {
-          kind: 'waiting',
-          request: promotion.request,
-          interrupted: promotion.status,
-        };
+        this.#wait(promotion.request, promotion.status);
         return;
       }
       const error = toSyncerError(thrown);
       promotion.failed(error);
       if (pipeline.ending.aborted) return;
-      this.#options.errors.report(error);
+      this.#context.errors.report(error);
       // A dry run has ended nothing: another promotion may be under way.
       if (promotion.request.dryRun) return;
       // A replication that has ended can't resume the remaining steps.
@@ -373,11 +335,4 @@ function writerOf({ writer, halted }: HaStatus): string {
   return halted === undefined
     ? 'nobody writes'
     : `nobody writes, since the source has another history (${halted}): --accept-loss promotes what is here`;
-}
-
-/** Errors: PROMOTE_UNDER_WAY unless both ask for the same. */
-export function refuseOther(under: PromotionRequest, request: PromotionRequest): void {
-  const command = commandOf(under);
-  if (commandOf(request) === command) return;
-  throw new SyncerError('PROMOTE_UNDER_WAY', `what is under way was asked for as: ${command}`);
 }

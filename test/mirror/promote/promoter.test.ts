@@ -9,8 +9,9 @@ import { Metrics } from '../../../src/base/metrics.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import type { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
-import { CutOverQueue } from '../../../src/mirror/promote/promotion-queue.ts';
+import { Promoter } from '../../../src/mirror/promote/promoter.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
+import { PromotionQueue } from '../../../src/server/promotion/queue.ts';
 import { RaftLeftOver } from '../../../src/sources/raft/offline-source.ts';
 import { FakeDestination } from '../writer/fake-destination.ts';
 
@@ -31,17 +32,16 @@ function promotionsOf(
   replication?: Partial<Pipeline>,
   errors = new ErrorLog(logger, new Metrics()),
   log = logger,
-): CutOverQueue {
-  return new CutOverQueue({
-    config: loadConfig({ dataDir: '/srv/empty', ...flags }, {}),
-    environment: {},
-    logger: log,
-    errors,
-    openLeftOver: RaftLeftOver.open,
-    isAnswering: async () => false,
+) {
+  const queue = new PromotionQueue(asked => promoter.start(asked));
+  const config = loadConfig({ dataDir: '/srv/empty', ...flags }, {});
+  const context = { config, environment: {}, logger: log, errors, promotions: queue };
+  const promoter: Promoter = new Promoter(context, {
+    source: { openOffline: RaftLeftOver.open, isAnswering: async () => false },
     pipeline: () => replication as Pipeline | undefined,
     ha: () => undefined,
   });
+  return Object.assign(promoter, { queue });
 }
 
 test('a promotion that has neither a seat nor data names the directory that it looked into', async () => {
@@ -76,9 +76,12 @@ test('a process that only promotes wants data before it looks for a seat: that m
 
 test('a promotion that waits here when another replica takes over is refused, and not done when we lead again', async () => {
   const promotions = promotionsOf();
-  promotions.begin({ ...request, dryRun: false });
+  promotions.queue.begin({ ...request, dryRun: false });
   promotions.onDeposed();
-  expect(promotions.status).toMatchObject({ step: 'refused', error: { code: 'PROMOTE_STANDBY' } });
+  expect(promotions.queue.current?.status).toMatchObject({
+    step: 'refused',
+    error: { code: 'PROMOTE_STANDBY' },
+  });
   const { signal } = new AbortController();
   expect(await promotions.limitSeatSearch(signal, async search => search.aborted)).toBe(false);
   const away = new SyncerError('SOURCE_UNREACHABLE', 'away');
@@ -92,24 +95,24 @@ test('called off while the search for a seat ends for it: the search begins anew
   const look = (search: AbortSignal): Promise<never> =>
     new Promise((_, reject) => search.addEventListener('abort', () => reject(search.reason)));
   const ended = promotions.limitSeatSearch(signal, look).catch((error: unknown) => error);
-  promotions.begin(asked);
-  expect(() => promotions.begin({ ...asked, check: true })).toThrow(
+  promotions.queue.begin(asked);
+  expect(() => promotions.queue.begin({ ...asked, check: true })).toThrow(
     expect.objectContaining({ code: 'PROMOTE_UNDER_WAY' }),
   );
-  const status = await promotions.callOff(asked);
+  const status = await promotions.queue.callOff(asked);
   expect(status).toMatchObject({ step: 'refused', error: { code: 'PROMOTE_CALLED_OFF' } });
   expect(promotions.shouldSeekSeatAgain(await ended)).toBe(true);
 });
 
 test('a promotion that was asked for before the seat was had, and refused: another seat can be taken later', async () => {
   const promotions = promotionsOf();
-  promotions.begin({ ...request, dryRun: false });
+  promotions.queue.begin({ ...request, dryRun: false });
   const { signal } = new AbortController();
   const readIndex = () => Promise.reject(new SyncerError('DEST_PERMISSION', 'refused'));
-  const replication = { source: { clusterId: 1n }, ending: signal, readIndex };
+  const replication = { source: { identity: { clusterId: 1n } }, ending: signal, readIndex };
   promotions.onWriting(replication as unknown as Pipeline);
   await promotions.idle();
-  expect(promotions.status?.step).toBe('refused');
+  expect(promotions.queue.current?.status?.step).toBe('refused');
   expect(await promotions.limitSeatSearch(signal, async search => search.aborted)).toBe(false);
 });
 
@@ -117,14 +120,14 @@ test('what a promotion has left to do cannot be called off: the destination is m
   const promotions = promotionsOf({ afterPromote: true });
   const error = new SyncerError('DEST_PROMOTED', 'marked');
   expect(promotions.beginWithoutSeat(error, 1n)).toBeDefined();
-  const status = await promotions.callOff({ ...request, dryRun: false, acceptLoss: true });
+  const status = await promotions.queue.callOff({ ...request, dryRun: false, acceptLoss: true });
   expect(status?.step).not.toBe('refused');
 });
 
 test('a destination that takes no writes yet is not called a silent source: nobody is to accept a loss', () => {
   const ended = new AbortController();
   const promotions = promotionsOf({}, { isWriting: false, ending: ended.signal });
-  const begin = () => promotions.begin({ ...request, dryRun: false, acceptLoss: false });
+  const begin = () => promotions.queue.begin({ ...request, dryRun: false, acceptLoss: false });
   expect(begin).toThrow(expect.objectContaining({ code: 'DEST_UNREACHABLE' }));
   // A seat is looked for again.
   ended.abort();
@@ -136,15 +139,15 @@ test('a dry run that fails does not end a replication that another promotion has
   const replication = {
     isWriting: true,
     isFrozen: true,
-    source: { clusterId: 1n },
+    source: { identity: { clusterId: 1n } },
     ending: new AbortController().signal,
     readIndex: () => Promise.reject(new SyncerError('DATA_DIR', 'full')),
     abandon: (error: unknown) => ended.push(error),
   };
   const promotions = promotionsOf({}, replication as unknown as Partial<Pipeline>);
-  promotions.begin(request);
+  promotions.queue.begin(request);
   await promotions.idle();
-  expect(promotions.status).toMatchObject({ error: { code: 'DATA_DIR' } });
+  expect(promotions.queue.current?.status).toMatchObject({ error: { code: 'DATA_DIR' } });
   expect(ended).toEqual([]);
 });
 
@@ -159,14 +162,14 @@ test('without the source it can be called off while the destination takes no wri
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-promotions-'));
   const promotions = promotionsOf({ dataDir });
   const asked = { ...request, dryRun: false };
-  promotions.begin(asked);
+  promotions.queue.begin(asked);
   const promotion = promotions.beginWithoutSeat(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
   if (promotion === undefined) throw new Error('nothing has begun');
   const destination = new FakeDestination();
   let attempts = 0;
   destination.txn = async () => {
     attempts += 1;
-    if (attempts === 2) void promotions.callOff(asked);
+    if (attempts === 2) void promotions.queue.callOff(asked);
     throw new SyncerError('DEST_NOSPACE', 'full');
   };
   const client = destination as unknown as EtcdClient;
@@ -204,7 +207,7 @@ test('started over a promotion of long ago: it says that nothing is replicated, 
   expect(errors.recent).toMatchObject([
     { code: 'DEST_PROMOTED', message: expect.stringContaining('1970-01-01') },
   ]);
-  const status = promotions.begin({ ...request, dryRun: false });
+  const status = promotions.queue.begin({ ...request, dryRun: false });
   expect(status).toMatchObject({ step: 'done', complete: true, promoted_before: true });
 });
 

@@ -1,0 +1,18 @@
+import type { ErrorLog } from '../base/errors/error-log.ts';
+import type { Logger } from '../base/logger.ts';
+import type { Metrics } from '../base/metrics.ts';
+import type { Config } from './options.ts';
+
+/** The process-wide dependencies of every command. Pass it on whole, and do not spread it into other objects. */
+export interface Context {
+  readonly config: Config;
+  /** The source of passwords, which the configuration never holds. */
+  readonly environment: NodeJS.ProcessEnv;
+  readonly logger: Logger;
+}
+
+/** The context of a process that replicates. */
+export interface RunContext extends Context {
+  readonly errors: ErrorLog;
+  readonly metrics: Metrics;
+}

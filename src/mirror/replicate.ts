@@ -1,0 +1,195 @@
+import { isForbiddenAtSource } from '../base/errors/error-codes.ts';
+import { toSyncerError } from '../base/errors/errors.ts';
+import type { RunContext } from '../config/context.ts';
+import { openDestinationClient } from '../config/destination-client.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { inOneHistory } from '../storage/data-dir/one-history.ts';
+import { ScheduledCheck } from './check/scheduled-check.ts';
+import { markDiverged } from './guards/mark-diverged.ts';
+import { lookAtCheckpoint } from './guards/read-checkpoint.ts';
+import { refuseReversed } from './guards/refuse-reversed.ts';
+import { Pipeline } from './pipeline/pipeline.ts';
+import type { Promoter } from './promote/promoter.ts';
+import type { CutOver } from './promote/promotion.ts';
+import type { OpenedSource, SourceDriver, SourceSession, Term } from './source/driver.ts';
+import { findClusterId } from './source/find-cluster-id.ts';
+import type { Source } from './source/source.ts';
+import { judgeHistory, refusePromoted } from './writer/validate-checkpoint.ts';
+
+export interface ReplicationOptions {
+  readonly source: Source;
+  readonly driver: SourceDriver;
+  readonly promoter: Promoter;
+  /** undefined without --ha. */
+  readonly term: Term<unknown> | undefined;
+  /** Aborted when the process is told to stop. */
+  readonly stopping: AbortSignal;
+  readonly onPipeline: (pipeline: Pipeline) => void;
+  readonly onChecks: (checks: ScheduledCheck | undefined) => void;
+}
+
+/**
+ * The start-up path of mirror mode, for every source: identify it, validate the checkpoint, open it, replicate, promote.
+ * It lasts until the process stops or, under --ha, the term ends.
+ */
+export class Replication {
+  readonly #context: RunContext;
+  readonly #options: ReplicationOptions;
+  readonly #signal: AbortSignal;
+  readonly #session: SourceSession;
+  #hasWarnedOfRights = false;
+
+  constructor(context: RunContext, options: ReplicationOptions) {
+    const { driver, term, stopping } = options;
+    this.#context = context;
+    this.#options = options;
+    this.#signal = term === undefined ? stopping : AbortSignal.any([stopping, term.signal]);
+    this.#session = driver.activate(this.#signal, term);
+  }
+
+  async run(): Promise<void> {
+    try {
+      while (await this.#attempt());
+    } finally {
+      await this.#session.release();
+    }
+  }
+
+  /** Returns true when replication is to start again. */
+  async #attempt(): Promise<boolean> {
+    const { promoter } = this.#options;
+    const known = await this.#storedClusterId();
+    if (known === undefined) promoter.refuseEmptyDataDir();
+    try {
+      await this.#follow(known ?? (await this.#identify()));
+      return false;
+    } catch (error) {
+      if (this.#signal.aborted) throw error;
+      if (promoter.shouldSeekSeatAgain(error)) return true;
+      // A first run has learned the cluster ID since it started.
+      const clusterId = known ?? (await this.#storedClusterId());
+      if (clusterId === undefined) throw promoter.explainEmptyDataDir(error);
+      const promotion = promoter.beginWithoutSeat(error, clusterId);
+      if (promotion !== undefined) return !(await this.#promoteOffline(promotion, clusterId));
+      if (await this.#session.recover?.(toSyncerError(error))) return true;
+      throw error;
+    }
+  }
+
+  async #storedClusterId(): Promise<bigint | undefined> {
+    return this.#options.term?.clusterId ?? (await this.#context.config.dataDir.clusterId());
+  }
+
+  async #identify(): Promise<bigint> {
+    const { identify } = this.#options.source;
+    return await this.#awaitSource(signal => findClusterId(this.#context, identify, signal));
+  }
+
+  /** Everything that can refuse the start comes first: opening a source may add a member to it. */
+  async #follow(clusterId: bigint): Promise<void> {
+    const { config, environment, logger } = this.#context;
+    const { promoter, term } = this.#options;
+    const checkpoint = await lookAtCheckpoint(config, environment, logger, clusterId);
+    if (checkpoint !== undefined) {
+      refusePromoted(checkpoint);
+      judgeHistory(checkpoint, { history: (await config.dataDir.history.read()) ?? 0 });
+    }
+    const follow = async (): Promise<void> => {
+      // A promotion ends this direction anyway. Under --ha the check was made when the instance started.
+      if (!promoter.awaitsSeat && term === undefined) await this.#refuseReversed();
+      await this.#session.follow({
+        clusterId,
+        checkpoint,
+        isUrgent: promoter.awaitsSeat,
+        awaitSource: this.#awaitSource,
+        refuseReversed: this.#refuseReversed,
+        replicate: source => this.#replicate(source),
+      });
+    };
+    await inOneHistory(config.dataDir, follow, reason =>
+      markDiverged(config, environment, logger, { clusterId, reason }),
+    );
+  }
+
+  async #replicate(source: OpenedSource): Promise<'stopped' | 'promoted'> {
+    const { config, environment, logger, errors } = this.#context;
+    const { promoter, term } = this.#options;
+    using client = await openDestinationClient(config, environment, logger, {
+      gate: term?.leadership,
+      opensAhead: true,
+      onTlsTrouble: error => errors.note(error),
+    });
+    await this.#awaitSource(signal => this.#runPipeline(source, client, signal));
+    return promoter.isOpen ? 'promoted' : 'stopped';
+  }
+
+  async #runPipeline(source: OpenedSource, client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const { promoter, term, stopping, onPipeline, onChecks } = this.#options;
+    const pipeline: Pipeline = new Pipeline(this.#context, {
+      source,
+      client,
+      fence: term && (() => term.leadership.fence),
+      refuseReversed: this.#refuseReversed,
+      onCaughtUp: () => this.#session.caughtUp?.(),
+      onWriting: () => promoter.onWriting(pipeline),
+    });
+    onPipeline(pipeline);
+    const stop = (): void => pipeline.stop();
+    const abandon = (): void => pipeline.abandon(toSyncerError(term?.signal.reason));
+    if (stopping.aborted) stop();
+    stopping.addEventListener('abort', stop);
+    term?.signal.addEventListener('abort', abandon);
+    const checks = await ScheduledCheck.start(this.#context, {
+      isReplicating: () => pipeline.phase === 'replicating',
+      confirmedIndex: () => pipeline.confirmed,
+      lagSeconds: () => pipeline.lag.lagMs(performance.now()) / 1_000,
+    });
+    onChecks(checks);
+    try {
+      await pipeline.run(signal);
+      // Clients may write to the destination from now on, which must not count as differences.
+      await checks?.stop();
+      if (promoter.isOpen) await promoter.settle(source.storage.state, client, stopping);
+    } finally {
+      stopping.removeEventListener('abort', stop);
+      term?.signal.removeEventListener('abort', abandon);
+      await promoter.idle();
+      await checks?.stop();
+    }
+  }
+
+  /** Promotes from the data directory alone. Returns false when that was refused, or was a dry run. */
+  async #promoteOffline(promotion: CutOver, clusterId: bigint): Promise<boolean> {
+    const { config, environment, logger } = this.#context;
+    const { promoter, term } = this.#options;
+    const gate = term?.leadership;
+    await this.#session.release();
+    const client = await openDestinationClient(config, environment, logger, { gate });
+    try {
+      const without = {
+        clusterId,
+        client,
+        fence: gate && (() => gate.fence),
+        signal: this.#signal,
+      };
+      if (!(await promoter.withoutSource(promotion, without))) return false;
+    } finally {
+      client.close();
+    }
+    await promoter.waitForStop(this.#signal);
+    return true;
+  }
+
+  readonly #awaitSource = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
+    this.#options.promoter.limitSeatSearch(this.#signal, work);
+
+  readonly #refuseReversed = async (): Promise<void> => {
+    const { config, environment, logger } = this.#context;
+    const unknown = await refuseReversed(config, environment, logger);
+    if (unknown === undefined || !isForbiddenAtSource(unknown.code)) return;
+    if (this.#hasWarnedOfRights) return;
+    this.#hasWarnedOfRights = true;
+    const text = `our user may not read ${JSON.stringify(config.checkpointPrefix)} at the source: whether another etcd-syncer goes the other way is known only when we have caught up`;
+    logger.warn({ code: unknown.code }, text);
+  };
+}

@@ -1,0 +1,74 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { RunContext } from '../../config/context.ts';
+import { closing } from '../../storage/data-dir/storage.ts';
+import type { PassiveRole } from '../ha/contender.ts';
+import { SourceStandby } from '../ha/source-follower.ts';
+import { checkpointKey } from '../writer/checkpoint.ts';
+import type { Election, SourceDriver, SourceSession, Term } from './driver.ts';
+import { KeptSource, type OpenConnection } from './kept-source.ts';
+
+/** The interval at which these sources are asked for their position, or report it by themselves. */
+const HEARTBEAT_MS = 5_000;
+
+/** The driver of a source that any number of clients can read. Under --ha each instance has its own connection. */
+export class IndependentDriver implements SourceDriver<KeptSource> {
+  readonly routes = [];
+  readonly followers = undefined;
+  readonly #context: RunContext;
+  readonly #connect: OpenConnection;
+
+  constructor(context: RunContext, connect: OpenConnection) {
+    this.#context = context;
+    this.#connect = connect;
+  }
+
+  passive({ clusterId, client }: Election): PassiveRole<KeptSource> {
+    const { config, logger, errors } = this.#context;
+    const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
+    let follower: SourceStandby | undefined;
+    return {
+      heardEachMs: HEARTBEAT_MS,
+      standBy: async () => {
+        const source = await this.#open(clusterId);
+        follower = new SourceStandby({ source, client, checkpointKey: key, logger, errors });
+        return follower;
+      },
+      close: source => source.close(),
+      meetSource: async () => {
+        if (follower?.hearsSource === true) return;
+        throw new SyncerError('SOURCE_UNREACHABLE', 'this instance does not hear the source');
+      },
+    };
+  }
+
+  activate(signal: AbortSignal, term?: Term<KeptSource>): SourceSession {
+    let inherited = term?.has;
+    const take = (): KeptSource | undefined => {
+      const source = inherited;
+      inherited = undefined;
+      return source;
+    };
+    return {
+      release: async () => await take()?.close(),
+      follow: async start => {
+        const source = await this.#open(start.clusterId, take());
+        const opened = { storage: source.kept, openStream: source.open };
+        const close = async (): Promise<void> => {
+          // The next instance need not wait until everything is closed here.
+          if (signal.aborted) await term?.resign();
+          await source.close();
+        };
+        const replicate = () => start.replicate({ ...opened, isStarted: source.isFollowed });
+        await closing(replicate, close, this.#context.logger);
+      },
+    };
+  }
+
+  /** A source that failed while this instance was passive is opened again, which reports the reason. */
+  async #open(clusterId: bigint, inherited?: KeptSource): Promise<KeptSource> {
+    if (inherited?.hasFailed === false) return inherited;
+    await inherited?.close();
+    return await KeptSource.open(this.#context, this.#connect, clusterId);
+  }
+}

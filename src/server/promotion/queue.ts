@@ -1,0 +1,95 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Phase } from '../status/phase.ts';
+import {
+  commandOf,
+  LEASE_LIMIT_SECONDS,
+  type PromotionRequest,
+  type PromotionStatus,
+} from './types.ts';
+
+/** The request that finishes the promotion of an earlier process, whose options are stored with it. */
+export const FINISH: PromotionRequest = {
+  dryRun: false,
+  acceptLoss: true,
+  check: false,
+  bumpMargin: undefined,
+  bumpLimit: 0,
+  leaseGrace: 0,
+  leaseLimit: LEASE_LIMIT_SECONDS,
+};
+
+/** A promotion in any mode. */
+export interface Promotion {
+  readonly request: PromotionRequest;
+  /** undefined = it has not started yet. */
+  readonly status: PromotionStatus | undefined;
+  /** The phase to report for the process; undefined = that of the replication. */
+  readonly phase: Phase | undefined;
+  /** True once it is done, or was refused. */
+  readonly hasEnded: boolean;
+  /** True once it is recorded, and cannot be undone. */
+  readonly isMarked: boolean;
+  /** Cancels it. Returns false when that is too late. */
+  callOff(): boolean;
+}
+
+/** Admits one promotion at a time, and remembers the latest for the status. */
+export class PromotionQueue {
+  readonly #start: (request: PromotionRequest) => void;
+  #current: Promotion | undefined;
+  #running: Promise<void> = Promise.resolve();
+
+  /** @param start see Mode.startPromotion */
+  constructor(start: (request: PromotionRequest) => void) {
+    this.#start = start;
+  }
+
+  get current(): Promotion | undefined {
+    return this.#current;
+  }
+
+  /** Starts a promotion, or joins the one in progress if it has the same options. Returns at once. */
+  begin(request: PromotionRequest): PromotionStatus | undefined {
+    if (!this.#isInProgress(request)) this.#start(request);
+    return this.#current?.status;
+  }
+
+  /** Makes a promotion the current one. `run`, if given, is called at once and must not reject. */
+  add(promotion: Promotion, run?: () => Promise<void>): void {
+    this.#current = promotion;
+    if (run !== undefined) this.#running = run();
+  }
+
+  /** Cancels the promotion with these options if it still can, and waits for its end. undefined = none was requested. */
+  async callOff(request: PromotionRequest): Promise<PromotionStatus | undefined> {
+    const current = this.#current;
+    if (current === undefined) return undefined;
+    requireSame(current.request, request);
+    const isCancelled = current.callOff();
+    // Cancelling a promotion that had not started replaces it with one that has a status.
+    const cancelled = this.#current;
+    if (isCancelled) await this.#running;
+    return cancelled?.status;
+  }
+
+  /** Waits for the running promotion. A mode calls it before it closes what the promotion uses. */
+  async idle(): Promise<void> {
+    await this.#running;
+  }
+
+  #isInProgress(request: PromotionRequest): boolean {
+    const current = this.#current;
+    if (current === undefined || current.request.dryRun) return false;
+    // The remaining steps follow the recorded request, whatever is asked now.
+    if (current.isMarked) return true;
+    if (current.hasEnded) return false;
+    requireSame(current.request, request);
+    return true;
+  }
+}
+
+function requireSame(running: PromotionRequest, request: PromotionRequest): void {
+  const command = commandOf(running);
+  if (running === FINISH || commandOf(request) === command) return;
+  throw new SyncerError('PROMOTE_UNDER_WAY', `another promotion is in progress: ${command}`);
+}

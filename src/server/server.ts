@@ -1,0 +1,107 @@
+import { ErrorLog } from '../base/errors/error-log.ts';
+import { toSyncerError } from '../base/errors/errors.ts';
+import { Metrics } from '../base/metrics.ts';
+import type { Context } from '../config/context.ts';
+import { httpOptionsOf } from './admin-client.ts';
+import { healthRoutes } from './http/health-routes.ts';
+import { logLevelRoutes } from './http/log-level-routes.ts';
+import { pageRoutes } from './http/page-routes.ts';
+import { HttpServer } from './http/server.ts';
+import type { Mode, ModeContext } from './mode.ts';
+import { PromotionQueue } from './promotion/queue.ts';
+import { promotionRoutes } from './promotion/routes.ts';
+import { CertificateWatch } from './status/certificate-watch.ts';
+import { exportMetrics } from './status/export-metrics.ts';
+import { Recorder } from './status/recorder.ts';
+import type { Status } from './status/status.ts';
+import { statusOf } from './status/status-of.ts';
+import { VerdictWatch } from './status/verdict.ts';
+
+/*
+ * The process shell: everything about a running etcd-syncer that does not depend on its mode. Read this file, then mode.ts.
+ */
+
+/** Runs a mode, and owns the data directory's lock, the HTTP port, metrics, status and the promotion queue. */
+export class Server<M extends Mode = Mode> {
+  readonly mode: M;
+  readonly #context: ModeContext;
+  readonly #http: HttpServer;
+  readonly #recorder: Recorder;
+  readonly #certificates: CertificateWatch;
+  readonly #verdicts = new VerdictWatch();
+  readonly #abort = new AbortController();
+  readonly #startedMs = performance.now();
+  #hasStopped = false;
+
+  constructor({ config, environment, logger }: Context, createMode: (context: ModeContext) => M) {
+    const metrics = new Metrics();
+    const errors = new ErrorLog(logger, metrics);
+    const promotions = new PromotionQueue(request => this.mode.startPromotion(request));
+    const { signal } = this.#abort;
+    this.#context = { config, environment, logger, errors, metrics, promotions, signal };
+    this.mode = createMode(this.#context);
+
+    const status = (): Status => this.status();
+    exportMetrics(metrics, status);
+    metrics.collect(() => this.mode.collectMetrics());
+    this.#recorder = new Recorder(status, () => this.mode.traffic, logger);
+    const members = (): readonly string[] => status().source.peers.map(({ url }) => url);
+    this.#certificates = new CertificateWatch({ config, members, metrics, logger });
+    this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.note(error));
+    this.#http.add(
+      ...promotionRoutes(promotions),
+      this.#recorder.route,
+      ...logLevelRoutes(logger),
+      ...pageRoutes(),
+      ...healthRoutes(metrics, {
+        status,
+        ready: () => !this.#hasStopped && this.mode.isReady,
+        reason: () => status().verdict?.text ?? status().phase,
+      }),
+      ...this.mode.routes,
+    );
+  }
+
+  /** Runs until `stop`, or rejects with the SyncerError that ended replication. */
+  async run(): Promise<void> {
+    const { config, errors, metrics, signal } = this.#context;
+    try {
+      await this.#http.listen();
+      this.#recorder.start();
+      this.#certificates.start();
+      const lock = await config.dataDir.lock();
+      try {
+        await this.mode.run();
+      } finally {
+        await lock.release();
+      }
+    } catch (error) {
+      if (signal.aborted && error === signal.reason) return;
+      throw errors.note(toSyncerError(error));
+    } finally {
+      this.#hasStopped = true;
+      this.#recorder.stop();
+      this.#certificates.stop();
+      await this.#http.close();
+      metrics.close();
+    }
+  }
+
+  /** Makes `run` return once the writes in flight are confirmed, or after a timeout. */
+  stop(): void {
+    this.#abort.abort();
+  }
+
+  status(): Status {
+    const { errors, promotions } = this.#context;
+    const ofMode = this.mode.status();
+    const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : ofMode.phase);
+    const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
+    const promotion = promotions.current?.status;
+    const status = {
+      ...statusOf(phase, uptimeSeconds, errors.recent, ofMode, this.#recorder.throughput),
+      ...(promotion && { promotion }),
+    };
+    return { verdict: this.#verdicts.verdictOf(status, Date.now()), ...status };
+  }
+}

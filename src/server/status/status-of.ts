@@ -1,0 +1,59 @@
+import type { NotedError } from '../../base/errors/error-log.ts';
+import { VERSION } from '../../base/version.ts';
+import { NO_THROUGHPUT, type Throughput } from './history.ts';
+import type { Phase } from './phase.ts';
+import type { Status } from './status.ts';
+
+type ServerField = 'version' | 'verdict' | 'uptime_seconds' | 'throughput' | 'last_errors';
+
+/** A mode's part of /status. Until the source is open, that is little more than the phase. */
+export type ModeStatus = Pick<Status, 'phase'> & Partial<Omit<Status, ServerField | 'promotion'>>;
+
+/** Builds the answer of /status, without its verdict. */
+export function statusOf(
+  phase: Phase,
+  uptimeSeconds: number,
+  lastErrors: readonly NotedError[],
+  ofMode: ModeStatus | undefined,
+  throughput: Throughput = NO_THROUGHPUT,
+): Status {
+  return {
+    version: VERSION,
+    ...EMPTY_STATUS,
+    ...ofMode,
+    phase,
+    uptime_seconds: uptimeSeconds,
+    throughput,
+    last_errors: lastErrors,
+  };
+}
+
+/** The fields that every release has sent from its start on. */
+export const EMPTY_STATUS: Omit<Status, ServerField | 'phase'> = {
+  source: { cluster_id: '0', member_id: '0', leader: '0', term: 0, silent_seconds: 0, peers: [] },
+  positions: {
+    received: 0,
+    committed: 0,
+    durable: 0,
+    resolved: 0,
+    confirmed: 0,
+    checkpoint: 0,
+    source_revision: 0,
+  },
+  lag: { entries: 0, bytes: 0, seconds: 0 },
+  destination: {
+    cluster_id: undefined,
+    endpoint: '',
+    revision: 0,
+    revision_state: undefined,
+    leases: 0,
+    batches: 0,
+    operations: 0,
+    guard_failures: 0,
+    retries: 0,
+    consistent: true,
+    blocked: false,
+  },
+  log_bytes: 0,
+  auth_held: [],
+};

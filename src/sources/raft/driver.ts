@@ -1,0 +1,61 @@
+import type { RunContext } from '../../config/context.ts';
+import type { PassiveRole } from '../../mirror/ha/contender.ts';
+import type { Election, SourceDriver, SourceSession, Term } from '../../mirror/source/driver.ts';
+import type { DriverOptions } from '../../mirror/source/source.ts';
+import type { Route } from '../../server/http/routes.ts';
+import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
+import { SeatLead } from './ha/active-term.ts';
+import { feedRoutes } from './ha/log-feed.ts';
+import { Standby } from './ha/passive-follower.ts';
+import { LearnerSession } from './learner-session.ts';
+import { meetLeader } from './source-access.ts';
+
+/** The driver of the raft source. Under --ha only the active instance is a learner, and the others follow its log. */
+export class RaftDriver implements SourceDriver<Storage> {
+  readonly routes: readonly Route[] = feedRoutes(() => this.#session?.feed);
+  readonly #context: RunContext;
+  readonly #options: DriverOptions;
+  #session: LearnerSession | undefined;
+
+  constructor(context: RunContext, options: DriverOptions) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  get followers(): number | undefined {
+    return this.#session?.feed?.standbys;
+  }
+
+  passive({ clusterId }: Election): PassiveRole<Storage> {
+    const { config, environment, logger, errors } = this.#context;
+    return {
+      heardEachMs: config.sourceElectionTimeout * 1_000,
+      standBy: async () => {
+        this.#session = undefined;
+        const storage = await openLearnerStorage(this.#context, clusterId);
+        return new Standby({ config, storage, logger, errors });
+      },
+      close: closeStorage,
+      meetSource: () => meetLeader(config, environment, logger),
+    };
+  }
+
+  activate(signal: AbortSignal, term?: Term<Storage>): SourceSession {
+    this.#session = new LearnerSession(this.#context, {
+      lead: term && new SeatLead(this.#context, term),
+      snapshotOut: this.#options.snapshotOut,
+      signal,
+      openStorage: clusterId => openLearnerStorage(this.#context, clusterId),
+    });
+    return this.#session;
+  }
+}
+
+export function openLearnerStorage(
+  { config, metrics }: RunContext,
+  clusterId: bigint,
+): Promise<Storage> {
+  return openStorage(config.dataDir, clusterId, config.logMaxSize, seconds =>
+    metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
+  );
+}

@@ -1,0 +1,230 @@
+import { isRetried } from '../../base/errors/error-codes.ts';
+import { errorText, type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { pause } from '../../base/util/pause.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { RunContext } from '../../config/context.ts';
+import type { SourceSession, SourceStart } from '../../mirror/source/driver.ts';
+import type { SourceConsumer } from '../../mirror/source/source.ts';
+import { closeStorage, closing, type Storage } from '../../storage/data-dir/storage.ts';
+import { takeSeat } from './acquire-learner.ts';
+import { expectFormerSeat } from './former-learner.ts';
+import type { SeatLead } from './ha/active-term.ts';
+import type { LogFeed } from './ha/log-feed.ts';
+import type { Seat } from './learner-member.ts';
+import { promotedSeat } from './learner-promoted.ts';
+import { readyForSeat } from './preflight/ready-to-join.ts';
+import { type OpenSeat, RaftSource } from './raft-source.ts';
+import { leaveSeat } from './remove-learner.ts';
+import { openSource, type SourceAccess } from './source-access.ts';
+
+const RETRY_MS = 2_000;
+/** Replacing the learner changes the source's membership, so each time waits longer. */
+const REPLACE_DELAY_MS = { first: 100, last: 60_000 };
+
+export interface LearnerSessionOptions {
+  /** undefined without --ha. */
+  readonly lead: SeatLead | undefined;
+  readonly snapshotOut: string | undefined;
+  /** Aborted when the process stops, or the term ends. */
+  readonly signal: AbortSignal;
+  readonly openStorage: (clusterId: bigint) => Promise<Storage>;
+}
+
+type Learner = Pick<OpenSeat, 'seat' | 'storage' | 'source'>;
+
+/** Acquires the learner for mirror mode, and replaces it when its log is lost. */
+export class LearnerSession implements SourceSession {
+  readonly #context: RunContext;
+  readonly #options: LearnerSessionOptions;
+  #feed: LogFeed | undefined;
+  /** The learner that cannot be resumed, because its log is lost. */
+  #lostLearner: bigint | undefined;
+  #replaceDelayMs = REPLACE_DELAY_MS.first;
+
+  constructor(context: RunContext, options: LearnerSessionOptions) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  /** The log that passive instances follow; undefined until replication has started. */
+  get feed(): LogFeed | undefined {
+    return this.#feed;
+  }
+
+  async follow(start: SourceStart): Promise<void> {
+    const { config, environment, logger } = this.#context;
+    const { lead, signal } = this.#options;
+    using source = await openSource(config, environment, logger, this.#note);
+    const learner = await this.#acquire(start, source);
+    const close = async (): Promise<void> => {
+      // Closing waits for passive instances that are copying the state, which may take minutes.
+      if (signal.aborted) await lead?.resign();
+      await closeStorage(learner.storage);
+    };
+    await closing(() => this.#replicate(start, learner), close, logger);
+  }
+
+  async release(): Promise<void> {
+    this.#feed = undefined;
+    await this.#options.lead?.close();
+  }
+
+  caughtUp(): void {
+    this.#options.lead?.caughtUp();
+  }
+
+  /** A learner whose log is lost cannot be resumed. With --join it is replaced. */
+  async recover(error: SyncerError): Promise<boolean> {
+    const { config, errors } = this.#context;
+    const { lead, signal } = this.#options;
+    if (error.code !== 'LOG_LOST' || !config.join) return false;
+    errors.report(error);
+    this.#lostLearner = (await config.dataDir.identity.read())?.memberId;
+    // Under --ha the shared record decides which learner is removed.
+    if (lead === undefined) await this.#removeLearner();
+    await pause(Math.random() * this.#replaceDelayMs, signal);
+    this.#replaceDelayMs = Math.min(2 * this.#replaceDelayMs, REPLACE_DELAY_MS.last);
+    return true;
+  }
+
+  async #removeLearner(): Promise<void> {
+    const { config, environment, logger } = this.#context;
+    const { memberId } = await retry(() => leaveSeat(config, environment, logger), {
+      logger,
+      signal: this.#options.signal,
+      what: 'give up the seat',
+      maxDelayMs: RETRY_MS,
+    });
+    logger.warn({ member_id: memberId.toString(16) }, 'gave up the seat, to take a new one');
+  }
+
+  /**
+   * Opens the data directory before it joins the source. A large log takes long to open, which must not count against the
+   * source's deadline, and a damaged one must not leave a learner behind.
+   */
+  async #acquire(start: SourceStart, source: SourceAccess): Promise<Learner> {
+    const { config } = this.#context;
+    const { lead, openStorage } = this.#options;
+    const clusterId = lead?.clusterId ?? (await config.dataDir.clusterId());
+    const storage =
+      lead?.takeStorage() ?? (clusterId === undefined ? undefined : await openStorage(clusterId));
+    try {
+      const last = (await config.dataDir.identity.read())?.memberId;
+      const seat = await start.awaitSource(signal => this.#join(start, source, storage, signal));
+      const isKnown = last !== undefined && storage !== undefined && hadMember(storage, last);
+      for (const id of new Set([start.checkpoint?.seat, isKnown ? last : undefined])) {
+        if (id === undefined) continue;
+        await start.awaitSource(signal => this.#verifyHistory(id, seat, source, signal));
+      }
+      return { seat, source, storage: storage ?? (await openStorage(seat.clusterId)) };
+    } catch (error) {
+      if (storage !== undefined) await closeStorage(storage);
+      throw error;
+    }
+  }
+
+  #join(
+    start: SourceStart,
+    source: SourceAccess,
+    storage: Storage | undefined,
+    signal: AbortSignal,
+  ): Promise<Seat> {
+    const { config, environment, logger } = this.#context;
+    const { lead } = this.#options;
+    const onRetry = this.#note;
+    const ready = async (clusterId: bigint): Promise<void> => {
+      await readyForSeat({
+        config,
+        environment,
+        logger,
+        source,
+        storage,
+        signal,
+        onRetry,
+        clusterId,
+      });
+      // One of the clusters may not have answered before.
+      await start.refuseReversed();
+    };
+    if (lead === undefined || storage === undefined) {
+      return takeSeat(config, source, logger, { signal, onRetry, ready });
+    }
+    const [lostSeat, isHurried] = [this.#lostLearner, start.isUrgent];
+    return lead.takeSeat({ signal, onRetry, ready, source, storage, lostSeat, isHurried });
+  }
+
+  /** Checks that the source knows a former learner of ours, before any entry is accepted. Retries until it answers. */
+  async #verifyHistory(
+    former: bigint,
+    seat: Seat,
+    source: SourceAccess,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { config, logger } = this.#context;
+    const { sourcePeers } = config;
+    await retry(() => expectFormerSeat({ ...source, sourcePeers, seat, former, signal }), {
+      logger,
+      signal,
+      what: 'ask whether the source had our former seat',
+      maxDelayMs: RETRY_MS,
+      onRetry: this.#note,
+    });
+  }
+
+  async #replicate(start: SourceStart, { seat, storage, source }: Learner): Promise<void> {
+    const { config } = this.#context;
+    const { lead, snapshotOut, signal } = this.#options;
+    let recording: Promise<void> | undefined;
+    const learner: OpenSeat = {
+      seat,
+      storage,
+      source,
+      snapshotOut,
+      isDeaf: silentMs => lead?.isDeaf(silentMs) === true,
+      onPromoted: () => {
+        recording = this.#recordPromoted(seat.memberId);
+      },
+      expectSeat: async former => {
+        if (former === start.checkpoint?.seat) return;
+        const { sourcePeers } = config;
+        await expectFormerSeat({ ...source, sourcePeers, seat, former, signal }).catch(error => {
+          // A source that has died meanwhile sends nothing, and the entries already here must not wait for it.
+          if (!isRetried(toSyncerError(error).code)) throw error;
+        });
+      },
+    };
+    const openStream = (consumer: SourceConsumer): RaftSource => {
+      const stream = new RaftSource(this.#context, learner, consumer);
+      this.#feed = stream.feed;
+      return stream;
+    };
+    try {
+      const outcome = await start.replicate({ storage, openStream });
+      if (outcome === 'stopped') await lead?.handOver(seat, storage);
+    } catch (error) {
+      if (toSyncerError(error).code !== 'SEAT_PROMOTED') throw error;
+      throw await promotedSeat(config, source.client, seat.memberId);
+    } finally {
+      await recording;
+    }
+  }
+
+  /** Without this record, the next start would add another learner. */
+  async #recordPromoted(memberId: bigint): Promise<void> {
+    const { config, logger } = this.#context;
+    const { lead } = this.#options;
+    try {
+      await (lead?.notePromoted(memberId) ?? config.dataDir.seatsPromoted.add(memberId));
+    } catch (error) {
+      logger.error({ reason: errorText(error) }, 'could not note that the seat was promoted');
+    }
+  }
+
+  readonly #note = (error: SyncerError): void => void this.#context.errors.note(error);
+}
+
+/** Returns true when the state lists the ID as a current or removed member of the source. */
+function hadMember({ state }: Storage, id: bigint): boolean {
+  const { members, removed } = state.membership;
+  return members.has(id) || removed.has(id);
+}

@@ -1,0 +1,32 @@
+import type { SourceStats } from '../../mirror/source/source.ts';
+import type { Seat } from './learner-member.ts';
+import type { SourceLink } from './source-link.ts';
+
+/** The figures of the learner's connection, in both modes. */
+export function learnerStats(
+  { learner, node, transport, waitingMs }: SourceLink,
+  { clusterId, memberId }: Seat,
+): Omit<SourceStats, 'backlog' | 'sections'> {
+  const { stats } = transport;
+  return {
+    received: node.received,
+    receivedBytes: stats.receivedBytes,
+    status: {
+      cluster_id: clusterId.toString(16),
+      member_id: memberId.toString(16),
+      leader: learner.leader.toString(16),
+      term: learner.term,
+      silent_seconds: Math.round(waitingMs) / 1_000,
+      peers: transport.peers().map(peer => ({ ...peer, id: peer.id.toString(16) })),
+    },
+    totals: [
+      ['etcd_syncer_log_dropped_appends_total', node.droppedAppends],
+      ['etcd_syncer_peer_received_bytes_total', stats.receivedBytes],
+      ['etcd_syncer_peer_received_messages_total', stats.receivedMessages],
+      ['etcd_syncer_peer_sent_messages_total', stats.sentMessages],
+      ['etcd_syncer_peer_dropped_messages_total', stats.droppedMessages],
+      ['etcd_syncer_peer_lost_streams_total', stats.lostStreams],
+      ['etcd_syncer_peer_refused_requests_total', stats.refusedRequests],
+    ],
+  };
+}

@@ -1,0 +1,18 @@
+import { isEtcdAnswering } from '../../config/source-client.ts';
+import type { Source } from '../../mirror/source/source.ts';
+import { RaftDriver } from './driver.ts';
+import { RaftLeftOver } from './offline-source.ts';
+import { lookAtRaft } from './preflight/preflight.ts';
+import { meetSource } from './source-access.ts';
+
+/*
+ * --source=raft: joins an etcd cluster as a learner, and reads its log. Read learner-session.ts for how the learner is
+ * acquired, then raft-source.ts and source-link.ts. Replica mode uses the learner too.
+ */
+export const raftSource: Source = {
+  identify: meetSource,
+  preflight: lookAtRaft,
+  isAnswering: isEtcdAnswering,
+  createDriver: (context, options) => new RaftDriver(context, options),
+  openOffline: RaftLeftOver.open,
+};
