@@ -187,7 +187,8 @@ export class FedStandby implements LedStandby {
     const of = { source: seat.clusterId, standby: cluster.clusterId, seat: seat.memberId };
     const { dir } = storage.snapshots;
     const headers = (): Record<string, string> => peerHeaders(identity, this.#version);
-    const sender = new SnapshotSender({ dir, http, from: id, headers, signal: until });
+    const sending = { dir, http, from: id, headers, signal: until };
+    const sender = new SnapshotSender(sending, 'for-standby');
     const clusterVersion = (): string => this.#releases.clusterVersion;
     this.sender = sender;
     const seeder = new Seeder({
@@ -201,7 +202,13 @@ export class FedStandby implements LedStandby {
       signal: until,
     });
     const file = config.dataDir.standbySnapshot;
-    this.#watchReset = new WatchReset({ ...this.#portOptions, file, dir, sender, clusterVersion });
+    this.#watchReset = new WatchReset({
+      ...this.#portOptions,
+      file,
+      dir,
+      sender: new SnapshotSender(sending, 'watch-reset'),
+      clusterVersion,
+    });
     this.node = new StandbyNode({
       id,
       others: others.map(other => other.id),

@@ -236,7 +236,12 @@ export class StandbyNode {
   /** Errors: PROMOTE_INCONSISTENT when half of the members or more need a database, which none is given after the end. */
   #refuseBehind(): void {
     const { members } = this.leader;
-    if (this.#databases.suppliesReset) return;
+    const { suppliesReset, resetFailure } = this.#databases;
+    if (suppliesReset) return;
+    if (resetFailure !== undefined) {
+      const text = `the members did not take the snapshot that cancels their watches (${resetFailure.message}): remove the cause and restart etcd-syncer, which continues the promotion. Or start one member with \`etcd --force-new-cluster\``;
+      throw new SyncerError('PROMOTE_INCONSISTENT', text);
+    }
     if (members.filter(({ state }) => state === 'behind').length < members.length / 2) return;
     const text =
       'no majority of the standby can be given what it lacks: make the member with the highest revision (`etcdctl endpoint status`) a cluster of its own, with `etcd --force-new-cluster`';

@@ -12,6 +12,13 @@ import { RaftMember } from './raft-member.ts';
 
 const SELF = 9n;
 const MEMBER = { id: 1n, name: 's0', peerUrls: [], clientUrls: [], isLearner: false };
+const NO_MEMBERS = {
+  voters: [],
+  learners: [],
+  votersOutgoing: [],
+  learnersNext: [],
+  autoLeave: false,
+};
 
 interface Snapshots {
   /** The source's entry and revision of each that is saved. */
@@ -23,10 +30,12 @@ interface Snapshots {
   /** A snapshot that the source's leader has sent. */
   readonly held?: { readonly index: number; readonly revision: number };
   readonly standbyRevision?: number;
+  /** The member follows the source from the start, and this happens to the snapshot of a failover. */
+  readonly sendReset?: () => Promise<void>;
 }
 
 /** A node with one new member of the standby, and a source that is as it is told. */
-function newStandby({ next, logEnd, committed, held, standbyRevision = 50 }: Snapshots) {
+function newStandby({ next, logEnd, committed, held, standbyRevision = 50, sendReset }: Snapshots) {
   const abort = new AbortController();
   const member = new RaftMember(MEMBER.id, 3, true);
   const saved: { index: number; revision: number }[] = held ? [held] : [];
@@ -37,6 +46,15 @@ function newStandby({ next, logEnd, committed, held, standbyRevision = 50 }: Sna
     queueMicrotask(() => {
       for (const answer of member.step(message, performance.now())) node.received(answer);
     });
+  };
+  const append = (head: Message, term: number, data: readonly Uint8Array[]): void => {
+    const entries = data.map((bytes, i) => ({
+      type: EntryType.Normal,
+      term,
+      index: head.index + 1 + i,
+      data: bytes,
+    }));
+    send({ ...head, entries });
   };
   const node = new StandbyNode({
     id: SELF,
@@ -50,24 +68,33 @@ function newStandby({ next, logEnd, committed, held, standbyRevision = 50 }: Sna
         return logEnd();
       },
       sizeBytes: 0,
-    } as SegmentedLog,
+      sync: async () => undefined,
+    } as unknown as SegmentedLog,
     source: {
       readIndex: async () => {
         await sleep(1);
         return committed();
       },
     },
-    paths: new Map([[MEMBER.id, { send, append: head => send(head) }]]),
+    paths: new Map([[MEMBER.id, { send, append }]]),
     seeder: {
       get newest() {
         return saved.at(-1)?.index;
       },
       newestRevision: async () => saved.at(-1)?.revision ?? 0,
       save: async () => void saved.push(next()),
-      send: async (_, { index }) => void sent.push(index),
+      send: async (_, position, term) => {
+        sent.push(position.index);
+        if (sendReset === undefined) return;
+        const snapshot = { ...position, confState: NO_MEMBERS, data: new Uint8Array(0) };
+        const context = Buffer.from(String(committed()));
+        send(
+          message({ type: MessageType.Snap, from: SELF, to: MEMBER.id, term, snapshot, context }),
+        );
+      },
       clear: async () => undefined,
     },
-    watchReset: { prepare: async () => false, send: async () => undefined },
+    watchReset: { prepare: async () => true, send: async () => await sendReset?.() },
     guardsOf: () => ({ checksNested: false, isAwaited: () => false }),
     highestRevision: async () => standbyRevision,
     logger: pino({ enabled: false }),
@@ -88,7 +115,7 @@ function newStandby({ next, logEnd, committed, held, standbyRevision = 50 }: Sna
     node.stop();
     abort.abort();
   };
-  return { node, saved, sent, failures, notes, [Symbol.dispose]: stop };
+  return { node, signal: abort.signal, saved, sent, failures, notes, [Symbol.dispose]: stop };
 }
 
 test('while our log comes to where a snapshot stands, the source is asked for no other one', async () => {
@@ -174,4 +201,21 @@ test('a standby with revisions that the source has not is left as it is', async 
   await until(() => standby.failures.length > 0, 'the end');
   expect(standby.failures.map(({ code }) => code)).toEqual(['STANDBY_AHEAD']);
   expect(standby.sent).toEqual([]);
+});
+
+test('a failover fails with the reason when the members cannot store its snapshot', async () => {
+  using standby = newStandby({
+    next: () => ({ index: 100, revision: 60 }),
+    logEnd: () => 100,
+    committed: () => 100,
+    sendReset: () => Promise.reject(new Error('no space left on device')),
+  });
+  const { node, signal } = standby;
+  await until(() => node.leader.isEven, 'the member to follow');
+  await node.end(1_000, signal);
+  await node.resetWatches(signal);
+  await expect(node.giveAway(() => [], signal)).rejects.toMatchObject({
+    code: 'PROMOTE_INCONSISTENT',
+    message: expect.stringContaining('no space left'),
+  });
 });

@@ -78,6 +78,8 @@ export class StandbyLink {
       serveMember: socket => connections.serveMember(socket),
       onStream: (from, to, kind, response) => {
         this.#isDialed = true;
+        // The form of the entries depends on the member's release, which may have changed since the last poll.
+        this.versions.learnVersion(from, response.req.headers['x-server-version']);
         if (to === speaker.id) this.links.get(from)?.attach(kind, response);
         // Our other members only make the majority. Their streams say no more than that they are alive.
         else new ServedStream(kind, response, () => undefined);

@@ -19,8 +19,8 @@ import {
 import { MOST_SKIPPED } from './raise-revision.ts';
 
 const POLL_MS = 50;
-/** A member that applies nothing for this long is not waited for. */
-const STALLED_MS = 3_000;
+/** A member that applies nothing for this long, or sends nothing of its snapshot, is not waited for. */
+const STALLED_MS = 10_000;
 
 export interface WatchResetOptions extends ClientPortsOptions {
   /** Where the standby's snapshot is kept until the promotion is complete. */
@@ -71,6 +71,9 @@ export class WatchReset {
       if (isIdle && !(await hasCorruptAlarm(byMember.flat()).catch(() => false))) return false;
       logger.info({ watchers }, 'saving a snapshot of the standby, to cancel its open watches');
       const current = byMember.filter((_, i) => watchers[i] !== undefined).flat();
+      if (current.length === 0 && byMember.flat().length > 0) {
+        throw new SyncerError('STANDBY_UNREACHABLE', `no member has applied entry ${index}`);
+      }
       await atAnyPort(current, client => this.#save(client, index, signal));
       return true;
     } catch (error) {
@@ -81,16 +84,14 @@ export class WatchReset {
     }
   }
 
-  /** Sends a member the saved snapshot. Throws PROMOTE_INCONSISTENT when that is gone or damaged. */
+  /** Sends a member the saved snapshot. */
   async send(to: Member, position: Position, term: number): Promise<void> {
     const { file, sender, clusterVersion } = this.#options;
-    await using snapshot = await SnapshotFile.open(file, 'known').catch((cause: unknown) => {
-      throw new SyncerError('PROMOTE_INCONSISTENT', errorText(cause), {}, { cause });
-    });
+    await using snapshot = await SnapshotFile.open(file, 'known');
     const { membership, revision } = snapshot.meta;
     const identity = {
       members: [...membership.members.values()],
-      clusterVersion: clusterVersion(),
+      clusterVersion: membership.clusterVersion || clusterVersion(),
       position,
       compactedAt: revision + MOST_SKIPPED,
     };
@@ -107,7 +108,19 @@ export class WatchReset {
     await requireRoom(dir, 2 * Number((await client.status()).dbSize ?? 0));
     // The member takes no writes meanwhile, so its quota needs no watching.
     const sizes = { read: async () => [] };
-    const saved = await saveSnapshot({ client, sizes, dir, onProgress: () => undefined, signal });
+    const stalled = new AbortController();
+    const reason = new SyncerError(
+      'STANDBY_UNREACHABLE',
+      `${client.endpoint} stopped sending its snapshot`,
+    );
+    const timer = setTimeout(() => stalled.abort(reason), STALLED_MS);
+    const saved = await saveSnapshot({
+      client,
+      sizes,
+      dir,
+      onProgress: () => timer.refresh(),
+      signal: AbortSignal.any([signal, stalled.signal]),
+    }).finally(() => clearTimeout(timer));
     try {
       await using snapshot = await SnapshotFile.open(saved);
       const { hasHash, index: applied } = snapshot.meta;
@@ -132,12 +145,15 @@ async function watchersAt(
   signal: AbortSignal,
 ): Promise<number | undefined> {
   if (port === undefined) return undefined;
-  let [applied, advancedMs] = [0, performance.now()];
+  let [progress, advancedMs] = [0, performance.now()];
   while (performance.now() - advancedMs < STALLED_MS) {
-    const now = (await port.metrics()).value('etcd_server_proposals_applied_total') ?? 0;
+    const metrics = await port.metrics();
+    const applied = metrics.value('etcd_server_proposals_applied_total') ?? 0;
     // One page is not a consistent view: the count has to be read after the index.
-    if (now >= index) return (await port.metrics()).value('etcd_debugging_mvcc_watcher_total');
-    if (now > applied) [applied, advancedMs] = [now, performance.now()];
+    if (applied >= index) return (await port.metrics()).value('etcd_debugging_mvcc_watcher_total');
+    // The index moves only after a whole batch of entries, the revision with each.
+    const now = applied + (metrics.value('etcd_debugging_mvcc_current_revision') ?? 0);
+    if (now > progress) [progress, advancedMs] = [now, performance.now()];
     await pause(POLL_MS, signal);
   }
   return undefined;

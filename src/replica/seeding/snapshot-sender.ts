@@ -39,9 +39,10 @@ export class SnapshotSender {
   #written: { readonly key: string; readonly bytes: Promise<number> } | undefined;
   readonly #transfers = new Map<bigint, Transfer>();
 
-  constructor(options: SnapshotSenderOptions) {
+  /** @param name of the rewritten database; senders that can be busy at the same time need different ones */
+  constructor(options: SnapshotSenderOptions, name: string) {
     this.#options = options;
-    this.#file = join(options.dir, `${RECEIVING}for-standby.db`);
+    this.#file = join(options.dir, `${RECEIVING}${name}.db`);
   }
 
   transferTo(member: bigint): Transfer | undefined {

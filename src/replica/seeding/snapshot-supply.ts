@@ -16,6 +16,8 @@ const AGAIN_MS = 1_000;
 const MAX_AGAIN_MS = 60_000;
 /** The revision of an etcd that nothing was written to. */
 const EMPTY_REVISION = 1;
+/** A promotion fails after this many attempts to send its snapshot to half of the members. */
+const RESET_ATTEMPTS = 5;
 
 export interface DatabaseSupplyOptions {
   /** The real members. */
@@ -54,7 +56,8 @@ export class DatabaseSupply {
   readonly #sent = new Map<bigint, number>();
   /** Snapshots in a row that a member did not install. */
   #rejections = 0;
-  #isResetLost = false;
+  /** By member, the errors in a row of sending it the snapshot that cancels its watches. */
+  readonly #resetErrors = new Map<bigint, readonly SyncerError[]>();
 
   constructor(options: DatabaseSupplyOptions, leader: Leader, host: Host) {
     this.#options = options;
@@ -68,7 +71,13 @@ export class DatabaseSupply {
 
   /** True when members that are behind can still get a snapshot after the end of replication. */
   get suppliesReset(): boolean {
-    return this.#leader.beginsWithReset && !this.#isResetLost;
+    return this.#leader.beginsWithReset && this.resetFailure === undefined;
+  }
+
+  /** The last error, once no majority can be given that snapshot. */
+  get resetFailure(): SyncerError | undefined {
+    const failed = [...this.#resetErrors.values()].filter(({ length }) => length >= RESET_ATTEMPTS);
+    return 2 * failed.length >= this.#options.members.length ? failed[0]?.at(-1) : undefined;
   }
 
   /** Starts sending snapshots to the members that need one. */
@@ -93,10 +102,12 @@ export class DatabaseSupply {
     logger.info(facts, 'sending a standby member the snapshot that cancels its watches');
     try {
       await watchReset.send(member, position, this.#leader.term);
+      this.#resetErrors.delete(member.id);
     } catch (error) {
       if (signal.aborted) return;
       const failure = toSyncerError(error);
-      this.#isResetLost = failure.code === 'PROMOTE_INCONSISTENT';
+      const before = this.#resetErrors.get(member.id) ?? [];
+      this.#resetErrors.set(member.id, [...before, failure].slice(-RESET_ATTEMPTS));
       note(failure);
       logger.warn({ ...facts, reason: failure.message }, 'could not send the snapshot');
       await sleep(AGAIN_MS);
