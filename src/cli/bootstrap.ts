@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
+import { contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
 import { requireEndpoints, requireRunnable } from '../config/required.ts';
 import { Bootstrap, type BootstrapReport } from '../mirror/bootstrap/bootstrap.ts';
@@ -141,7 +142,7 @@ async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger)
   await requireRunnable(config, process.env);
   // Refuse an existing file now: failing later would make the leader send its snapshot again and again.
   if (flags.snapshotOut !== undefined) await refuseExisting(flags.snapshotOut);
-  const context = { config, environment: process.env, logger };
+  const context = contextOf(config, logger);
   const replicator = new Server(context, run => new MirrorMode(run, sourceOf(config), flags));
   const ended = new AbortController();
   const preflight = logPreflight(context, ended.signal);

@@ -1,5 +1,6 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
+import { contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
 import { openSourceClient } from '../config/source-client.ts';
 import { Check, type CheckOptions } from '../mirror/check/check.ts';
@@ -40,7 +41,7 @@ export async function checkSource(about: SourceCheck, common: Common): Promise<C
   if (config.source === 'zookeeper')
     return await checkWithEnsemble(config, { ...common, ...beside });
   const from = await marks?.read();
-  using source = await openSourceClient(config, process.env, common.logger, { usesHttp2: true });
+  using source = await openSourceClient(contextOf(config, common.logger), { usesHttp2: true });
   const [at, there] = [authenticateAt(source), authenticateAt(common.destination)];
   const run = new Check({
     ...common,

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { contextOf } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import type { Config } from '../config/options.ts';
 import { WAIT_SECONDS } from '../mirror/check/check.ts';
@@ -90,7 +91,7 @@ async function check(config: Config, flags: CheckFlags): Promise<Checked> {
   requireSense(config, flags, scopeOf(options.filter, options.onlyPrefix).source.length > 0);
   const logger = sideLogger(config);
   const signal = untilInterrupted('stopped before all was compared');
-  using destination = await openDestinationClient(config, process.env, logger);
+  using destination = await openDestinationClient(contextOf(config, logger));
   try {
     const common = {
       ...options,

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { createLogger } from '../base/logger.ts';
+import { contextOf } from '../config/context.ts';
 import { leaveSeat } from '../sources/raft/remove-learner.ts';
 import { noteLeft } from '../storage/data-dir/learner-notes.ts';
 import { addOptions, configOf } from './command-options.ts';
@@ -14,7 +15,7 @@ export function leaveCommand(parent: Command): void {
     .action(async options => {
       const config = configOf(options);
       const logger = createLogger({ level: config.logLevel, format: config.logFormat });
-      const { memberId, wasThere } = await leaveSeat(config, process.env, logger);
+      const { memberId, wasThere } = await leaveSeat(contextOf(config, logger));
       await noteLeft(config.dataDir, memberId);
       const id = memberId.toString(16);
       process.stdout.write(

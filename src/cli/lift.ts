@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
 import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import { contextOf } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import { requireEndpoints } from '../config/required.ts';
@@ -40,11 +41,11 @@ export function liftCommand(parent: Command): void {
       const config = configOf(options);
       requireEndpoints('dest', config);
       const logger = sideLogger(config);
-      using destination = await openDestinationClient(config, process.env, logger);
+      using destination = await openDestinationClient(contextOf(config, logger));
       using source =
         config.sourceEndpoints.length === 0
           ? undefined
-          : await openSourceClient(config, process.env, logger);
+          : await openSourceClient(contextOf(config, logger));
       const revisions = await readRevisions(config, source, destination);
       const { state, text } = judgeRevisions(revisions.source, revisions.destination);
       const target = firstRevision(revisions.source, undefined);

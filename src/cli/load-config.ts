@@ -1,4 +1,5 @@
 import { SyncerError } from '../base/errors/errors.ts';
+import { contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
 import { sideLogger } from './answering.ts';
 import { configOf } from './command-options.ts';
@@ -7,7 +8,7 @@ import { sourceOf } from './sources.ts';
 /** The configuration of a command that works with keys. Errors: those of loadConfig and Source.complete. */
 export async function loadKeyConfig(options: Record<string, unknown>): Promise<Config> {
   const config = configOf(options);
-  return (await sourceOf(config).complete?.(config, process.env, sideLogger(config))) ?? config;
+  return (await sourceOf(config).complete?.(contextOf(config, sideLogger(config)))) ?? config;
 }
 
 /** Refuses a command that works on a destination's checkpoint, which replica mode has not. Errors: CONFIG_INVALID. */

@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Logger } from '../base/logger.ts';
 import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import { contextOf } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
@@ -75,7 +76,7 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
     });
   }
   using source = await openProbed(config, logger);
-  using destination = await openDestinationClient(config, process.env, logger);
+  using destination = await openDestinationClient(contextOf(config, logger));
   const unlimited = flags.duration === undefined ? 100 : Number.MAX_SAFE_INTEGER;
   return await runProbe({
     source: source.probed,
@@ -104,7 +105,7 @@ async function openProbed(
       [Symbol.dispose]: () => access[Symbol.dispose](),
     };
   }
-  const client = await openSourceClient(config, process.env, logger);
+  const client = await openSourceClient(contextOf(config, logger));
   return {
     probed: new ProbedEtcd(client, config.sourceEndpoints),
     [Symbol.dispose]: () => client.close(),

@@ -4,8 +4,8 @@ import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode, toSyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import { contextOf } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
-import type { DestinationConfig } from '../config/options/destination.ts';
 import type { Config } from '../config/options.ts';
 import { requireRunnable } from '../config/required.ts';
 import { askEachEndpoint } from '../etcd/client/each-endpoint.ts';
@@ -135,7 +135,7 @@ async function promote(
  * IDs are compared, since one cluster may have several addresses. Errors: CONFIG_INVALID.
  */
 async function refuseOtherPair(
-  config: DestinationConfig,
+  config: Config,
   url: string,
   { source, destination }: Status,
   logger: Logger,
@@ -151,13 +151,10 @@ async function refuseOtherPair(
 }
 
 /** Returns the cluster ID of --dest-endpoints in hex; undefined on any failure, which must not block a cut-over. */
-async function destinationId(
-  config: DestinationConfig,
-  logger: Logger,
-): Promise<string | undefined> {
+async function destinationId(config: Config, logger: Logger): Promise<string | undefined> {
   try {
     const options = { deadlineMs: IDENTIFY_MS };
-    using client = await openDestinationClient(config, process.env, logger, options);
+    using client = await openDestinationClient(contextOf(config, logger), options);
     // A member that has lost the others answers this, too, and to any user that writes there.
     const key = fromByteString(utf8ToByteString(config.checkpointPrefix));
     const request = { key, serializable: true, count_only: true };
@@ -264,7 +261,7 @@ async function byOurselves(
   await requireRunnable(config, process.env);
   // The steps are drawn on a terminal, and log lines of the replication would get between them.
   if (process.stderr.isTTY === true && config.logLevel === 'info') logger.level = 'error';
-  const context = { config, environment: process.env, logger };
+  const context = contextOf(config, logger);
   const replicator = new Server(context, run => new MirrorMode(run, sourceOf(config)));
   replicator.mode.promoteAtStart(request);
   stopOnSignal(() => replicator.stop());

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { logStrayWords } from '../base/console-capture.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { createLogger } from '../base/logger.ts';
+import { contextOf } from '../config/context.ts';
 import { Server } from '../server/server.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
@@ -32,7 +33,7 @@ export function runCommand(parent: Command): void {
       const config = await loadKeyConfig(options);
       const logger = createLogger({ level: config.logLevel, format: config.logFormat });
       logStrayWords(logger);
-      const context = { config, environment: process.env, logger };
+      const context = contextOf(config, logger);
       const mode = modeOf(config);
       const server = new Server(context, mode.create);
       let stopping = false;

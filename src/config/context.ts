@@ -16,3 +16,8 @@ export interface RunContext extends Context {
   readonly errors: ErrorLog;
   readonly metrics: Metrics;
 }
+
+/** The context of a command, in this process's environment. */
+export function contextOf(config: Config, logger: Logger): Context {
+  return { config, environment: process.env, logger };
+}

@@ -1,17 +1,15 @@
-import type { Logger } from '../base/logger.ts';
 import { type OnTlsTrouble, TlsSource } from '../base/tls/tls.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
+import type { Context } from './context.ts';
 import { loadLogin, tlsFilesOf } from './load.ts';
-import type { DestinationConfig } from './options/destination.ts';
 
 /** Errors: those of loadLogin and TlsSource. */
 export async function openDestinationClient(
-  config: DestinationConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
+  context: Context,
   { onTlsTrouble, ...limits }: DestinationClientOptions = {},
 ): Promise<EtcdClient> {
+  const { config, environment, logger } = context;
   const login = loadLogin('dest', config, environment);
   return new EtcdClient({
     endpoints: config.destEndpoints,

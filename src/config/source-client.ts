@@ -1,11 +1,10 @@
 import { toSyncerError } from '../base/errors/errors.ts';
-import type { Logger } from '../base/logger.ts';
 import { type OnTlsTrouble, TlsSource } from '../base/tls/tls.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
 import { askEachEndpoint } from '../etcd/client/each-endpoint.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
+import type { Context } from './context.ts';
 import { loadLogin, tlsFilesOf } from './load.ts';
-import type { SourceConfig } from './options/source.ts';
 
 /*
  * Clients for both sides, made of options and passwords.
@@ -13,11 +12,10 @@ import type { SourceConfig } from './options/source.ts';
 
 /** A client of the source's --source-endpoints, or of some of its members. Errors: those of loadLogin and TlsSource. */
 export async function openSourceClient(
-  config: SourceConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
+  context: Context,
   options: SourceClientOptions = {},
 ): Promise<EtcdClient> {
+  const { config, environment, logger } = context;
   const login = loadLogin('source', config, environment);
   return new EtcdClient({
     endpoints: options.endpoints ?? config.sourceEndpoints,
@@ -31,14 +29,10 @@ export async function openSourceClient(
 }
 
 /** Returns true when a member answers at one of --source-endpoints. Errors: those of openSourceClient. */
-export async function isEtcdAnswering(options: {
-  readonly config: SourceConfig;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
-}): Promise<boolean> {
-  const { config, environment, logger } = options;
+export async function isEtcdAnswering(options: Context): Promise<boolean> {
+  const { config, logger } = options;
   if (config.sourceEndpoints.length === 0) return false;
-  using client = await openSourceClient(config, environment, logger);
+  using client = await openSourceClient(options);
   try {
     await askEachEndpoint(client.endpoints, () => client.memberList());
     return true;

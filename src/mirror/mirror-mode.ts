@@ -163,16 +163,16 @@ export class MirrorMode implements Mode {
 
   /** Runs as one of several instances, and replicates during its terms as the active one. */
   async #runAsInstance(): Promise<void> {
-    const { config, environment, logger, errors, signal } = this.#context;
+    const { config, errors, signal } = this.#context;
     const promoter = this.#promoter;
     try {
       const clusterId = await promoter.limitSeatSearch(signal, until =>
         findClusterId(this.#context, this.#source.identify, until),
       );
-      await lookAtCheckpoint(config, environment, logger, clusterId);
+      await lookAtCheckpoint(this.#context, clusterId);
       // The election writes keys at the destination, so this comes first.
-      if (!promoter.awaitsSeat) await refuseReversed(config, environment, logger);
-      using client = await openDestinationClient(config, environment, logger, {
+      if (!promoter.awaitsSeat) await refuseReversed(this.#context);
+      using client = await openDestinationClient(this.#context, {
         deadlineMs: Math.max(LEAST_DEADLINE_MS, (config.haLeaseTtl * 1_000) / 3),
         onTlsTrouble: error => errors.note(error),
       });

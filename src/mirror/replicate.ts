@@ -87,9 +87,9 @@ export class Replication {
 
   /** Everything that can refuse the start comes first: opening a source may add a member to it. */
   async #follow(clusterId: bigint): Promise<void> {
-    const { config, environment, logger } = this.#context;
+    const { config } = this.#context;
     const { promoter, term } = this.#options;
-    const checkpoint = await lookAtCheckpoint(config, environment, logger, clusterId);
+    const checkpoint = await lookAtCheckpoint(this.#context, clusterId);
     if (checkpoint !== undefined) {
       refusePromoted(checkpoint);
       judgeHistory(checkpoint, { history: (await config.dataDir.history.read()) ?? 0 });
@@ -107,14 +107,14 @@ export class Replication {
       });
     };
     await inOneHistory(config.dataDir, follow, reason =>
-      markDiverged(config, environment, logger, { clusterId, reason }),
+      markDiverged(this.#context, { clusterId, reason }),
     );
   }
 
   async #replicate(source: OpenedSource): Promise<'stopped' | 'promoted'> {
-    const { config, environment, logger, errors } = this.#context;
+    const { errors } = this.#context;
     const { promoter, term } = this.#options;
-    using client = await openDestinationClient(config, environment, logger, {
+    using client = await openDestinationClient(this.#context, {
       gate: term?.leadership,
       opensAhead: true,
       onTlsTrouble: error => errors.note(error),
@@ -160,11 +160,10 @@ export class Replication {
 
   /** Promotes from the data directory alone. Returns false when that was refused, or was a dry run. */
   async #promoteOffline(promotion: CutOver, clusterId: bigint): Promise<boolean> {
-    const { config, environment, logger } = this.#context;
     const { promoter, term } = this.#options;
     const gate = term?.leadership;
     await this.#session.release();
-    const client = await openDestinationClient(config, environment, logger, { gate });
+    const client = await openDestinationClient(this.#context, { gate });
     try {
       const without = {
         clusterId,
@@ -184,8 +183,8 @@ export class Replication {
     this.#options.promoter.limitSeatSearch(this.#signal, work);
 
   readonly #refuseReversed = async (): Promise<void> => {
-    const { config, environment, logger } = this.#context;
-    const unknown = await refuseReversed(config, environment, logger);
+    const { config, logger } = this.#context;
+    const unknown = await refuseReversed(this.#context);
     if (unknown === undefined || !isForbiddenAtSource(unknown.code)) return;
     if (this.#hasWarnedOfRights) return;
     this.#hasWarnedOfRights = true;

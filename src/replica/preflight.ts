@@ -36,8 +36,8 @@ async function* checkStandby(
   options: LookAtSourceOptions,
   identity: SourceIdentity | undefined,
 ): AsyncGenerator<Finding> {
-  const { config, environment, logger, signal, withInbound } = options;
-  using source = await openSource(config, environment, logger);
+  const { config, logger, signal, withInbound } = options;
+  using source = await openSource(options);
   const tls = await TlsSource.open(standbyFilesOf(config), logger);
   const http = new PeerHttp(tls);
   const close = (): void => {

@@ -93,12 +93,7 @@ export class ReplicaMode implements Mode {
     const { signal } = this.#context;
     const logger = this.#context.logger;
     this.#phase = 'seating';
-    using source = await openSource(
-      this.#context.config,
-      this.#context.environment,
-      logger,
-      this.#note,
-    );
+    using source = await openSource(this.#context, this.#note);
     const standbyTls = await TlsSource.open(
       standbyFilesOf(this.#context.config),
       logger,
@@ -255,11 +250,7 @@ export class ReplicaMode implements Mode {
     } catch (error) {
       if (hasEnded && toSyncerError(error).code === 'STANDBY_REMOVED') {
         // A promotion has broken off at its very end.
-        await leaveSeat(
-          this.#context.config,
-          this.#context.environment,
-          this.#context.logger,
-        ).catch(() => undefined);
+        await leaveSeat(this.#context).catch(() => undefined);
         await notePromoted(dataDir);
       }
       throw error;

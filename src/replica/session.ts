@@ -472,9 +472,9 @@ export class FedStandby implements LedStandby {
   }
 
   async leave(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
-    const { config, environment, logger } = this.#options;
+    const { config } = this.#options;
     const isGone = this.#isCutOff
-      ? await removeSeat(config, environment, logger, this.seat).then(
+      ? await removeSeat(this.#options, this.seat).then(
           () => true,
           () => false,
         )

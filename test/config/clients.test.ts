@@ -25,7 +25,7 @@ test('a client that is closed leaves its certificate files alone, one for anothe
   await withFiles(async ca => {
     const config = loadConfig({ sourceCacert: ca, destCacert: ca }, {});
     for (const open of [openSourceClient, openDestinationClient]) {
-      const client = await open(config, {}, logger);
+      const client = await open({ config, environment: {}, logger });
       client.as('alice', 'password').close();
       expect(watchers()).toBe(1);
       client.close();
@@ -42,13 +42,15 @@ test('all that was opened of a source is closed with it, also when a part cannot
       sourceCacert: ca,
       peerTrustedCaFile: ca,
     };
-    const source = await openSource(loadConfig(flags, {}), {}, logger);
+    const source = await openSource({ config: loadConfig(flags, {}), environment: {}, logger });
     // Its own client, that of the reference member, the peers, and what asks for the size of databases.
     expect(watchers()).toBe(4);
     source.close();
     expect(watchers()).toBe(0);
     const broken = loadConfig({ ...flags, sourceCacert: '/nowhere/ca.crt' }, {});
-    await expect(openSource(broken, {}, logger)).rejects.toMatchObject({ code: 'TLS_FILES' });
+    await expect(openSource({ config: broken, environment: {}, logger })).rejects.toMatchObject({
+      code: 'TLS_FILES',
+    });
     expect(watchers()).toBe(0);
   });
 });

@@ -1,11 +1,10 @@
 import { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { Metrics } from '../../base/metrics.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Position } from '../../base/model/position.ts';
+import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
-import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { httpOptionsOf } from '../../server/admin-client.ts';
 import { healthRoutes } from '../../server/http/health-routes.ts';
@@ -35,10 +34,7 @@ import { previewSeeding } from './seeding-preview.ts';
  * born full.
  */
 
-interface BootstrapOptions {
-  readonly config: Config;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
+interface BootstrapOptions extends Context {
   /** Made by `etcdctl snapshot save`, `etcdutl`, or taken from a member. */
   readonly snapshot: string;
   /** The source's cluster ID, when it can't be asked; undefined = ask it. */
@@ -125,21 +121,20 @@ export class Bootstrap {
   }
 
   async #run(): Promise<BootstrapReport> {
-    const { config, environment, logger, snapshot, meet } = this.#options;
+    const { config, logger, snapshot, meet } = this.#options;
     const pending = await checkSnapshot(snapshot, logger);
     const { meta } = pending;
     this.#abort.signal.throwIfAborted();
-    const clusterId =
-      this.#options.clusterId ?? clusterOf(meta, await meet(config, environment, logger));
-    await refuseReversed(config, environment, logger);
-    await lookAtCheckpoint(config, environment, logger, clusterId);
+    const clusterId = this.#options.clusterId ?? clusterOf(meta, await meet(this.#options));
+    await refuseReversed(this.#options);
+    await lookAtCheckpoint(this.#options, clusterId);
     const storage = await openStorage(
       config.dataDir,
       clusterId,
       config.logMaxSize,
       () => undefined,
     );
-    const client = await openDestinationClient(config, environment, logger);
+    const client = await openDestinationClient(this.#options);
     try {
       const report = this.#options.dryRun
         ? await this.#preview(client, clusterId, storage, pending)

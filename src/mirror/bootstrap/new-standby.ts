@@ -2,12 +2,11 @@ import { randomBytes } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
 import bcrypt from 'bcryptjs';
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { loadLogin } from '../../config/load.ts';
-import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
@@ -31,10 +30,7 @@ import { type StandbyContents, writeStandby } from './standby-file.ts';
 /** The default of etcd's --bcrypt-cost. */
 const BCRYPT_COST = 10;
 
-interface NewStandbyOptions {
-  readonly config: Config;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
+interface NewStandbyOptions extends Context {
   /** A file of the source; undefined = ask it for one. */
   readonly snapshot: string | undefined;
   /** The source's cluster ID, when it can't be asked; undefined = ask it. */
@@ -109,16 +105,16 @@ export class NewStandby {
   }
 
   async #meet(given: GivenSnapshot | undefined): Promise<bigint> {
-    const { config, environment, logger, meet } = this.#options;
-    const met = await meet(config, environment, logger);
+    const { meet } = this.#options;
+    const met = await meet(this.#options);
     return given === undefined ? met.clusterId : clusterOf(given.meta, met);
   }
 
   /** Saves a snapshot of the source. A partial file is removed from the data directory at the next start. */
   async #save({ snapshots }: Storage): Promise<GivenSnapshot> {
-    const { config, environment, logger } = this.#options;
-    using client = await openSourceClient(config, environment, logger);
-    const sizes = await DatabaseSizes.open(config, environment, logger);
+    const { logger } = this.#options;
+    using client = await openSourceClient(this.#options);
+    const sizes = await DatabaseSizes.open(this.#options);
     try {
       this.#progress.start('saving', 0, 0);
       const file = await saveSnapshot({

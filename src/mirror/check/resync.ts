@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { isForbiddenAtSource } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { type ByteString, EMPTY_BYTES, utf8ToByteString } from '../../base/model/bytes.ts';
+import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
@@ -29,10 +29,7 @@ import { planResync, type ResyncPlan } from './plan-resync.ts';
 /** A running etcd-syncer writes its checkpoint all the time until it notices that ours is there. */
 const ATTEMPTS = 20;
 
-interface ResyncOptions {
-  readonly config: Config;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
+interface ResyncOptions extends Context {
   readonly meet: MeetSource;
   readonly dryRun: boolean;
   readonly isForced: boolean;
@@ -50,11 +47,11 @@ export interface ResyncReport extends ResyncPlan {
  * Errors: those of planResync, SAME_CLUSTER, DEST_NOT_EMPTY, of the source and the destination.
  */
 export async function resync(options: ResyncOptions): Promise<ResyncReport> {
-  const { config, environment, logger } = options;
-  const { clusterId } = await options.meet(config, environment, logger);
+  const { config } = options;
+  const { clusterId } = await options.meet(options);
   const isReachable = config.sourceEndpoints.length > 0;
-  using source = isReachable ? await openSourceClient(config, environment, logger) : undefined;
-  using client = await openDestinationClient(config, environment, logger);
+  using source = isReachable ? await openSourceClient(options) : undefined;
+  using client = await openDestinationClient(options);
   for (let attempt = 1; ; attempt += 1) {
     const report = await attemptResync(options, source, client, clusterId);
     if (report !== undefined) return report;

@@ -61,12 +61,12 @@ export class ScheduledCheck {
     context: RunContext,
     options: CheckedPipeline,
   ): Promise<ScheduledCheck | undefined> {
-    const { config, environment, logger, metrics, errors } = context;
+    const { config, logger, metrics, errors } = context;
     if (config.checkInterval === 0) return undefined;
     // Checks have their own clients: a slow read must not make the writer fail over to another endpoint.
-    const source = await openSourceClient(config, environment, logger, { usesHttp2: true });
+    const source = await openSourceClient(context, { usesHttp2: true });
     try {
-      const destination = await openDestinationClient(config, environment, logger);
+      const destination = await openDestinationClient(context);
       return new ScheduledCheck({
         isReplicating: options.isReplicating,
         metrics,

@@ -1,11 +1,10 @@
 import { errorText } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
+import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { Config } from '../../config/options.ts';
 import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
@@ -20,10 +19,7 @@ const POLL_MS = 500;
 /** Bounds how long a single renewal delays the exit. It allows for some 100,000 leases. */
 const RENEW_TIMEOUT_MS = 15_000;
 
-export interface LeaseHoldOptions {
-  readonly config: Config;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
+export interface LeaseHoldOptions extends Context {
   readonly clusterId: bigint;
 }
 
@@ -102,10 +98,10 @@ export class LeaseHold {
     signal: AbortSignal,
     work: (client: EtcdClient, keeper: LeaseKeeper) => Promise<void>,
   ): Promise<void> {
-    const { config, environment, logger } = this.#options;
+    const { config, logger } = this.#options;
     try {
       const limits = { deadlineMs: DEADLINE_MS };
-      using client = await openDestinationClient(config, environment, logger, limits);
+      using client = await openDestinationClient(this.#options, limits);
       // A lease that has expired comes back when replication resumes, or with a promotion.
       const keeper = new LeaseKeeper(client, config.leaseTtlFloor, logger, () => undefined);
       try {

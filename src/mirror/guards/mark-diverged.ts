@@ -1,10 +1,8 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
+import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
-import type { DestinationConfig } from '../../config/options/destination.ts';
-import type { ProgramConfig } from '../../config/options/program.ts';
 import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../writer/checkpoint.ts';
 import { judgeHistory } from '../writer/validate-checkpoint.ts';
 
@@ -17,12 +15,11 @@ const DEADLINE_MS = 2_000;
  * that can't be done it is logged, and the note in our own data directory keeps at least us from going on.
  */
 export async function markDiverged(
-  config: DestinationConfig & ProgramConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
+  context: Context,
   { clusterId, reason }: { readonly clusterId: bigint; readonly reason: string },
 ): Promise<void> {
-  using client = await openDestinationClient(config, environment, logger, {
+  const { config, logger } = context;
+  using client = await openDestinationClient(context, {
     deadlineMs: DEADLINE_MS,
   });
   const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);

@@ -1,9 +1,7 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
-import type { DestinationConfig } from '../../config/options/destination.ts';
-import type { ProgramConfig } from '../../config/options/program.ts';
 import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
@@ -18,12 +16,11 @@ const DEADLINE_MS = 2_000;
  * Errors: DEST_CHECKPOINT_FORMAT, DEST_CHECKPOINT_FOREIGN, DATA_DIR, CONFIG_FILE, those of TlsSource.
  */
 export async function lookAtCheckpoint(
-  config: DestinationConfig & ProgramConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
+  context: Context,
   clusterId: bigint,
 ): Promise<Checkpoint | undefined> {
-  const found = await readIfAnswered(config, environment, logger, clusterId);
+  const { config } = context;
+  const found = await readIfAnswered(context, clusterId);
   if (found === undefined || (await config.dataDir.clusterId()) !== undefined) return found;
   if (found.successor !== undefined) {
     const ids = [found.successor, clusterId].map(id => id.toString(16));
@@ -35,13 +32,12 @@ export async function lookAtCheckpoint(
 }
 
 async function readIfAnswered(
-  config: DestinationConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
+  context: Context,
   clusterId: bigint,
 ): Promise<Checkpoint | undefined> {
+  const { config, logger } = context;
   const limits = { deadlineMs: DEADLINE_MS };
-  using client = await openDestinationClient(config, environment, logger, limits);
+  using client = await openDestinationClient(context, limits);
   try {
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
     const ask = () => readCheckpoint(client, key);

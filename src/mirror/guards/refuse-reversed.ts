@@ -1,9 +1,7 @@
 import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
-import type { DestinationConfig } from '../../config/options/destination.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -57,17 +55,14 @@ export function isCutOver(source: Writers, destination: Writers): boolean {
  *
  * Errors: PAIR_REVERSED, CONFIG_FILE, those of TlsSource.
  */
-export async function refuseReversed(
-  config: SourceConfig & DestinationConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
-): Promise<SyncerError | undefined> {
+export async function refuseReversed(context: Context): Promise<SyncerError | undefined> {
+  const { config, logger } = context;
   const { sourceEndpoints, destEndpoints, checkpointPrefix } = config;
   // Without endpoints there is nobody to ask; --dest-is-clone declares a chain.
   if (sourceEndpoints.length === 0 || config.destIsClone) return undefined;
   const limits = { deadlineMs: DEADLINE_MS };
-  using source = await openSourceClient(config, environment, logger, limits);
-  using destination = await openDestinationClient(config, environment, logger, limits);
+  using source = await openSourceClient(context, limits);
+  using destination = await openDestinationClient(context, limits);
   try {
     const [from, to] = await Promise.all([
       askEachEndpoint(sourceEndpoints, () => readWriters(source, checkpointPrefix)),

@@ -42,12 +42,12 @@ export async function* mirrorPreflight(
   options: LookAtSourceOptions,
   { preflight }: Pick<Source, 'preflight'>,
 ): AsyncGenerator<Finding> {
-  const { config, environment, logger, signal } = options;
+  const { config, logger, signal } = options;
   yield* hostPreflight(options);
   const identity = yield* preflight(options);
   const isReachable = config.sourceEndpoints.length > 0;
-  const source = isReachable ? await openSourceClient(config, environment, logger) : undefined;
-  const destination = await openDestinationClient(config, environment, logger);
+  const source = isReachable ? await openSourceClient(options) : undefined;
+  const destination = await openDestinationClient(options);
   const destTls = await TlsSource.open(tlsFilesOf('dest', config), logger);
   const close = (): void => {
     source?.close();

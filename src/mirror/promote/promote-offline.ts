@@ -1,8 +1,7 @@
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import type { Config } from '../../config/options.ts';
+import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import type { IsAnswering, OpenLeftOver } from '../source/source.ts';
@@ -18,10 +17,7 @@ export interface WithoutSource {
   readonly signal: AbortSignal;
 }
 
-interface PromoteOfflineOptions extends WithoutSource {
-  readonly config: Config;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
+interface PromoteOfflineOptions extends Context, WithoutSource {
   readonly errors: ErrorLog;
   readonly openLeftOver: OpenLeftOver;
   readonly isAnswering: IsAnswering;

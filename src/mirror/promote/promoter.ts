@@ -284,7 +284,7 @@ export class Promoter {
       clusterId,
       logger,
       errors,
-      compare: signal => compareAll(config, environment, logger, confirmedIndex, signal),
+      compare: signal => compareAll(this.#context, confirmedIndex, signal),
     });
     promotions.add(promotion);
     // Replication may go on after it, and need another seat some day.

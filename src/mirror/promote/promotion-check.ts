@@ -1,9 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
+import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
-import type { FilterConfig } from '../../config/key-filter.ts';
-import type { DestinationConfig } from '../../config/options/destination.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { Check, checkOptionsOf } from '../check/check.ts';
 
@@ -19,17 +16,16 @@ const LIMIT = 10;
  * Errors: those of Check, CONFIG_INVALID.
  */
 export async function compareAll(
-  config: SourceConfig & DestinationConfig & FilterConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
+  context: Context,
   confirmedIndex: () => number | undefined,
   signal: AbortSignal,
 ): Promise<number> {
+  const { config, logger } = context;
   if (config.sourceEndpoints.length === 0) {
     throw new SyncerError('CONFIG_INVALID', '--check needs --source-endpoints');
   }
-  using source = await openSourceClient(config, environment, logger, { usesHttp2: true });
-  using destination = await openDestinationClient(config, environment, logger);
+  using source = await openSourceClient(context, { usesHttp2: true });
+  using destination = await openDestinationClient(context);
   const { total, unsettled, first, keys, seconds } = await new Check({
     ...checkOptionsOf(config),
     source,

@@ -1,11 +1,10 @@
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
-import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
-import type { DestinationConfig } from '../../config/options/destination.ts';
+import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
 import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import {
@@ -45,12 +44,9 @@ const DRY_DRAIN_MS = 10_000;
 /** Lifetime of the witness lease beyond the time in which leases are settled; it covers an outage of this process. */
 const WITNESS_RESERVE_SECONDS = 3_600;
 
-export interface CutOverOptions {
+export interface CutOverOptions extends Context {
   readonly request: PromotionRequest;
-  readonly config: DestinationConfig & FilterConfig;
-  readonly environment: NodeJS.ProcessEnv;
   readonly clusterId: bigint;
-  readonly logger: Logger;
   readonly errors: ErrorLog;
   /** The reason why no seat could be taken although the source is alive. */
   readonly seatless?: Remark | undefined;

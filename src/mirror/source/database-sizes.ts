@@ -1,8 +1,7 @@
-import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
+import type { Context } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
 import { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
@@ -50,11 +49,8 @@ export class DatabaseSizes {
   readonly #quotas = new Map<string, number>();
 
   /** Errors: those of loadLogin and TlsSource. */
-  static async open(
-    config: SourceConfig,
-    environment: NodeJS.ProcessEnv,
-    logger: Logger,
-  ): Promise<DatabaseSizes> {
+  static async open(context: Context): Promise<DatabaseSizes> {
+    const { config, environment, logger } = context;
     const { sourceEndpoints } = config;
     const login = sourceEndpoints.length === 0 ? {} : loadLogin('source', config, environment);
     const tls = await TlsSource.open(tlsFilesOf('source', config), logger);

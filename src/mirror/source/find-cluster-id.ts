@@ -9,13 +9,14 @@ const MAX_DELAY_MS = 2_000;
  * DATA_DIR, those of `meet` that a retry can't fix, the signal's reason.
  */
 export async function findClusterId(
-  { config, environment, logger, errors }: RunContext,
+  context: RunContext,
   meet: MeetSource,
   signal: AbortSignal,
 ): Promise<bigint> {
+  const { config, logger, errors } = context;
   const known = await config.dataDir.clusterId();
   if (known !== undefined) return known;
-  const { clusterId } = await retry(() => meet(config, environment, logger), {
+  const { clusterId } = await retry(() => meet(context), {
     logger,
     signal,
     what: 'meet the source',

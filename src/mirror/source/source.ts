@@ -1,6 +1,5 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { Finding } from '../../base/errors/finding.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { TotalName } from '../../base/metrics.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { Position, SourceKind, Step } from '../../base/model/position.ts';
@@ -27,11 +26,7 @@ export interface Source {
   readonly createDriver: (context: RunContext, options: DriverOptions) => SourceDriver;
   readonly openOffline: OpenLeftOver;
   /** Fills in the parts of the configuration that have to be asked of the source. */
-  readonly complete?: (
-    config: Config,
-    environment: NodeJS.ProcessEnv,
-    logger: Logger,
-  ) => Promise<Config>;
+  readonly complete?: (context: Context) => Promise<Config>;
   /** Returns false when the data directory is unusable for this source. It is then emptied, and the destination compared. */
   readonly canResume?: (config: Config) => Promise<boolean>;
 }
@@ -244,11 +239,7 @@ export type LookAtSource = (
 ) => AsyncGenerator<Finding, SourceIdentity | undefined>;
 
 /** Identifies the source that answers at the configured addresses. Errors: those of a connection, CONFIG_INVALID. */
-export type MeetSource = (
-  config: Config,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
-) => Promise<MetSource>;
+export type MeetSource = (context: Context) => Promise<MetSource>;
 
 export interface MetSource {
   readonly clusterId: bigint;

@@ -1,23 +1,19 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
+import type { Context } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
 import { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { MemberMetrics } from '../../mirror/source/member-metrics.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 
-export interface ClientPortsOptions {
-  readonly config: SourceConfig;
-  readonly environment: NodeJS.ProcessEnv;
+export interface ClientPortsOptions extends Context {
   /** The real members of the standby. */
   readonly members: readonly Member[];
   /** Client of the standby's peer ports, and its certificates. */
   readonly http: PeerHttp;
   readonly peerTls: TlsSource;
-  readonly logger: Logger;
 }
 
 /** A client port that has shown that it belongs to its member. */

@@ -27,7 +27,7 @@ export class RaftDriver implements SourceDriver<Storage> {
   }
 
   passive({ clusterId }: Election): PassiveRole<Storage> {
-    const { config, environment, logger, errors } = this.#context;
+    const { config, logger, errors } = this.#context;
     return {
       heardEachMs: config.sourceElectionTimeout * 1_000,
       standBy: async () => {
@@ -36,7 +36,7 @@ export class RaftDriver implements SourceDriver<Storage> {
         return new Standby({ config, storage, logger, errors });
       },
       close: closeStorage,
-      meetSource: () => meetLeader(config, environment, logger),
+      meetSource: () => meetLeader(this.#context),
     };
   }
 

@@ -52,9 +52,9 @@ export class LearnerSession implements SourceSession {
   }
 
   async follow(start: SourceStart): Promise<void> {
-    const { config, environment, logger } = this.#context;
+    const { logger } = this.#context;
     const { lead, signal } = this.#options;
-    using source = await openSource(config, environment, logger, this.#note);
+    using source = await openSource(this.#context, this.#note);
     const learner = await this.#acquire(start, source);
     const close = async (): Promise<void> => {
       // Closing waits for passive instances that are copying the state, which may take minutes.
@@ -88,8 +88,8 @@ export class LearnerSession implements SourceSession {
   }
 
   async #removeLearner(): Promise<void> {
-    const { config, environment, logger } = this.#context;
-    const { memberId } = await retry(() => leaveSeat(config, environment, logger), {
+    const { logger } = this.#context;
+    const { memberId } = await retry(() => leaveSeat(this.#context), {
       logger,
       signal: this.#options.signal,
       what: 'give up the seat',

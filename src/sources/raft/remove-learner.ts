@@ -1,7 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import type { ProgramConfig } from '../../config/options/program.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
+import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
@@ -28,17 +26,14 @@ interface RemovedSeat {
  * Errors: DATA_DIR when the directory belongs to no seat, CONFIG_INVALID without --source-endpoints,
  * SOURCE_CLUSTER_MISMATCH, those of the client.
  */
-export async function leaveSeat(
-  config: SourceConfig & ProgramConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
-): Promise<LeftSeat> {
+export async function leaveSeat(context: Context): Promise<LeftSeat> {
+  const { config } = context;
   const identity = await config.dataDir.identity.read();
   if (identity === undefined) {
     throw new SyncerError('DATA_DIR', `${config.dataDir} belongs to no seat`);
   }
   requireEndpoints('source', config);
-  const { wasThere } = await removeSeat(config, environment, logger, identity);
+  const { wasThere } = await removeSeat(context, identity);
   return { memberId: identity.memberId, wasThere };
 }
 
@@ -48,12 +43,10 @@ export async function leaveSeat(
  * Errors: SOURCE_CLUSTER_MISMATCH, those of openSourceClient and the client.
  */
 export async function removeSeat(
-  config: SourceConfig & ProgramConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
+  context: Context,
   { clusterId, memberId }: Pick<Identity, 'clusterId' | 'memberId'>,
 ): Promise<RemovedSeat> {
-  using client = await openSourceClient(config, environment, logger);
+  using client = await openSourceClient(context);
   const { endpoints } = client;
   const wasThere = await askEachEndpoint(endpoints, () => removeMember(client, memberId));
   const { header } = await askEachEndpoint(endpoints, () => client.status());

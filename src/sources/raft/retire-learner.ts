@@ -1,8 +1,6 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { pause } from '../../base/util/pause.ts';
-import type { ProgramConfig } from '../../config/options/program.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
+import type { Context } from '../../config/context.ts';
 import type { End, GivenUp, SourceStream } from '../../mirror/source/source.ts';
 import { removeSeat } from './remove-learner.ts';
 
@@ -12,10 +10,7 @@ const LEAVE_MS = 5_000;
 const ARRIVE_MS = 2_000;
 const POLL_MS = 20;
 
-interface GiveUpOptions {
-  readonly config: SourceConfig & ProgramConfig;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
+interface GiveUpOptions extends Context {
   readonly clusterId: bigint;
   /** undefined = there is no seat. */
   readonly memberId: bigint | undefined;
@@ -59,9 +54,10 @@ export async function giveUpSeat(options: GiveUpOptions): Promise<GivenUp> {
 /** Returns how many writes the source has taken after `end`; undefined = not known. Errors: those of removeSeat. */
 async function removeByClient(
   memberId: bigint,
-  { config, environment, logger, clusterId, end }: GiveUpOptions,
+  options: GiveUpOptions,
 ): Promise<number | undefined> {
-  const { revision } = await removeSeat(config, environment, logger, { clusterId, memberId });
+  const { clusterId, end } = options;
+  const { revision } = await removeSeat(options, { clusterId, memberId });
   // A source with a revision before `end` was restored or set up anew: it no longer knows which writes it had taken.
   return revision < end.revision ? undefined : revision - end.revision;
 }

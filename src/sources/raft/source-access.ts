@@ -1,9 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { type OnTlsTrouble, TlsSource } from '../../base/tls/tls.ts';
+import type { Context } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
-import type { SeatConfig } from '../../config/options/learner.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { DatabaseSizes } from '../../mirror/source/database-sizes.ts';
@@ -26,18 +24,17 @@ export interface SourceAccess extends Disposable {
 
 /** The source as seen from outside. Errors: those of loadLogin and TlsSource; nothing is left open then. */
 export async function openSource(
-  config: SourceConfig & SeatConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
+  context: Context,
   onTlsTrouble?: OnTlsTrouble,
 ): Promise<SourceAccess> {
+  const { config, logger } = context;
   const { sourceEndpoints, referenceMember } = config;
   const opened: { close(): void }[] = [];
   const close = (): void => {
     for (const part of opened) part.close();
   };
   const clientOf = async (endpoints: readonly string[]): Promise<EtcdClient> => {
-    const client = await openSourceClient(config, environment, logger, {
+    const client = await openSourceClient(context, {
       endpoints,
       onTlsTrouble,
     });
@@ -51,7 +48,7 @@ export async function openSource(
     if (onTlsTrouble !== undefined) watchPeerCertificate(config, peerTls, logger, onTlsTrouble);
     const client = sourceEndpoints.length === 0 ? undefined : await clientOf(sourceEndpoints);
     const reference = referenceMember === undefined ? undefined : await clientOf([referenceMember]);
-    const sizes = await DatabaseSizes.open(config, environment, logger);
+    const sizes = await DatabaseSizes.open(context);
     opened.push(sizes);
     return { http, peerTls, client, reference, sizes, close, [Symbol.dispose]: close };
   } catch (error) {
@@ -61,12 +58,9 @@ export async function openSource(
 }
 
 /** Asks the source who it is, through its client API and its peer ports. Errors: those of findCluster. */
-export async function meetSource(
-  config: SourceConfig & SeatConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
-): Promise<MetSource> {
-  using source = await openSource(config, environment, logger);
+export async function meetSource(context: Context): Promise<MetSource> {
+  const { config } = context;
+  using source = await openSource(context);
   const { http, client } = source;
   const { sourcePeers } = config;
   const { clusterId, members } = await findCluster({ http, source: client, sourcePeers });
@@ -78,16 +72,13 @@ export async function meetSource(
  * answer when they have lost their quorum, but no entries come then. Errors: as of meetSource, the client's for the last
  * member, SOURCE_UNREACHABLE when none knows a leader.
  */
-export async function meetLeader(
-  config: SourceConfig & SeatConfig,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
-): Promise<void> {
-  await meetSource(config, environment, logger);
+export async function meetLeader(context: Context): Promise<void> {
+  const { config } = context;
+  await meetSource(context);
   let failure: unknown = new SyncerError('SOURCE_UNREACHABLE', 'the source has no leader');
   for (const endpoint of config.sourceEndpoints) {
     const endpoints = [endpoint];
-    using client = await openSourceClient(config, environment, logger, { endpoints });
+    using client = await openSourceClient(context, { endpoints });
     try {
       const { leader } = await client.status();
       if (leader?.isZero() === false) return;

@@ -55,8 +55,8 @@ export const openLeftOver: OpenLeftOver = async options => {
 
 /** Returns where the source stands; undefined = another cluster answers. Errors: those of the client. */
 async function askRevision(options: LeftOverOptions): Promise<number | undefined> {
-  const { config, environment, logger, clusterId } = options;
-  using client = await openSourceClient(config, environment, logger);
+  const { config, clusterId } = options;
+  using client = await openSourceClient(options);
   const header = await readHeader(client, keyFilterOf(config).sourcePrefixes[0] || FROM_KEY);
   return toId(header.cluster_id) === clusterId ? toNumber(header.revision) : undefined;
 }

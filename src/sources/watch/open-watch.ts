@@ -20,8 +20,9 @@ import { type OpenWatch, WatchSource } from './watch-source.ts';
 import { Worth } from './watch-state.ts';
 
 /** Finds out which cluster answers at the client URLs of the source. Errors: those of openSourceClient and the client. */
-export const meetByClientUrls: MeetSource = async (config, environment, logger) => {
-  const client = await openSourceClient(config, environment, logger);
+export const meetByClientUrls: MeetSource = async context => {
+  const { config } = context;
+  const client = await openSourceClient(context);
   try {
     const [range] = rangesOf(config);
     const header = await readHeader(client, range?.start || FROM_KEY);
@@ -43,9 +44,9 @@ export async function openWatch(
   clusterId: bigint,
   kept: KeptState,
 ): Promise<Connection> {
-  const { config, environment, logger, errors, metrics } = parts;
+  const { config, logger, errors, metrics } = parts;
   const onTlsTrouble = (error: SyncerError): void => void errors.note(error);
-  const client = await openSourceClient(config, environment, logger, {
+  const client = await openSourceClient(parts, {
     onTlsTrouble,
     clusterId,
     usesHttp2: true,
@@ -59,7 +60,7 @@ export async function openWatch(
     const { state, snapshots } = kept;
     const position = Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
     const worth = await Worth.open({ dir, ranges, log, position });
-    const sizes = await DatabaseSizes.open(config, environment, logger);
+    const sizes = await DatabaseSizes.open(parts);
     const save = { client, sizes, dir: snapshots.dir };
     const options: OpenWatch = {
       ...kept,

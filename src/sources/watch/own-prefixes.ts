@@ -10,6 +10,7 @@ import {
 } from '../../base/model/bytes.ts';
 import type { Permission } from '../../base/model/changes.ts';
 import { requestRange } from '../../base/model/ranges.ts';
+import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -25,14 +26,11 @@ const WRITE_ONLY = 1;
  * source does not answer or refuses our login, the prefixes that were watched last are taken. Errors: CONFIG_INVALID where there are none,
  * those of the client, DATA_DIR.
  */
-export async function withOwnPrefixes(
-  config: Config,
-  environment: NodeJS.ProcessEnv,
-  logger: Logger,
-): Promise<Config> {
+export async function withOwnPrefixes(context: Context): Promise<Config> {
+  const { config, logger } = context;
   if (config.prefix.join() !== AUTO) return config;
   const clusterId = await config.dataDir.clusterId();
-  const client = await openSourceClient(config, environment, logger, { clusterId });
+  const client = await openSourceClient(context, { clusterId });
   try {
     const prefixes = await readablePrefixes(client, logger);
     return { ...config, prefix: prefixes.map(textOf).filter(prefix => prefix !== '') };

@@ -27,14 +27,14 @@ import { faultsOf } from './release-faults.ts';
 export async function* lookAtWatch(
   options: LookAtSourceOptions,
 ): AsyncGenerator<Finding, SourceIdentity | undefined> {
-  const { config, environment, logger, signal } = options;
+  const { config, logger, signal } = options;
   let found: SourceIdentity | undefined;
   yield* await look('source', async () => {
-    found = await meetByClientUrls(config, environment, logger);
+    found = await meetByClientUrls(options);
     return ok('source', `cluster ${found.clusterId.toString(16)} answers at its client URLs`);
   });
   if (found === undefined || signal.aborted) return undefined;
-  const client = await openSourceClient(config, environment, logger);
+  const client = await openSourceClient(options);
   try {
     yield* await look('source keys', () => lookAtKeys(options, client));
     yield* await look('source leases', () => lookAtLeases(client));

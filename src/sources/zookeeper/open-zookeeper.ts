@@ -16,7 +16,7 @@ import { CheckedPort } from './wrong-port.ts';
 import { ZooKeeperSource, type ZooKeeperSourceOptions } from './zookeeper-source.ts';
 
 /** Derives the ensemble's ID from the name that it was given: ZooKeeper has no cluster ID. */
-export const nameEnsemble: MeetSource = async config => ({
+export const nameEnsemble: MeetSource = async ({ config }) => ({
   clusterId: idOf(config),
   memberIds: [],
 });

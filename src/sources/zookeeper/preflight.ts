@@ -42,7 +42,7 @@ export async function* lookAtEnsemble(
   } finally {
     tls.close();
   }
-  return await nameEnsemble(config, environment, logger);
+  return await nameEnsemble(options);
 }
 
 /** An ensemble counts as answering when it could be followed: it has a leader, or lets a client read. */

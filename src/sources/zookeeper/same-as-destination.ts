@@ -1,10 +1,9 @@
-import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { retry } from '../../base/util/retry.ts';
+import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import type { Config } from '../../config/options.ts';
 import { targetPages } from '../../mirror/writer/key-pages.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
 import type { Picture } from '../../storage/snapshot/snapshot-file.ts';
@@ -12,10 +11,7 @@ import { hex } from './packets.ts';
 import { isAccountedFor, Survivors } from './same-history.ts';
 import type { DataTree } from './tree.ts';
 
-export interface DestinationLook {
-  readonly config: Config;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
+export interface DestinationLook extends Context {
   readonly signal: AbortSignal;
 }
 
@@ -30,9 +26,10 @@ export async function findForeign(
   snapshot: Picture,
   tree: DataTree,
   { index, keepsForeign = false }: Checkpoint,
-  { config, environment, logger, signal }: DestinationLook,
+  options: DestinationLook,
 ): Promise<string | undefined> {
-  const client = await openDestinationClient(config, environment, logger);
+  const { config, logger, signal } = options;
+  const client = await openDestinationClient(options);
   const filter = keyFilterOf(config);
   const there = new Set<number>();
   const survivors = new Survivors();

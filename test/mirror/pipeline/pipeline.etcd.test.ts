@@ -26,7 +26,7 @@ async function replicate(
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-pipeline-'));
   const config = loadConfig({ dataDir, destEndpoints: endpoints }, {});
   const storage = await openKeptState(config.dataDir, NOOP_CLUSTER, 'watch');
-  const client = await openDestinationClient(config, {}, logger);
+  const client = await openDestinationClient({ config, environment: {}, logger });
   const metrics = new Metrics();
   const errors = new ErrorLog(logger, metrics);
   const pipeline = new Pipeline(

@@ -19,7 +19,7 @@ test.each(releases)(
     });
     const list = await source.etcdctl(['member', 'list']);
     const id = BigInt(`0x${list.split(',', 1)[0]}`);
-    const sizes = await DatabaseSizes.open(loadConfig({}, {}), {}, logger);
+    const sizes = await DatabaseSizes.open({ config: loadConfig({}, {}), environment: {}, logger });
     try {
       const found = {
         memberId: id,
@@ -52,7 +52,7 @@ test('what is no etcd tells no size', () => {
 });
 
 test('who does not answer is missing, and what is no URL of HTTP is not asked', async () => {
-  const sizes = await DatabaseSizes.open(loadConfig({}, {}), {}, logger);
+  const sizes = await DatabaseSizes.open({ config: loadConfig({}, {}), environment: {}, logger });
   try {
     const clientUrls = ['http://127.0.0.1:1', 'unix:///nowhere', 'nonsense'];
     expect(await sizes.read([{ id: 1n, clientUrls }])).toEqual([]);

@@ -15,14 +15,14 @@ test.each(releases)(
     await using source = await EtcdCluster.start({ programs, size: 3 });
     const sourcePeers = source.members.map(({ peerUrl }) => peerUrl);
     const config = loadConfig({ sourceEndpoints: source.endpoints, sourcePeers }, {});
-    await meetLeader(config, {}, logger);
+    await meetLeader({ config, environment: {}, logger });
     await Promise.all(source.members.slice(1).map(member => member.stop('SIGKILL')));
     await until(async () => {
-      await expect(meetLeader(config, {}, logger)).rejects.toMatchObject({
+      await expect(meetLeader({ config, environment: {}, logger })).rejects.toMatchObject({
         code: 'SOURCE_UNREACHABLE',
       });
       return true;
     }, 'the last member to miss its leader');
-    await meetSource(config, {}, logger);
+    await meetSource({ config, environment: {}, logger });
   },
 );

@@ -56,7 +56,7 @@ async function checkAtRest({ args, ensemble, destination }: RegistryPair): Promi
   try {
     return await new EnsembleCheck({
       ...checkOptionsOf(config),
-      ...(await nameEnsemble(config, {}, logger)),
+      ...(await nameEnsemble({ config, environment: {}, logger })),
       destination: client,
       scope: scopeOf(config),
       connect: () => ZooKeeperClient.open({ addresses, login, signal }),

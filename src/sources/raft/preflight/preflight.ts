@@ -24,9 +24,9 @@ import { lookAtSourceSpace, readSizes } from './source-space.ts';
 export async function* lookAtRaft(
   options: LookAtSourceOptions,
 ): AsyncGenerator<Finding, SourceIdentity | undefined> {
-  const { config, environment, logger, signal } = options;
+  const { config, signal } = options;
   yield* lookAtPeerPort(config);
-  const source = await openSource(config, environment, logger);
+  const source = await openSource(options);
   const close = (): void => source.close();
   // Closing the source makes requests under way fail at once.
   signal.addEventListener('abort', close);

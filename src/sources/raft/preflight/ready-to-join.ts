@@ -1,13 +1,9 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
-import type { Logger } from '../../../base/logger.ts';
 import { utf8ToByteString } from '../../../base/model/bytes.ts';
 import { retry } from '../../../base/util/retry.ts';
+import type { Context } from '../../../config/context.ts';
 import { openDestinationClient } from '../../../config/destination-client.ts';
-import type { FilterConfig } from '../../../config/key-filter.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
-import type { DestinationConfig } from '../../../config/options/destination.ts';
-import type { SeatConfig } from '../../../config/options/learner.ts';
-import type { ProgramConfig } from '../../../config/options/program.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { lookAtDestRights, lookAtLimits } from '../../../mirror/preflight/destination.ts';
@@ -20,10 +16,7 @@ import type { Storage } from '../../../storage/data-dir/storage.ts';
 import { proveOwnUrls } from '../../../transport/own-url.ts';
 import type { SourceAccess } from '../source-access.ts';
 
-interface ReadinessOptions {
-  readonly config: SeatConfig & DestinationConfig & FilterConfig & ProgramConfig;
-  readonly environment: NodeJS.ProcessEnv;
-  readonly logger: Logger;
+interface ReadinessOptions extends Context {
   readonly source: SourceAccess;
   /** Cluster ID of the source. */
   readonly clusterId: bigint;
@@ -43,13 +36,13 @@ interface ReadinessOptions {
  * DEST_LIMITS, SAME_CLUSTER ...
  */
 export async function readyForSeat(options: ReadinessOptions): Promise<void> {
-  const { config, environment, logger, source, storage, signal, onRetry } = options;
+  const { config, logger, source, storage, signal, onRetry } = options;
   if (storage === undefined) await lookAtDisk(config);
   const { listenPeerUrls: listenUrls } = config;
   const { http, peerTls: tls } = source;
   const urls = { listenUrls, advertiseUrls: advertiseUrls(config) };
   await proveOwnUrls({ ...urls, http, tls, logger, signal });
-  using client = await openDestinationClient(config, environment, logger);
+  using client = await openDestinationClient(options);
   await retry(() => meetDestination(client, options), {
     logger,
     signal,

@@ -1,3 +1,4 @@
+import { contextOf } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
 import type { CheckOptions } from '../../../mirror/check/check.ts';
 import type { CheckReport } from '../../../mirror/check/report.ts';
@@ -14,7 +15,7 @@ export async function checkWithEnsemble(
   options: Omit<CheckOptions, 'source'>,
 ): Promise<CheckReport> {
   const { logger, signal } = options;
-  const { clusterId } = await nameEnsemble(config, process.env, logger);
+  const { clusterId } = await nameEnsemble(contextOf(config, logger));
   using access = await openEnsembleAccess(config, logger, signal);
   const check = new EnsembleCheck({
     ...options,
