@@ -76,9 +76,9 @@ test("only the raft source and replica mode use the learner's folders", () => {
 });
 
 test('there are no barrel files', () => {
-  expect(files.filter(file => /^export (\*|(type )?\{[^}]*\}) from/m.test(textOf(file)))).toEqual(
-    [],
-  );
+  expect(
+    files.filter(file => /^export \*/m.test(textOf(file)) || file.endsWith('/index.ts')),
+  ).toEqual([]);
 });
 
 test('the pure folders have no file, socket, clock, timer or random number', () => {

@@ -10,7 +10,7 @@ import { MAX_SILENT_BYTES, type State } from '../../storage/state/state.ts';
 import { applySilently } from '../pipeline/apply-silently.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import type { KeptSource } from '../source/kept-source.ts';
-import type { SourceStream } from '../source/source.ts';
+import type { SourceStream } from '../source/stream.ts';
 import { readCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import { checkpointFor } from '../writer/validate-checkpoint.ts';

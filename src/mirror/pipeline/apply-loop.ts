@@ -6,7 +6,7 @@ import type { Step } from '../../base/model/position.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
 import type { State } from '../../storage/state/state.ts';
 import { MAX_SILENT_BYTES } from '../../storage/state/state.ts';
-import type { Steps } from '../source/source.ts';
+import type { Steps } from '../source/stream.ts';
 import { effectsOf } from '../writer/planner/effects.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import type { DestinationWriter } from '../writer/writer.ts';

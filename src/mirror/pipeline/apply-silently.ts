@@ -3,7 +3,7 @@ import type { Change } from '../../base/model/changes.ts';
 import type { Step } from '../../base/model/position.ts';
 import { entryId } from '../../etcd/wire/entry-id.ts';
 import type { State } from '../../storage/state/state.ts';
-import type { Steps } from '../source/source.ts';
+import type { Steps } from '../source/stream.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
 /**

@@ -14,7 +14,7 @@ import type { KeptState } from '../../storage/data-dir/storage.ts';
 import { tellRevisions } from '../guards/revisions.ts';
 import { UpstreamWatch } from '../guards/upstream-watch.ts';
 import type { OpenedSource } from '../source/driver.ts';
-import type { End, GivenUp, SourceStream } from '../source/source.ts';
+import type { End, GivenUp, SourceStream } from '../source/stream.ts';
 import { logUnmatchedPrefixes } from '../source/unmatched-prefixes.ts';
 import { settleAtStart } from '../writer/auth/settle-held.ts';
 import { LeaseSweep } from '../writer/lease-sweep.ts';

@@ -6,7 +6,8 @@ import type { KeptState } from '../../storage/data-dir/storage.ts';
 import { ApplyLoop } from '../pipeline/apply-loop.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
-import type { End, GivenUp, LeftOver, LeftOverOptions, OpenLeftOver } from '../source/source.ts';
+import type { LeftOver, LeftOverOptions, OpenLeftOver } from '../source/source.ts';
+import type { End, GivenUp } from '../source/stream.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import type { CutOverPipeline } from './promotion-pipeline.ts';
 

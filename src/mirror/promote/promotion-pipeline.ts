@@ -1,7 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeptState } from '../../storage/data-dir/storage.ts';
 import type { Destination } from '../pipeline/destination.ts';
-import type { End, GivenUp } from '../source/source.ts';
+import type { End, GivenUp } from '../source/stream.ts';
 
 /** The replication to promote: a running one, or the data that a stopped one has left on disk. */
 export interface CutOverPipeline {

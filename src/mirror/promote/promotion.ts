@@ -20,7 +20,7 @@ import {
 import type { Phase } from '../../server/status/phase.ts';
 import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
-import type { GivenUp } from '../source/source.ts';
+import type { GivenUp } from '../source/stream.ts';
 import { settleHeld } from '../writer/auth/settle-held.ts';
 import { LeaseScope } from '../writer/lease-scope.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';

@@ -4,7 +4,7 @@ import type { Route } from '../../server/http/routes.ts';
 import type { KeptState } from '../../storage/data-dir/storage.ts';
 import type { Contender, Lead, PassiveRole } from '../ha/contender.ts';
 import type { Checkpoint } from '../writer/types.ts';
-import type { SourceConsumer, SourceStream } from './source.ts';
+import type { SourceConsumer, SourceStream } from './stream.ts';
 
 /**
  * Opens one kind of source for mirror mode, for the life of the process.

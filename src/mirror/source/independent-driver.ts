@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { RunContext } from '../../config/context.ts';
+import type { Route } from '../../server/http/routes.ts';
 import { closing } from '../../storage/data-dir/storage.ts';
 import type { PassiveRole } from '../ha/contender.ts';
 import { SourceStandby } from '../ha/source-follower.ts';
@@ -11,9 +12,21 @@ import { KeptSource, type OpenConnection } from './kept-source.ts';
 /** The interval at which these sources are asked for their position, or report it by themselves. */
 const HEARTBEAT_MS = 5_000;
 
+/** Released routes, which only the raft source has a use for. */
+const FEED_ROUTES = ['/ha/log', '/ha/state'].map(
+  (path): Route => ({
+    method: 'GET',
+    path,
+    access: 'operator',
+    handle: () => {
+      throw new SyncerError('STANDBY_EARLY', 'each instance reads this kind of source by itself');
+    },
+  }),
+);
+
 /** The driver of a source that any number of clients can read. Under --ha each instance has its own connection. */
 export class IndependentDriver implements SourceDriver<KeptSource> {
-  readonly routes = [];
+  readonly routes = FEED_ROUTES;
   readonly followers = undefined;
   readonly #context: RunContext;
   readonly #connect: OpenConnection;

@@ -2,7 +2,7 @@ import type { SourceKind } from '../../base/model/position.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { closeKeptState, type KeptState, openKeptState } from '../../storage/data-dir/storage.ts';
-import type { SourceConsumer, SourceStream } from './source.ts';
+import type { SourceConsumer, SourceStream } from './stream.ts';
 
 const RECORD_MS = 1_100;
 

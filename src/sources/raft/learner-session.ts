@@ -4,7 +4,7 @@ import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { SourceSession, SourceStart } from '../../mirror/source/driver.ts';
-import type { SourceConsumer } from '../../mirror/source/source.ts';
+import type { SourceConsumer } from '../../mirror/source/stream.ts';
 import { closeStorage, closing, type Storage } from '../../storage/data-dir/storage.ts';
 import { takeSeat } from './acquire-learner.ts';
 import { expectFormerSeat } from './former-learner.ts';

@@ -1,4 +1,4 @@
-import type { SourceStats } from '../../mirror/source/source.ts';
+import type { SourceStats } from '../../mirror/source/stream.ts';
 import type { Seat } from './learner-member.ts';
 import type { SourceLink } from './source-link.ts';
 

@@ -1,7 +1,8 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { seatKey } from '../../mirror/ha/leader-key.ts';
 import { readSeatRecord } from '../../mirror/ha/learner-record.ts';
-import type { End, GivenUp, LeftOver, LeftOverOptions, Steps } from '../../mirror/source/source.ts';
+import type { LeftOver, LeftOverOptions } from '../../mirror/source/source.ts';
+import type { End, GivenUp, Steps } from '../../mirror/source/stream.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import { RaftSteps } from './entries/raft-entries.ts';

@@ -12,7 +12,7 @@ import type {
   SourceStream,
   Steps,
   StreamIdentity,
-} from '../../mirror/source/source.ts';
+} from '../../mirror/source/stream.ts';
 import { hasV2Keys, V2Keys } from '../../mirror/source/v2-keys.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
 import type { SourceSections } from '../../server/status/source-status.ts';

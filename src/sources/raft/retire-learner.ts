@@ -1,7 +1,7 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
-import type { End, GivenUp, SourceStream } from '../../mirror/source/source.ts';
+import type { End, GivenUp, SourceStream } from '../../mirror/source/stream.ts';
 import { removeSeat } from './remove-learner.ts';
 
 const ASK_MS = 5_000;

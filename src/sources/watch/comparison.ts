@@ -5,7 +5,7 @@ import type { KeyRange } from '../../base/model/ranges.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { PROXY_PAGE_BYTES } from '../../etcd/client/grpc-proxy.ts';
-import type { PictureProgress } from '../../mirror/source/source.ts';
+import type { PictureProgress } from '../../mirror/source/stream.ts';
 import type { FormerState } from '../../storage/data-dir/former-state.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import type { State } from '../../storage/state/state.ts';

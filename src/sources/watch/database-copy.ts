@@ -5,7 +5,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
 import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
 import type { SaveOptions } from '../../mirror/source/save-snapshot.ts';
-import type { PictureProgress } from '../../mirror/source/source.ts';
+import type { PictureProgress } from '../../mirror/source/stream.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { BucketName } from '../../storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';

@@ -2,7 +2,7 @@ import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
 import { pause } from '../../base/util/pause.ts';
-import type { PictureProgress, SourceConsumer } from '../../mirror/source/source.ts';
+import type { PictureProgress, SourceConsumer } from '../../mirror/source/stream.ts';
 import { Comparison, type ComparisonOptions } from './comparison.ts';
 import { DatabaseCopy, isEverything, type SaveDatabase } from './database-copy.ts';
 import type { RevisionPart } from './messages.ts';

@@ -4,7 +4,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
-import type { PictureProgress } from '../../mirror/source/source.ts';
+import type { PictureProgress } from '../../mirror/source/stream.ts';
 import { DigestPolicy } from './digest-policy.ts';
 import { ReadingStep, TransactionStep, type ZooKeeperStep } from './entries.ts';
 import { BrokenHistory, History } from './history.ts';

@@ -1,4 +1,4 @@
-import type { SourceStand } from '../../mirror/source/source.ts';
+import type { SourceStand } from '../../mirror/source/stream.ts';
 
 /** Decay factor of the peak rate per ping, so that it halves in an hour. */
 const KEPT_SHARE = 0.9998;

@@ -16,7 +16,7 @@ import type {
   SourceStream,
   Steps,
   StreamIdentity,
-} from '../../mirror/source/source.ts';
+} from '../../mirror/source/stream.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
 import {
   type SourceSections,

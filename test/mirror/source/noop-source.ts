@@ -8,7 +8,7 @@ import type {
   SourceStats,
   SourceStream,
   Steps,
-} from '../../../src/mirror/source/source.ts';
+} from '../../../src/mirror/source/stream.ts';
 import { EMPTY_STATUS } from '../../../src/server/status/status-of.ts';
 
 export const NOOP_CLUSTER = 0x900bn;

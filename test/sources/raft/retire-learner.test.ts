@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
-import type { GivenUp } from '../../../src/mirror/source/source.ts';
+import type { GivenUp } from '../../../src/mirror/source/stream.ts';
 import { giveUpSeat, type HeardSource } from '../../../src/sources/raft/retire-learner.ts';
 
 /** Of a source that only its peers reach, which has said that it stands at entry 5. */

@@ -3,7 +3,7 @@ import type { SourceProfile } from '../../../apply/types.ts';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Applied } from '../../../base/model/changes.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
-import type { Steps } from '../../../mirror/source/source.ts';
+import type { Steps } from '../../../mirror/source/stream.ts';
 import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
 import { ManyKeys } from '../../../storage/state/live-ahead.ts';
 import type { State } from '../../../storage/state/state.ts';
