@@ -1,4 +1,4 @@
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Logger } from '../base/logger.ts';
 import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
 import { contextOf } from '../config/context.ts';
@@ -50,9 +50,17 @@ export function probeCommand(parent: Command): void {
       'keys to send (default: 100, or as many as --duration takes)',
       parseCount,
     )
-    .option('--interval <duration>', 'between two keys', parseMs, 100)
+    .addOption(
+      new Option('--interval <duration>', 'between two keys')
+        .argParser(parseMs)
+        .default(100, '100ms'),
+    )
     .option('--duration <duration>', 'send for that long', parseMs)
-    .option('--wait <duration>', 'how long the last keys may take to arrive', parseMs, 30_000)
+    .addOption(
+      new Option('--wait <duration>', 'how long the last keys may take to arrive')
+        .argParser(parseMs)
+        .default(30_000, '30s'),
+    )
     .option('--probe-prefix <prefix>', 'write under this prefix of the source')
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
