@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
-import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { readSecretFile } from '../base/secret-file.ts';
 import type { TlsFiles } from '../base/tls/tls-files.ts';
 import { type Given, readConfigFile } from './config-file.ts';
 import type { Option } from './option.ts';
@@ -79,13 +79,14 @@ export function loadLogin<S extends Side>(
 ): { readonly user: string | undefined; readonly password: string | undefined } {
   const given = config[`${side}User`];
   const file = config[`${side}PasswordFile`];
-  const colon = given?.indexOf(':') ?? -1;
-  if (given !== undefined && colon >= 0) {
+  if (given === undefined) return { user: undefined, password: undefined };
+  const colon = given.indexOf(':');
+  if (colon >= 0) {
     return { user: given.slice(0, colon), password: given.slice(colon + 1) };
   }
   const variable = environmentName(`${side}-password`);
   const password = loadPassword(variable, file, environment);
-  if (given !== undefined && password === undefined) {
+  if (password === undefined) {
     const text = `--${side}-user has no password: name its file with --${side}-password-file, or set ${variable}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
@@ -118,26 +119,15 @@ export function standbyFilesOf(config: SeatConfig & StandbyConfig): TlsFiles {
   return { ...identity, ca: ca ?? peer.ca };
 }
 
-/**
- * A password from its environment variable or its file, without a line break at the end.
- * Errors: CONFIG_FILE.
- */
+/** Reads a password from its file, or from its environment variable when no file is named. */
 export function loadPassword(
   variable: string,
   file: string | undefined,
   environment: NodeJS.ProcessEnv,
 ): string | undefined {
-  if (file === undefined) return variableOf(environment, variable);
-  try {
-    return readFileSync(file, 'utf8').replace(/\r?\n$/, '');
-  } catch (error) {
-    throw new SyncerError(
-      'CONFIG_FILE',
-      `password file: ${errorText(error)}`,
-      {},
-      { cause: error },
-    );
-  }
+  return file === undefined
+    ? variableOf(environment, variable)
+    : readSecretFile(file, 'CONFIG_FILE');
 }
 
 function find(
