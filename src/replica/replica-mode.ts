@@ -75,7 +75,7 @@ export class ReplicaMode implements Mode {
   }
 
   startPromotion(request: PromotionRequest): void {
-    startPromotion(this.#context, this.#fed, request);
+    startPromotion(this.#context, this.#fed?.promotable, request);
   }
 
   async run(): Promise<void> {

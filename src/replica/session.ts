@@ -1,17 +1,10 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import { utf8ToByteString } from '../base/model/bytes.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
-import { pause } from '../base/util/pause.ts';
 import { retry } from '../base/util/retry.ts';
 import type { RunContext } from '../config/context.ts';
-import { readHeader } from '../etcd/client/header.ts';
-import { toNumber } from '../etcd/client/int64.ts';
-import type { ClientStreams } from '../mirror/source/database-sizes.ts';
 import { CatchUp } from '../server/status/catch-up.ts';
 import { LagClock } from '../server/status/lag.ts';
-import { countWrites } from '../sources/raft/late-writes.ts';
 import type { Seat } from '../sources/raft/learner-member.ts';
-import { removeSeat } from '../sources/raft/remove-learner.ts';
 import { isRequestOf, requestId } from '../sources/raft/request-id.ts';
 import type { SourceAccess } from '../sources/raft/source-access.ts';
 import { SourceLink } from '../sources/raft/source-link.ts';
@@ -21,21 +14,14 @@ import { PeerHttp, peerHeaders, peerUrl } from '../transport/peer-http.ts';
 import { listOf, refuseEqualIds, requireMajority, type StandbyCluster } from './cluster.ts';
 import { withReadsGuarded } from './core/rewrite.ts';
 import type { LeaderRecord } from './core/types.ts';
-import { noteDiverged, notePromoted } from './end-notes.ts';
+import { noteDiverged } from './end-notes.ts';
 import { HashWatch } from './hash-watch.ts';
 import { MembersWatch } from './members-watch.ts';
 import type { LeaseResponse } from './peer/routes.ts';
 import { StandbyLink } from './peer/standby-link.ts';
-import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from './promote/client-ports.ts';
-import { CLIENT_WRITES, type DirectWrite, DirectWrites } from './promote/direct-writes.ts';
-import type { LedStandby } from './promote/promotion.ts';
-import {
-  clearNoSpace,
-  type LostRevisions,
-  lostRevisions,
-  type SourceAlarms,
-  skipRevisions,
-} from './promote/raise-revision.ts';
+import type { ClientPortsOptions } from './promote/client-ports.ts';
+import { DirectWrites } from './promote/direct-writes.ts';
+import { PromotableStandby } from './promote/promotable-standby.ts';
 import { WatchReset } from './promote/watch-reset.ts';
 import { readRecord, writeRecord } from './record-file.ts';
 import { ReleaseWatch } from './release-watch.ts';
@@ -49,7 +35,6 @@ const VERSIONS_MS = 5_000;
 /** Intervals of reading the standby's list of members: normally, and while a change of members is under way. */
 const MEMBERS_MS = 10_000;
 const CHANGED_MS = 500;
-const LOOK_MS = 5;
 const SCAN_MS = 1_000;
 /** The source counts as lost after this many of its election timeouts without a message: an election takes one or two. */
 const LOST_ELECTION_TIMEOUTS = 5;
@@ -70,13 +55,14 @@ export interface FedStandbyOptions {
 }
 
 /** A standby that is given the log of a source: our seat there, our members here, and the leader between. */
-export class FedStandby implements LedStandby {
+export class FedStandby {
   readonly link: SourceLink;
   readonly standby: StandbyLink;
   readonly node: StandbyNode;
   readonly hashes: HashWatch;
   readonly sender: SnapshotSender;
   readonly directWrites: DirectWrites;
+  readonly promotable: PromotableStandby;
   readonly #options: RunContext & FedStandbyOptions;
   readonly #lag = new LagClock();
   readonly #catchUp: CatchUp;
@@ -86,14 +72,10 @@ export class FedStandby implements LedStandby {
   /** HTTP client for the peer ports of the standby. */
   readonly #http: PeerHttp;
   readonly #members: MembersWatch;
-  readonly #watchReset: WatchReset;
   readonly #releases: ReleaseWatch;
   #lookedMs = performance.now();
   #isLooking = false;
-  #revisionAtEnd: number | undefined;
   #successor: StandbyCluster | undefined;
-  /** True when our seat has no connection to the source, so nothing can be sent on it. */
-  #isCutOff: boolean;
   /** The error that ended the feeding; undefined = we were told to stop. */
   #failure: SyncerError | undefined;
 
@@ -102,7 +84,6 @@ export class FedStandby implements LedStandby {
     const { client } = source;
     if (client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
     this.#options = options;
-    this.#isCutOff = options.isAlone;
     const until = AbortSignal.any([signal, this.#end.signal]);
     const fail = (error: SyncerError): void => this.#fail(error);
     this.#catchUp = new CatchUp(logger, () => undefined);
@@ -202,7 +183,7 @@ export class FedStandby implements LedStandby {
       signal: until,
     });
     const file = config.dataDir.standbySnapshot;
-    this.#watchReset = new WatchReset({
+    const watchReset = new WatchReset({
       ...this.#portOptions,
       file,
       dir,
@@ -226,7 +207,7 @@ export class FedStandby implements LedStandby {
       source: this.link,
       paths: this.standby.links,
       seeder,
-      watchReset: this.#watchReset,
+      watchReset,
       guardsOf: () => ({
         checksNested: this.#releases.standbyChecksNested,
         isAwaited: request => this.#forwarders.some(member => isRequestOf(request, member)),
@@ -238,6 +219,22 @@ export class FedStandby implements LedStandby {
       report: error => errors.report(error),
       onFailed: fail,
       signal: until,
+    });
+    this.promotable = new PromotableStandby(options, {
+      source,
+      seat,
+      cluster,
+      log: storage.log,
+      isAlone: options.isAlone,
+      link: this.link,
+      node: this.node,
+      hashes: this.hashes,
+      directWrites: this.directWrites,
+      watchReset,
+      clientPorts: this.#portOptions,
+      forwarders: this.#forwarders,
+      ended: this.#end.signal,
+      removed: this.#removed.signal,
     });
   }
 
@@ -270,42 +267,10 @@ export class FedStandby implements LedStandby {
     return this.#options.storage.log;
   }
 
-  get clusterId(): bigint {
-    return this.seat.clusterId;
-  }
-
-  get members(): readonly string[] {
-    return this.cluster.real.flatMap(({ peerUrls }) => peerUrls);
-  }
-
-  get silentMs(): number | undefined {
-    return this.link.silentMs;
-  }
-
-  get received(): number {
-    return this.link.node.received;
-  }
-
-  get committed(): number {
-    return this.link.node.commit;
-  }
-
-  get confirmed(): number {
-    return this.node.leader.confirmed;
-  }
-
   /** True once the standby has what the source had committed at our start, and while the source's entries keep coming. */
   get isCaughtUp(): boolean {
-    this.#catchUp.confirmed(this.confirmed);
+    this.#catchUp.confirmed(this.node.leader.confirmed);
     return this.#catchUp.isDone;
-  }
-
-  get endedAt(): number | undefined {
-    return this.node.leader.endedAt;
-  }
-
-  get confirmedByAll(): number {
-    return this.node.leader.confirmedByAll;
   }
 
   get isSourceLost(): boolean {
@@ -317,70 +282,8 @@ export class FedStandby implements LedStandby {
     return this.#options.config.forwardWrites;
   }
 
-  get revisionAtEnd(): number | undefined {
-    return this.#revisionAtEnd;
-  }
-
-  get isLeading(): boolean {
-    return this.node.leader.isLeading;
-  }
-
-  get isWhole(): boolean {
-    const { newestSource } = this.node.leader;
-    return newestSource !== undefined && newestSource <= this.log.lastIndex;
-  }
-
-  get isSafe(): boolean {
-    return this.node.leader.isSafe;
-  }
-
-  get isLevel(): boolean {
-    return this.node.leader.isEven;
-  }
-
   get hasEnded(): boolean {
     return this.node.leader.hasEnded;
-  }
-
-  async readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
-    return await this.link.readIndex(timeoutMs, signal);
-  }
-
-  async writesAfter(index: number): Promise<number | undefined> {
-    // Before the end a revoke may be an expiry. After it, the standby lacks the revoke, whatever its cause.
-    const kinds = this.hasEnded
-      ? new Set([...CLIENT_WRITES, 'lease-revoke' as const])
-      : CLIENT_WRITES;
-    return await countWrites(this.log, index, this.#forwarders, kinds);
-  }
-
-  async lastDirectWrite(): Promise<DirectWrite | undefined> {
-    await this.directWrites.scan();
-    return this.directWrites.last;
-  }
-
-  async clientStreams(): Promise<ClientStreams> {
-    return await this.#options.source.sizes.clientStreams(this.link.members);
-  }
-
-  async sourceRevision(): Promise<number> {
-    const { config, source } = this.#options;
-    if (source.client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
-    const readable = utf8ToByteString(config.checkpointPrefix);
-    return toNumber((await readHeader(source.client, readable)).revision);
-  }
-
-  async standbyRevision(): Promise<number> {
-    return await this.hashes.highestRevision();
-  }
-
-  get watchResetFailure(): string | undefined {
-    return this.#watchReset.failure;
-  }
-
-  async hasCorruptAlarm(): Promise<boolean> {
-    using ports = new ClientPorts(this.#portOptions);
-    return await hasCorruptAlarm((await ports.find()).flat());
   }
 
   get #portOptions(): ClientPortsOptions {
@@ -388,101 +291,9 @@ export class FedStandby implements LedStandby {
     return { config, environment, members: cluster.real, http: this.#http, peerTls, logger };
   }
 
-  holdWrites(): void {
-    this.node.holdWrites();
-  }
-
-  releaseWrites(): void {
-    this.node.releaseWrites();
-  }
-
-  async end(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined> {
-    if (isSourceLost && !this.isLeading) await this.#cutOff();
-    const lost = isSourceLost ? await this.#lostRevisions() : undefined;
-    await this.node.end(lost?.skipped ?? 0, AbortSignal.any([signal, this.#end.signal]));
-    return lost;
-  }
-
-  /**
-   * Takes nothing more from the source. A former process of ours may have died before it wrote down how far the source
-   * had committed: members may have been sent all that our log holds, so all of it counts as committed.
-   */
-  async #cutOff(): Promise<void> {
-    const { isAlone, storage } = this.#options;
-    this.#isCutOff = true;
-    if (!isAlone) {
-      await this.link.transport.stop();
-      await this.link.node.stop();
-    }
-    this.node.committed(storage.log.lastIndex);
-  }
-
-  /** Estimates by the source's last rate; if this process has not heard the source, by what a former one noted. */
-  async #lostRevisions(): Promise<LostRevisions> {
-    const { rate, sinceLevelMs } = this.link.leaderCommit;
-    if (sinceLevelMs !== undefined) return lostRevisions(rate, sinceLevelMs / 1_000);
-    const { sourceLevel } = this.#options.config.dataDir;
-    const sinceMs = (await sourceLevel.sinceMs()) ?? 0;
-    return lostRevisions(await sourceLevel.rate(), sinceMs / 1_000);
-  }
-
-  async #skipRevisions(count: number): Promise<readonly Uint8Array[]> {
-    const revision = await this.hashes.highestRevision();
-    this.#revisionAtEnd = revision;
-    this.#options.logger.info(
-      { revision, count },
-      'leaves out revisions that the source may have given out',
-    );
-    return skipRevisions({
-      count,
-      revision,
-      key: Buffer.from(`${this.#options.config.checkpointPrefix}revision`),
-      ...this.#alarms,
-    });
-  }
-
-  get #alarms(): SourceAlarms {
-    const sourceMembers = this.link.members.map(({ id }) => id);
-    return { sourceMembers, requestId: () => requestId(this.#speaker) };
-  }
-
   /** The members whose clients' writes reach the source through us. */
   get #forwarders(): readonly bigint[] {
     return this.forwardsWrites ? this.cluster.real.map(({ id }) => id) : [];
-  }
-
-  async giveAway(signal: AbortSignal): Promise<void> {
-    const removed = this.#removed.signal;
-    // After a failure nothing is sent any more: the next process goes on from the record.
-    const running = AbortSignal.any([signal, this.#end.signal]);
-    const until = AbortSignal.any([running, removed]);
-    try {
-      const { logger } = this.#options;
-      const what = 'leave out revisions';
-      const skip = (count: number): Promise<readonly Uint8Array[]> =>
-        retry(() => this.#skipRevisions(count), { logger, signal: until, what });
-      await this.node.leaveOut(skip, until);
-      await this.node.resetWatches(until);
-      await this.node.giveAway(() => clearNoSpace(this.#alarms), until);
-      while (!removed.aborted) await pause(LOOK_MS, running);
-    } catch (error) {
-      // Our members were removed already by a former process, and no member that we asked knew it yet.
-      if (!removed.aborted || signal.aborted) throw error;
-    }
-  }
-
-  async leave(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
-    const { config } = this.#options;
-    const isGone = this.#isCutOff
-      ? await removeSeat(this.#options, this.seat).then(
-          () => true,
-          () => false,
-        )
-      : await this.link.leave(timeoutMs, signal);
-    await this.#watchReset.clear();
-    // This comes last: a restart before it repeats every step that is not done.
-    await notePromoted(config.dataDir);
-    return isGone;
   }
 
   get lagSeconds(): number {
@@ -518,10 +329,6 @@ export class FedStandby implements LedStandby {
       this.#http.close();
     }
     if (this.#failure !== undefined) throw this.#failure;
-  }
-
-  get #speaker(): bigint {
-    return this.cluster.own[0].id;
   }
 
   get #version(): string {

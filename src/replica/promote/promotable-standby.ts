@@ -1,0 +1,258 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { pause } from '../../base/util/pause.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { Context } from '../../config/context.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import type { ClientStreams } from '../../mirror/source/database-sizes.ts';
+import { countWrites } from '../../sources/raft/late-writes.ts';
+import type { Seat } from '../../sources/raft/learner-member.ts';
+import { removeSeat } from '../../sources/raft/remove-learner.ts';
+import { requestId } from '../../sources/raft/request-id.ts';
+import type { SourceAccess } from '../../sources/raft/source-access.ts';
+import type { SourceLink } from '../../sources/raft/source-link.ts';
+import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import type { StandbyCluster } from '../cluster.ts';
+import { notePromoted } from '../end-notes.ts';
+import type { HashWatch } from '../hash-watch.ts';
+import type { StandbyNode } from '../standby-node.ts';
+import { ClientPorts, type ClientPortsOptions, hasCorruptAlarm } from './client-ports.ts';
+import { CLIENT_WRITES, type DirectWrite, type DirectWrites } from './direct-writes.ts';
+import type { LedStandby } from './promotion.ts';
+import {
+  clearNoSpace,
+  type LostRevisions,
+  lostRevisions,
+  type SourceAlarms,
+  skipRevisions,
+} from './raise-revision.ts';
+import type { WatchReset } from './watch-reset.ts';
+
+const POLL_MS = 5;
+
+/** The parts of a replica session that a promotion uses. */
+interface SessionParts {
+  readonly source: SourceAccess;
+  readonly seat: Seat;
+  readonly cluster: StandbyCluster;
+  readonly log: SegmentedLog;
+  /** True when the session runs without a connection to the source. */
+  readonly isAlone: boolean;
+  readonly link: SourceLink;
+  readonly node: StandbyNode;
+  readonly hashes: HashWatch;
+  readonly directWrites: DirectWrites;
+  readonly watchReset: WatchReset;
+  readonly clientPorts: ClientPortsOptions;
+  /** The members whose clients' writes are forwarded to the source. */
+  readonly forwarders: readonly bigint[];
+  /** Aborted when the session ends. */
+  readonly ended: AbortSignal;
+  /** Aborted when the standby has removed the last virtual member. */
+  readonly removed: AbortSignal;
+}
+
+/** Carries out the steps of a promotion on a running session. promotion.ts decides their order. */
+export class PromotableStandby implements LedStandby {
+  readonly #context: Context;
+  readonly #parts: SessionParts;
+  #revisionAtEnd: number | undefined;
+  /** True when the learner has no connection to the source, so it cannot propose its own removal. */
+  #isDisconnected: boolean;
+
+  constructor(context: Context, parts: SessionParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#isDisconnected = parts.isAlone;
+  }
+
+  get clusterId(): bigint {
+    return this.#parts.seat.clusterId;
+  }
+
+  get members(): readonly string[] {
+    return this.#parts.cluster.real.flatMap(({ peerUrls }) => peerUrls);
+  }
+
+  get silentMs(): number | undefined {
+    return this.#parts.link.silentMs;
+  }
+
+  get received(): number {
+    return this.#parts.link.node.received;
+  }
+
+  get committed(): number {
+    return this.#parts.link.node.commit;
+  }
+
+  get confirmed(): number {
+    return this.#parts.node.leader.confirmed;
+  }
+
+  get confirmedByAll(): number {
+    return this.#parts.node.leader.confirmedByAll;
+  }
+
+  get forwardsWrites(): boolean {
+    return this.#context.config.forwardWrites;
+  }
+
+  get revisionAtEnd(): number | undefined {
+    return this.#revisionAtEnd;
+  }
+
+  get isLeading(): boolean {
+    return this.#parts.node.leader.isLeading;
+  }
+
+  get isWhole(): boolean {
+    const { newestSource } = this.#parts.node.leader;
+    return newestSource !== undefined && newestSource <= this.#parts.log.lastIndex;
+  }
+
+  get isSafe(): boolean {
+    return this.#parts.node.leader.isSafe;
+  }
+
+  get isLevel(): boolean {
+    return this.#parts.node.leader.isEven;
+  }
+
+  get hasEnded(): boolean {
+    return this.#parts.node.leader.hasEnded;
+  }
+
+  get endedAt(): number | undefined {
+    return this.#parts.node.leader.endedAt;
+  }
+
+  get watchResetFailure(): string | undefined {
+    return this.#parts.watchReset.failure;
+  }
+
+  async readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
+    return await this.#parts.link.readIndex(timeoutMs, signal);
+  }
+
+  async writesAfter(index: number): Promise<number | undefined> {
+    // Before the end a revoke may be an expiry. After it, the standby lacks the revoke, whatever its cause.
+    const kinds = this.hasEnded
+      ? new Set([...CLIENT_WRITES, 'lease-revoke' as const])
+      : CLIENT_WRITES;
+    return await countWrites(this.#parts.log, index, this.#parts.forwarders, kinds);
+  }
+
+  async lastDirectWrite(): Promise<DirectWrite | undefined> {
+    await this.#parts.directWrites.scan();
+    return this.#parts.directWrites.last;
+  }
+
+  async clientStreams(): Promise<ClientStreams> {
+    return await this.#parts.source.sizes.clientStreams(this.#parts.link.members);
+  }
+
+  async sourceRevision(): Promise<number> {
+    const { client } = this.#parts.source;
+    if (client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
+    const readable = utf8ToByteString(this.#context.config.checkpointPrefix);
+    return toNumber((await readHeader(client, readable)).revision);
+  }
+
+  async standbyRevision(): Promise<number> {
+    return await this.#parts.hashes.highestRevision();
+  }
+
+  async hasCorruptAlarm(): Promise<boolean> {
+    using ports = new ClientPorts(this.#parts.clientPorts);
+    return await hasCorruptAlarm((await ports.find()).flat());
+  }
+
+  holdWrites(): void {
+    this.#parts.node.holdWrites();
+  }
+
+  releaseWrites(): void {
+    this.#parts.node.releaseWrites();
+  }
+
+  async end(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined> {
+    if (isSourceLost && !this.isLeading) await this.#disconnect();
+    const lost = isSourceLost ? await this.#lostRevisions() : undefined;
+    await this.#parts.node.end(lost?.skipped ?? 0, AbortSignal.any([signal, this.#parts.ended]));
+    return lost;
+  }
+
+  async giveAway(signal: AbortSignal): Promise<void> {
+    const { node, ended, removed } = this.#parts;
+    // After a failure nothing is sent any more: the next process continues from the record.
+    const running = AbortSignal.any([signal, ended]);
+    const until = AbortSignal.any([running, removed]);
+    try {
+      const { logger } = this.#context;
+      const what = 'leave out revisions';
+      const skip = (count: number): Promise<readonly Uint8Array[]> =>
+        retry(() => this.#skipRevisions(count), { logger, signal: until, what });
+      await node.leaveOut(skip, until);
+      await node.resetWatches(until);
+      await node.giveAway(() => clearNoSpace(this.#alarms), until);
+      while (!removed.aborted) await pause(POLL_MS, running);
+    } catch (error) {
+      // An earlier process has removed the virtual members, and the members that were asked did not know it yet.
+      if (!removed.aborted || signal.aborted) throw error;
+    }
+  }
+
+  async leave(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    const { seat, link, watchReset } = this.#parts;
+    const isGone = this.#isDisconnected
+      ? await removeSeat(this.#context, seat).then(
+          () => true,
+          () => false,
+        )
+      : await link.leave(timeoutMs, signal);
+    await watchReset.clear();
+    // This comes last: a restart before it repeats every step that is not done.
+    await notePromoted(this.#context.config.dataDir);
+    return isGone;
+  }
+
+  /**
+   * Stops receiving from the source. An earlier process may have died before it recorded the source's commit index:
+   * members may have been sent the whole local log, so all of it counts as committed.
+   */
+  async #disconnect(): Promise<void> {
+    const { isAlone, link, node, log } = this.#parts;
+    this.#isDisconnected = true;
+    if (!isAlone) {
+      await link.transport.stop();
+      await link.node.stop();
+    }
+    node.committed(log.lastIndex);
+  }
+
+  /** Estimates by the source's last write rate. If this process never reached the source, by the recorded rate. */
+  async #lostRevisions(): Promise<LostRevisions> {
+    const { rate, sinceLevelMs } = this.#parts.link.leaderCommit;
+    if (sinceLevelMs !== undefined) return lostRevisions(rate, sinceLevelMs / 1_000);
+    const { sourceLevel } = this.#context.config.dataDir;
+    const sinceMs = (await sourceLevel.sinceMs()) ?? 0;
+    return lostRevisions(await sourceLevel.rate(), sinceMs / 1_000);
+  }
+
+  async #skipRevisions(count: number): Promise<readonly Uint8Array[]> {
+    const { config, logger } = this.#context;
+    const revision = await this.standbyRevision();
+    this.#revisionAtEnd = revision;
+    logger.info({ revision, count }, 'leaves out revisions that the source may have given out');
+    const key = Buffer.from(`${config.checkpointPrefix}revision`);
+    return skipRevisions({ count, revision, key, ...this.#alarms });
+  }
+
+  get #alarms(): SourceAlarms {
+    const { link, cluster } = this.#parts;
+    const sourceMembers = link.members.map(({ id }) => id);
+    return { sourceMembers, requestId: () => requestId(cluster.own[0].id) };
+  }
+}
