@@ -1,5 +1,4 @@
 import { type ClientDuplexStream, type ClientReadableStream, status } from '@grpc/grpc-js';
-import type Long from 'long';
 import { SyncerError } from '../../base/errors/errors.ts';
 import {
   type ByteString,
@@ -14,7 +13,7 @@ import { type Decoder, EtcdConnection, encode, type StreamListener } from './con
 import { MAX_RECEIVE_BYTES } from './endpoints.ts';
 import { isEtcdError } from './grpc-errors.ts';
 import type { GrpcCall } from './http2-connection.ts';
-import { toId, toLong } from './int64.ts';
+import { toBigInt, toId, toLong, toNumber } from './int64.ts';
 import { asBuffer } from './opened-call.ts';
 
 /*
@@ -23,6 +22,27 @@ import { asBuffer } from './opened-call.ts';
  */
 
 const AS_BYTES: Decoder<Uint8Array> = { decode: bytes => bytes };
+
+/** A generated request type with some of its 64-bit fields replaced: the client converts them to Long. */
+type WithFields<Request, Fields> = Omit<Request, keyof Fields> & Fields;
+
+export type PutRequest = WithFields<pb.PutRequest.$Properties, { readonly lease?: bigint }>;
+export type RangeRequest = WithFields<
+  pb.RangeRequest.$Properties,
+  { readonly limit?: number; readonly revision?: number }
+>;
+type WatchRange = WithFields<
+  pb.WatchCreateRequest.$Properties,
+  { readonly start_revision?: number }
+>;
+
+export interface GrantedLease {
+  readonly id: bigint;
+  /** In seconds. The server raises a TTL that is below its minimum. */
+  readonly ttl: number;
+  /** The error field of the response; '' = none. */
+  readonly error: string;
+}
 
 /** A stream with a single watch. */
 export interface WatchStream
@@ -59,7 +79,8 @@ export class EtcdClient extends EtcdConnection {
     super.close();
   }
 
-  put(request: pb.PutRequest.$Properties): Promise<pb.PutResponse> {
+  put({ lease = 0n, ...fields }: PutRequest): Promise<pb.PutResponse> {
+    const request = { ...fields, lease: toLong(lease) };
     return this.call('KV/Put', encode(pb.PutRequest, request), pb.PutResponse);
   }
 
@@ -69,14 +90,14 @@ export class EtcdClient extends EtcdConnection {
   }
 
   /** A request with a limit asks for a page, which may be large: its timeout is extended while data arrives. */
-  range(request: pb.RangeRequest.$Properties): Promise<pb.RangeResponse> {
-    const maxBytes = request.limit == null ? undefined : MAX_RECEIVE_BYTES;
-    return this.call('KV/Range', encode(pb.RangeRequest, request), pb.RangeResponse, maxBytes);
+  range(request: RangeRequest): Promise<pb.RangeResponse> {
+    const maxBytes = request.limit === undefined ? undefined : MAX_RECEIVE_BYTES;
+    return this.call('KV/Range', encodeRange(request), pb.RangeResponse, maxBytes);
   }
 
   /** A RangeResponse as undecoded bytes, for callers that read all keys. */
-  rangeBytes(request: pb.RangeRequest.$Properties, maxBytes?: number): Promise<Uint8Array> {
-    return this.call('KV/Range', encode(pb.RangeRequest, request), AS_BYTES, maxBytes);
+  rangeBytes(request: RangeRequest, maxBytes?: number): Promise<Uint8Array> {
+    return this.call('KV/Range', encodeRange(request), AS_BYTES, maxBytes);
   }
 
   deleteRange(request: pb.DeleteRangeRequest.$Properties): Promise<pb.DeleteRangeResponse> {
@@ -87,29 +108,31 @@ export class EtcdClient extends EtcdConnection {
     );
   }
 
-  compact(revision: Long): Promise<pb.CompactionResponse> {
+  compact(revision: number): Promise<pb.CompactionResponse> {
     return this.call(
       'KV/Compact',
-      encode(pb.CompactionRequest, { revision }),
+      encode(pb.CompactionRequest, { revision: toLong(revision) }),
       pb.CompactionResponse,
     );
   }
 
-  leaseGrant(id: Long, ttl: number): Promise<pb.LeaseGrantResponse> {
-    const request = encode(pb.LeaseGrantRequest, { ID: id, TTL: toLong(BigInt(ttl)) });
-    return this.call('Lease/LeaseGrant', request, pb.LeaseGrantResponse);
+  /** With the ID 0n the server chooses one. */
+  async leaseGrant(id: bigint, ttl: number): Promise<GrantedLease> {
+    const request = encode(pb.LeaseGrantRequest, { ID: toLong(id), TTL: toLong(ttl) });
+    const { ID, TTL, error } = await this.call('Lease/LeaseGrant', request, pb.LeaseGrantResponse);
+    return { id: toBigInt(ID), ttl: toNumber(TTL), error };
   }
 
-  leaseRevoke(id: Long): Promise<pb.LeaseRevokeResponse> {
+  leaseRevoke(id: bigint): Promise<pb.LeaseRevokeResponse> {
     return this.call(
       'Lease/LeaseRevoke',
-      encode(pb.LeaseRevokeRequest, { ID: id }),
+      encode(pb.LeaseRevokeRequest, { ID: toLong(id) }),
       pb.LeaseRevokeResponse,
     );
   }
 
-  leaseTimeToLive(id: Long, keys: boolean): Promise<pb.LeaseTimeToLiveResponse> {
-    const request = encode(pb.LeaseTimeToLiveRequest, { ID: id, keys });
+  leaseTimeToLive(id: bigint, keys: boolean): Promise<pb.LeaseTimeToLiveResponse> {
+    const request = encode(pb.LeaseTimeToLiveRequest, { ID: toLong(id), keys });
     return this.call('Lease/LeaseTimeToLive', request, pb.LeaseTimeToLiveResponse);
   }
 
@@ -121,11 +144,11 @@ export class EtcdClient extends EtcdConnection {
    * The keepalive stream. The caller handles its `data`, `error` and `end`, and calls `failOver` when it
    * breaks: no other call may be under way that would notice.
    */
-  async keepAlive(): Promise<ClientDuplexStream<Long, pb.LeaseKeepAliveResponse>> {
+  async keepAlive(): Promise<ClientDuplexStream<bigint, pb.LeaseKeepAliveResponse>> {
     const { client, metadata } = await this.forStream();
     return client.makeBidiStreamRequest(
       '/etcdserverpb.Lease/LeaseKeepAlive',
-      (id: Long) => Buffer.from(encode(pb.LeaseKeepAliveRequest, { ID: id })),
+      (id: bigint) => Buffer.from(encode(pb.LeaseKeepAliveRequest, { ID: toLong(id) })),
       (bytes: Buffer) => pb.LeaseKeepAliveResponse.decode(bytes),
       metadata,
     );
@@ -133,7 +156,7 @@ export class EtcdClient extends EtcdConnection {
 
   /** Watches the keys of a range. The caller handles `data`, `error` and `end`, and cancels the stream. */
   async watch(
-    range: pb.WatchCreateRequest.$Properties,
+    range: WatchRange,
   ): Promise<ClientDuplexStream<pb.WatchRequest.$Properties, pb.WatchResponse>> {
     const { client, metadata } = await this.forStream();
     const stream = client.makeBidiStreamRequest(
@@ -142,18 +165,18 @@ export class EtcdClient extends EtcdConnection {
       (bytes: Buffer) => pb.WatchResponse.decode(bytes),
       metadata,
     );
-    stream.write({ create_request: range });
+    stream.write(createWatch(range));
     return stream;
   }
 
   /** Watches a range, and passes each WatchResponse of up to `maxBytes` on undecoded, for callers that store the events. */
   async watchBytes(
-    range: pb.WatchCreateRequest.$Properties,
+    range: WatchRange,
     maxBytes: number,
     listener: StreamListener,
   ): Promise<WatchStream> {
     const call = await this.openStream('Watch/Watch', maxBytes, listener);
-    call.write(encode(pb.WatchRequest, { create_request: range }));
+    call.write(encode(pb.WatchRequest, createWatch(range)));
     return Object.assign(call, {
       requestProgress: () => call.write(encode(pb.WatchRequest, { progress_request: {} })),
     });
@@ -173,10 +196,10 @@ export class EtcdClient extends EtcdConnection {
     return this.call('Cluster/MemberAdd', request, pb.MemberAddResponse);
   }
 
-  memberRemove(id: Long): Promise<pb.MemberRemoveResponse> {
+  memberRemove(id: bigint): Promise<pb.MemberRemoveResponse> {
     return this.call(
       'Cluster/MemberRemove',
-      encode(pb.MemberRemoveRequest, { ID: id }),
+      encode(pb.MemberRemoveRequest, { ID: toLong(id) }),
       pb.MemberRemoveResponse,
     );
   }
@@ -265,6 +288,14 @@ export class EtcdClient extends EtcdConnection {
   auth(method: string, request: Uint8Array): Promise<pb.AuthChangeResponse> {
     return this.call(`Auth/${method}`, request, pb.AuthChangeResponse);
   }
+}
+
+function encodeRange({ limit = 0, revision = 0, ...fields }: RangeRequest): Uint8Array {
+  return encode(pb.RangeRequest, { ...fields, limit: toLong(limit), revision: toLong(revision) });
+}
+
+function createWatch({ start_revision = 0, ...fields }: WatchRange): pb.WatchRequest.$Properties {
+  return { create_request: { ...fields, start_revision: toLong(start_revision) } };
 }
 
 /** undefined when the call was refused with this text of etcd's. */

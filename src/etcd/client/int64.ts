@@ -3,8 +3,9 @@ import Long from 'long';
 /** The generated codecs hold 64-bit numbers as Long, or as null when absent. */
 type Int64 = Long | number | null | undefined;
 
-export function toLong(value: bigint): Long {
-  return Long.fromBits(Number(BigInt.asIntN(32, value)), Number(BigInt.asIntN(32, value >> 32n)));
+export function toLong(value: bigint | number): Long {
+  const bits = BigInt(value);
+  return Long.fromBits(Number(BigInt.asIntN(32, bits)), Number(BigInt.asIntN(32, bits >> 32n)));
 }
 
 /**

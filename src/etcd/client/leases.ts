@@ -2,7 +2,7 @@ import { type ByteString, toByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { isEtcdError } from './grpc-errors.ts';
-import { toBigInt, toLong, toNumber } from './int64.ts';
+import { toBigInt, toNumber } from './int64.ts';
 
 /** The text of grpc-js for an answer over our own limit. */
 const ANSWER_TOO_LARGE = 'Received message larger than max';
@@ -40,7 +40,7 @@ export async function leaseTimes(
   client: Pick<EtcdClient, 'leaseTimeToLive'>,
   id: bigint,
 ): Promise<{ readonly granted: number; readonly left: number }> {
-  const { TTL, grantedTTL } = await client.leaseTimeToLive(toLong(id), false);
+  const { TTL, grantedTTL } = await client.leaseTimeToLive(id, false);
   return { granted: toNumber(grantedTTL), left: toNumber(TTL) };
 }
 
@@ -60,7 +60,7 @@ export async function leaseDetails(
   id: bigint,
 ): Promise<LeaseDetails | undefined> {
   try {
-    const { TTL, grantedTTL, keys } = await client.leaseTimeToLive(toLong(id), true);
+    const { TTL, grantedTTL, keys } = await client.leaseTimeToLive(id, true);
     return {
       granted: toNumber(grantedTTL),
       left: toNumber(TTL),
@@ -86,7 +86,7 @@ export async function revokeLease(
   id: bigint,
 ): Promise<boolean> {
   try {
-    await client.leaseRevoke(toLong(id));
+    await client.leaseRevoke(id);
     return true;
   } catch (error) {
     if (isEtcdError(error, 'requested lease not found')) return false;

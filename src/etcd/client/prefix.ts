@@ -1,7 +1,7 @@
 import { type ByteString, fromByteString, prefixEnd } from '../../base/model/bytes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import type { EtcdClient } from './etcd-client.ts';
-import { toLong, toNumber } from './int64.ts';
+import { toNumber } from './int64.ts';
 
 /** The keys that begin with a prefix, as requests name them; '' = all keys. */
 export function keysUnder(prefix: ByteString): {
@@ -20,6 +20,6 @@ export async function countKeys(
   prefix: ByteString,
   revision = 0,
 ): Promise<number> {
-  const request = { ...keysUnder(prefix), revision: toLong(BigInt(revision)), count_only: true };
+  const request = { ...keysUnder(prefix), revision, count_only: true };
   return toNumber((await client.range(request)).count);
 }

@@ -6,9 +6,8 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { readHeader } from '../../etcd/client/header.ts';
-import { toId, toNumber } from '../../etcd/client/int64.ts';
-import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import { type ResponseHeader, readHeader } from '../../etcd/client/header.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import { checkpointKey, type FoundCheckpoint, readCheckpoint } from '../writer/checkpoint.ts';
 import { LeaseScope } from '../writer/lease-scope.ts';
 import { keepsForeign, type OnNonempty } from '../writer/on-nonempty.ts';
@@ -151,7 +150,7 @@ export class Check {
     const { destination, filter, checkpointPrefix, waitMs } = this.#options;
     const { withLeases, withAuth, logins } = this.#options;
     const begin = await this.#sourceHeader();
-    const clusterId = toId(begin.cluster_id);
+    const clusterId = begin.clusterId;
     const committed = await this.#committedIndex();
     const key = checkpointKey(checkpointPrefix, clusterId);
     const { checkpoint: found, answeredBy } = await this.#refuseSource(clusterId, key);
@@ -159,7 +158,7 @@ export class Check {
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
     }
     this.#isWatched = found?.source === 'watch';
-    const index = this.#isWatched ? toNumber(begin.revision) : committed;
+    const index = this.#isWatched ? begin.revision : committed;
     this.#ownership = ownershipOf(filter, {
       keepsForeign: keepsForeign(found, this.#options.onNonempty),
     });
@@ -180,12 +179,12 @@ export class Check {
     if (logins !== undefined) await this.#checkLogins(pairs, logins);
     const goesOn = await pairs.goesOn(found?.index ?? 0, {
       index,
-      revision: toNumber(begin.revision),
+      revision: begin.revision,
     });
     const end = await this.#sourceHeader();
     return reportOf(keys.progress, this.#findings, {
       clusterId,
-      sourceRevision: toNumber(end.revision),
+      sourceRevision: end.revision,
       isStale: !goesOn,
       ...this.#beside,
       unsettled: this.#unsettled.total,
@@ -204,7 +203,7 @@ export class Check {
     return scopeOf(filter, onlyPrefix).source[0] ?? onlyPrefix;
   }
 
-  #sourceHeader(): Promise<pb.ResponseHeader.$Properties> {
+  #sourceHeader(): Promise<ResponseHeader> {
     return this.#patience.with('ask the source', () =>
       readHeader(this.#options.source, this.#readable),
     );
@@ -213,7 +212,7 @@ export class Check {
   /** Returns the source's committed index; undefined = the source tells it only to the role root. */
   async #committedIndex(): Promise<number | undefined> {
     const { source } = this.#options;
-    if (this.#isWatched) return toNumber((await this.#sourceHeader()).revision);
+    if (this.#isWatched) return (await this.#sourceHeader()).revision;
     try {
       const { raftIndex } = await this.#patience.with('ask the source', () => source.status());
       return toNumber(raftIndex);

@@ -1,7 +1,6 @@
 import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toLong } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import type { KeyPage } from '../writer/planner/page-cursor.ts';
@@ -85,7 +84,7 @@ export async function valueAt(
   pace: Pace,
   patience: Patience,
 ): Promise<Uint8Array> {
-  const request = { key: Buffer.from(key, 'latin1'), revision: toLong(BigInt(revision)) };
+  const request = { key: Buffer.from(key, 'latin1'), revision };
   const startedMs = performance.now();
   const answer = await patience.with('read a value', () => client.range(request));
   await pace.take(1, performance.now() - startedMs);

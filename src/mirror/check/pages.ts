@@ -1,9 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { compareVersions } from '../../base/model/versions.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { EtcdClient, RangeRequest } from '../../etcd/client/etcd-client.ts';
 import { isGrpcProxy, PROXY_PAGE_BYTES } from '../../etcd/client/grpc-proxy.ts';
-import { toId, toLong } from '../../etcd/client/int64.ts';
+import { toId } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { keyPages } from '../writer/key-pages.ts';
 import type { KeyPage } from '../writer/planner/page-cursor.ts';
@@ -44,8 +44,8 @@ export async function* pagesAt(options: PagesOptions): AsyncGenerator<KeyPage> {
     pageBytes: (await isGrpcProxy(client)) ? PROXY_PAGE_BYTES : undefined,
     nameOf: map,
     range: request => {
-      const limit = toLong(BigInt(Math.min(request.limit, pace.pageKeys)));
-      return range({ ...request, limit, revision: toLong(BigInt(revision)) });
+      const limit = Math.min(request.limit, pace.pageKeys);
+      return range({ ...request, limit, revision });
     },
     retry: async attempt => {
       const startedMs = performance.now();
@@ -63,7 +63,7 @@ export async function* pagesAt(options: PagesOptions): AsyncGenerator<KeyPage> {
  */
 function rangesWithLeases(
   client: PagesOptions['client'],
-): (request: pb.RangeRequest.$Properties) => Promise<pb.RangeResponse> {
+): (request: RangeRequest) => Promise<pb.RangeResponse> {
   let namesLeases = true;
   return async request => {
     if (request.keys_only === true && namesLeases) {

@@ -1,7 +1,6 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toBigInt, toLong } from '../../etcd/client/int64.ts';
 
 /** The source as a probe writes to it. */
 export interface ProbedSource {
@@ -31,17 +30,17 @@ export class ProbedEtcd implements ProbedSource {
 
   async begin(_: ByteString, seconds: number): Promise<void> {
     // A lease whose grant went unanswered has no keys, and expires by itself.
-    const { ID } = await askEachEndpoint(this.#endpoints, () =>
-      this.#client.leaseGrant(toLong(0n), seconds),
+    const { id } = await askEachEndpoint(this.#endpoints, () =>
+      this.#client.leaseGrant(0n, seconds),
     );
-    this.#lease = toBigInt(ID);
+    this.#lease = id;
   }
 
   async put(key: ByteString, value: Uint8Array): Promise<void> {
-    await this.#client.put({ key: fromByteString(key), value, lease: toLong(this.#lease) });
+    await this.#client.put({ key: fromByteString(key), value, lease: this.#lease });
   }
 
   async end(): Promise<void> {
-    await this.#client.leaseRevoke(toLong(this.#lease));
+    await this.#client.leaseRevoke(this.#lease);
   }
 }

@@ -4,7 +4,7 @@ import type { StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import { checkpointKey, decodeCheckpoint, readCheckpoint } from '../writer/checkpoint.ts';
 import { keepsForeign } from '../writer/on-nonempty.ts';
 import type { KeyPage } from '../writer/planner/page-cursor.ts';
@@ -155,7 +155,7 @@ export class SnapshotPairs {
     const key = Buffer.from(checkpointKey, 'latin1');
     try {
       const { kvs, header } = await patience.with('read the checkpoint', () =>
-        destination.range({ key, revision: toLong(BigInt(revision)) }),
+        destination.range({ key, revision }),
       );
       const kv = kvs?.[0];
       if (kv === undefined) return undefined;

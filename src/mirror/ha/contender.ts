@@ -8,7 +8,6 @@ import { pause } from '../../base/util/pause.ts';
 import type { Config } from '../../config/options.ts';
 import { replicaUrl } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toLong } from '../../etcd/client/int64.ts';
 import type { HaStatus, Role } from '../../server/status/ha-status.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
@@ -328,7 +327,7 @@ export class Contender<Has> {
     const leader = await readLeader(client, this.#key);
     if (leader === undefined || !isSameReplica(leader, this.self)) return leader;
     // The key is of an earlier process with this data directory. We hold its lock, so that process is gone.
-    await client.leaseRevoke(toLong(leader.leaseId));
+    await client.leaseRevoke(leader.leaseId);
     return undefined;
   }
 

@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toBigInt, toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeValueCompare } from '../../etcd/wire/txn-encode.ts';
 import { checkpointKey } from '../writer/checkpoint.ts';
@@ -92,8 +92,8 @@ export async function campaign(
   last?: ReplicaName,
 ): Promise<Mandate | undefined> {
   const grantedAtMs = performance.now();
-  const granted = await client.leaseGrant(toLong(0n), ttlSeconds);
-  const leaseId = toBigInt(granted.ID);
+  const granted = await client.leaseGrant(0n, ttlSeconds);
+  const leaseId = granted.id;
   const writer = new Writer(1024);
   writeCreateCompare(writer, key, 0);
   if (last !== undefined) writeValueCompare(writer, lastLeaderKey(key), encodeReplica(last));
@@ -101,13 +101,13 @@ export async function campaign(
   writePutOp(writer, lastLeaderKey(key), encodeReplica(replica), 0n);
   const { succeeded, header } = await client.txn(writer.finish());
   if (!succeeded) {
-    await client.leaseRevoke(toLong(leaseId));
+    await client.leaseRevoke(leaseId);
     return undefined;
   }
   return {
     leaseId,
     createRevision: toNumber(header?.revision),
-    ttlSeconds: toNumber(granted.TTL),
+    ttlSeconds: granted.ttl,
     grantedAtMs,
   };
 }

@@ -1,10 +1,9 @@
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
-import type Long from 'long';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import type { Fence, WriteGate } from '../../etcd/client/write-gate.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import {
@@ -22,7 +21,7 @@ const BEATS = 5;
 /** A stream that gives no answer for this share of the lifetime is given up for one to the next endpoint. */
 const STALL_SHARE = 3;
 
-type KeepAliveStream = ClientDuplexStream<Long, pb.LeaseKeepAliveResponse>;
+type KeepAliveStream = ClientDuplexStream<bigint, pb.LeaseKeepAliveResponse>;
 
 export interface LeadershipOptions {
   /** A client of its own with short deadlines: what the writer has under way must not hold up a keepalive. */
@@ -129,7 +128,7 @@ export class Leadership implements WriteGate {
     if (this.#successor !== undefined) return;
     this.#deadlineMs = 0;
     try {
-      await client.leaseRevoke(toLong(this.#mandate.leaseId));
+      await client.leaseRevoke(this.#mandate.leaseId);
     } catch (error) {
       logger.info({ reason: errorText(error) }, 'our leadership expires by itself');
     }
@@ -164,7 +163,7 @@ export class Leadership implements WriteGate {
       return leader;
     if (!isSameReplica(leader, replica)) return leader;
     // We had won the key again, but the answer was lost: nobody renews that lease.
-    await client.leaseRevoke(toLong(leader.leaseId));
+    await client.leaseRevoke(leader.leaseId);
     return undefined;
   }
 
@@ -190,7 +189,7 @@ export class Leadership implements WriteGate {
       return;
     }
     this.#sentAtMs = performance.now();
-    stream.write(toLong(this.#mandate.leaseId));
+    stream.write(this.#mandate.leaseId);
   }
 
   #answered(stream: KeepAliveStream, answer: pb.LeaseKeepAliveResponse): void {

@@ -10,7 +10,7 @@ import type { ProgramConfig } from '../../config/options/program.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { toId, toLong } from '../../etcd/client/int64.ts';
+import { toId } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { isCutOver, readWriters, type Writers } from '../guards/refuse-reversed.ts';
 import { judgeRevisions, readRevisions } from '../guards/revisions.ts';
@@ -36,9 +36,9 @@ export async function lookAtHealth(
 ): Promise<Finding> {
   const check = 'destination health';
   const status = await statusOf(client);
-  const header =
-    status?.header ?? (await readHeader(client, utf8ToByteString(config.checkpointPrefix)));
-  const id = toId(header.cluster_id);
+  const id = status?.header
+    ? toId(status.header.cluster_id)
+    : (await readHeader(client, utf8ToByteString(config.checkpointPrefix))).clusterId;
   if (source !== undefined) await refuseSource(client, id, source);
   if (status === undefined) {
     return unknown(check, `cluster ${id.toString(16)} tells its alarms to the role root alone`);
@@ -210,7 +210,7 @@ async function renewsLeases(client: Pick<EtcdClient, 'keepAlive'>): Promise<bool
       stream.on('data', () => resolve(true));
       stream.on('error', () => resolve(false));
       stream.on('end', () => resolve(false));
-      stream.write(toLong(NO_LEASE));
+      stream.write(NO_LEASE);
     });
   } finally {
     clearTimeout(timer);

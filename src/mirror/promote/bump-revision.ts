@@ -2,7 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 
@@ -114,7 +114,7 @@ export class RevisionBump {
     if (!mayCompact) return;
     await retry('compact', async () => {
       try {
-        await client.compact(toLong(BigInt(this.#revision)));
+        await client.compact(this.#revision);
       } catch (error) {
         // An earlier run has already compacted this far.
         if (!isEtcdError(error, 'has been compacted')) throw error;

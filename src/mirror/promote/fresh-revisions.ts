@@ -3,7 +3,7 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeTouchOp } from '../../etcd/wire/txn-encode.ts';
 import { keyPages } from '../writer/key-pages.ts';
@@ -51,7 +51,7 @@ export async function* staleKeys(
     prefixes: filter.destinationPrefixes,
     after: '' as ByteString,
     keysOnly: true,
-    range: request => client.range({ ...request, limit: toLong(BigInt(request.limit)) }),
+    range: request => client.range(request),
     retry: attempt => retry('read keys', attempt),
     nameOf: (key, { mod_revision }) =>
       filter.isTarget(key) && isStale(key, toNumber(mod_revision)) ? key : undefined,

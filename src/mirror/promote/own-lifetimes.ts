@@ -12,7 +12,7 @@ import { pause } from '../../base/util/pause.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import { leaseKeys, leaseTimes, revokeLease } from '../../etcd/client/leases.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
@@ -184,8 +184,8 @@ export class OwnLifetimes {
     const { client, leases, retry } = this.#options;
     const { granted, isNew } = await retry('make a lease anew', async () => {
       try {
-        const answer = await client.leaseGrant(toLong(id), ttl);
-        if (!answer.error) return { granted: toNumber(answer.TTL), isNew: true };
+        const answer = await client.leaseGrant(id, ttl);
+        if (!answer.error) return { granted: answer.ttl, isNew: true };
         throw new SyncerError('DEST_REFUSED', `lease ${id.toString(16)}: ${answer.error}`);
       } catch (error) {
         if (!isEtcdError(error, 'lease already exists')) throw error;

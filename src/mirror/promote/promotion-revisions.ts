@@ -1,7 +1,7 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import type { Rates, RevisionWork } from '../../server/promotion/types.ts';
 import { RevisionBump } from './bump-revision.ts';
@@ -125,7 +125,7 @@ export class CutOverRevisions {
     const { client } = replication.destination;
     const request = {
       key: fromByteString(checkpointKey),
-      revision: toLong(BigInt(revision)),
+      revision,
       count_only: true,
     };
     return await retry('look for an old revision', async () => {

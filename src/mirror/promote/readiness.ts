@@ -6,7 +6,6 @@ import { pause } from '../../base/util/pause.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { toNumber } from '../../etcd/client/int64.ts';
 import type { PromotionRequest, Standing, Verdict } from '../../server/promotion/types.ts';
 import { readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
@@ -267,7 +266,7 @@ export class Outlook {
     const prefix = utf8ToByteString(config.checkpointPrefix);
     const ask = (): ReturnType<typeof readHeader> => readHeader(client, prefix);
     const { revision } = await retry('ask the destination', ask, signal);
-    this.note({ destinationRevision: toNumber(revision) });
+    this.note({ destinationRevision: revision });
   }
 }
 

@@ -3,7 +3,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toId, toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
 import type { LeaseCounts } from '../../server/promotion/types.ts';
 import { LeaseKeeper } from '../writer/lease-keeper.ts';
@@ -160,7 +160,7 @@ class Settling {
     const { client, now, openMs, own, retry } = this.#options;
     const { answer, sentMs } = await retry('look at a lease', async () => {
       const asked = now();
-      return { answer: await client.leaseTimeToLive(toLong(id), false), sentMs: asked };
+      return { answer: await client.leaseTimeToLive(id, false), sentMs: asked };
     });
     const atMs = now();
     const seen = {

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toBigInt, toLong } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 
 const POLL_MS = 50;
@@ -14,8 +13,7 @@ type Client = Pick<EtcdClient, 'leaseGrant' | 'leaseTimeToLive'>;
  * @param ttl seconds for which the lease can be asked
  */
 export async function grantWitness(client: Client, ttl: number): Promise<bigint> {
-  const { ID } = await client.leaseGrant(toLong(0n), ttl);
-  return toBigInt(ID);
+  return (await client.leaseGrant(0n, ttl)).id;
 }
 
 /**

@@ -2,7 +2,6 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toLong } from '../../etcd/client/int64.ts';
 
 /** Most pairs of revisions that are remembered. */
 const MAX_PAIRS = 8_192;
@@ -54,7 +53,7 @@ export class CompactionMirror {
     if (pair === undefined) return;
     this.#pairs = this.#pairs.filter(({ source }) => source >= pair.source);
     this.#distance = Math.max(1, this.#distance / 2);
-    this.#client.compact(toLong(BigInt(pair.destination))).catch((error: unknown) => {
+    this.#client.compact(pair.destination).catch((error: unknown) => {
       if (isEtcdError(error, 'has been compacted')) return;
       const text = 'the destination could not be compacted';
       const reason = errorText(error);

@@ -1,9 +1,8 @@
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
-import type Long from 'long';
 import { errorText, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toBigInt, toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 
 /** A member answers the keepalives of a stream one after the other, and may have to ask the leader for each. */
@@ -17,7 +16,7 @@ const RECONNECT_MS = 500;
 const RESTART_MS = 200;
 
 interface OpenStream {
-  readonly call: ClientDuplexStream<Long, pb.LeaseKeepAliveResponse>;
+  readonly call: ClientDuplexStream<bigint, pb.LeaseKeepAliveResponse>;
   readonly endpoint: string;
   readonly openedMs: number;
   readonly unanswered: Set<bigint>;
@@ -66,7 +65,7 @@ export class KeepaliveStreams {
     const stream = this.#open.reduce((a, b) => (b.unanswered.size < a.unanswered.size ? b : a));
     if (stream.unanswered.size === 0) stream.waitingSinceMs = performance.now();
     stream.unanswered.add(id);
-    stream.call.write(toLong(id));
+    stream.call.write(id);
   }
 
   /**

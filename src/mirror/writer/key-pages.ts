@@ -1,7 +1,7 @@
 import { type ByteString, EMPTY_BYTES, prefixEnd, toByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toBigInt, toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { PageWindow } from './page-window.ts';
 import type { KeyPage } from './planner/page-cursor.ts';
@@ -110,7 +110,7 @@ export function targetPages(options: TargetPagesOptions): AsyncGenerator<KeyPage
     prefixes: filter.destinationPrefixes,
     after,
     keysOnly,
-    range: ({ limit, ...request }) => client.range({ ...request, limit: toLong(BigInt(limit)) }),
+    range: request => client.range(request),
     retry: attempt => retry('read keys', attempt),
     nameOf: key => (filter.isTarget(key) ? key : undefined),
   });

@@ -5,7 +5,6 @@ import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toLong, toNumber } from '../../etcd/client/int64.ts';
 import { leaseKeys, leaseTimes, revokeLease } from '../../etcd/client/leases.ts';
 import { KeepaliveStreams } from './keepalive-streams.ts';
 import { LeaseDoubts, type LeaseSeen } from './lease-doubts.ts';
@@ -347,12 +346,12 @@ export class LeaseKeeper {
   /** False when there is a lease of this ID already. */
   async #grantNew(id: bigint, sourceTtl: number): Promise<boolean> {
     try {
-      const answer = await this.#client.leaseGrant(toLong(id), this.#wantedTtl(sourceTtl));
+      const answer = await this.#client.leaseGrant(id, this.#wantedTtl(sourceTtl));
       if (answer.error) {
         throw new SyncerError('DEST_REFUSED', `lease ${id.toString(16)}: ${answer.error}`);
       }
       // The server raises what is below its own minimum.
-      const ttl = toNumber(answer.TTL);
+      const { ttl } = answer;
       this.#note(id, ttl);
       this.#wheel.schedule(id, nowMs() + Math.random() * intervalMs(ttl));
       this.#shared?.leases.granted(id);

@@ -8,7 +8,7 @@ import {
 } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toBigInt, toLong } from '../../etcd/client/int64.ts';
+import { toBigInt } from '../../etcd/client/int64.ts';
 import { revokeLease } from '../../etcd/client/leases.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { KeyOp, TxnOp } from './planner/key-op.ts';
@@ -103,7 +103,7 @@ export class LonePut {
   async #grant(): Promise<bigint> {
     for (let id = 1n; ; id += 1n) {
       try {
-        await this.#options.client.leaseGrant(toLong(id), TTL_SECONDS);
+        await this.#options.client.leaseGrant(id, TTL_SECONDS);
         return id;
       } catch (error) {
         if (id === BigInt(MAX_SMALL_ID) || !isEtcdError(error, 'lease already exists')) throw error;
@@ -114,8 +114,7 @@ export class LonePut {
   /** Returns how many attempts it took. */
   async #put(key: ByteString, value: Uint8Array, fence: bigint): Promise<number> {
     const { client, commits } = this.#options;
-    const lease = fence === 0n ? {} : { lease: toLong(fence) };
-    const request = { key: fromByteString(key), value, ...lease };
+    const request = { key: fromByteString(key), value, lease: fence };
     let attempts = 0;
     await commits.retry('write a large value', () => {
       attempts += 1;

@@ -1,9 +1,8 @@
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toLong } from '../../etcd/client/int64.ts';
 
 /** A revision that no cluster reaches, and that readers of the log can still decode as a safe integer. */
-const NEVER = toLong(BigInt(Number.MAX_SAFE_INTEGER));
+const NEVER = Number.MAX_SAFE_INTEGER;
 
 /**
  * Returns true when our user may compact: from 3.4.42, 3.5.28, 3.6.9 and 3.7 on that takes the role root. Asks to

@@ -1,7 +1,6 @@
 import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toLong } from '../../etcd/client/int64.ts';
 import type { OversizeEntry } from './planner/batch.ts';
 import { type KeyOp, splitOps } from './planner/key-op.ts';
 import type { EntryEffects } from './types.ts';
@@ -54,7 +53,7 @@ async function asRangeDelete(
       key: Buffer.from(start, 'latin1'),
       range_end: Buffer.from(keys[at + PIECE_KEYS] ?? rangeEnd, 'latin1'),
       keys_only: true,
-      limit: toLong(BigInt(piece.length + 1)),
+      limit: piece.length + 1,
     });
     const held = (kvs ?? []).map(({ key }) => toByteString(key ?? EMPTY_BYTES));
     if (held.length !== piece.length || held.some((key, i) => key !== piece[i])) return undefined;

@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toBigInt, toId, toLong } from '../../etcd/client/int64.ts';
+import { toId } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 
 /** A lease that tells two clusters apart goes by itself when we are interrupted. */
@@ -52,12 +52,11 @@ export async function refuseSharedLeases(
   source: Pick<EtcdClient, 'leaseTimeToLive'>,
   clusterId: bigint,
 ): Promise<void> {
-  const { ID } = await client.leaseGrant(toLong(0n), PROBE_SECONDS);
-  const id = toBigInt(ID);
+  const { id } = await client.leaseGrant(0n, PROBE_SECONDS);
   try {
     if ((await leaseTimes(source, id)).granted > 0) throw sameCluster(clusterId);
   } finally {
-    await client.leaseRevoke(toLong(id));
+    await client.leaseRevoke(id);
   }
 }
 

@@ -7,7 +7,7 @@ import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { fromGrpcError } from '../../etcd/client/grpc-errors.ts';
-import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 import { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 
@@ -84,7 +84,7 @@ export class ReturningKeys {
     const { endpoint } = client;
     const stream = await client.watch({
       ...keysUnder(prefix),
-      start_revision: toLong(BigInt((this.#told.get(prefix) ?? 0) + 1)),
+      start_revision: (this.#told.get(prefix) ?? 0) + 1,
       progress_notify: true,
       filters: [pb.WatchCreateRequest.FilterType.NOPUT],
     });

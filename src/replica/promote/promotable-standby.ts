@@ -4,7 +4,6 @@ import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { toNumber } from '../../etcd/client/int64.ts';
 import type { ClientStreams } from '../../mirror/source/database-sizes.ts';
 import { countWrites } from '../../sources/raft/late-writes.ts';
 import type { Seat } from '../../sources/raft/learner-member.ts';
@@ -157,7 +156,7 @@ export class PromotableStandby implements LedStandby {
     const { client } = this.#parts.source;
     if (client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
     const readable = utf8ToByteString(this.#context.config.checkpointPrefix);
-    return toNumber((await readHeader(client, readable)).revision);
+    return (await readHeader(client, readable)).revision;
   }
 
   async standbyRevision(): Promise<number> {

@@ -4,7 +4,6 @@ import type { SeatConfig } from '../../config/options/learner.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toLong } from '../../etcd/client/int64.ts';
 import { addCommand } from './source-members.ts';
 
 /** Programs that promote every learner of the etcd they manage, each with the prefix of the keys it keeps there. */
@@ -19,7 +18,7 @@ export async function managerOf(client: Pick<EtcdClient, 'range'>): Promise<stri
   for (const [prefix, manager] of MANAGERS) {
     const key = utf8ToByteString(prefix);
     const range_end = fromByteString(prefixEnd(key) ?? key);
-    const one = { limit: toLong(1n), keys_only: true, serializable: true };
+    const one = { limit: 1, keys_only: true, serializable: true };
     const { kvs } = await client.range({ key: fromByteString(key), range_end, ...one });
     if (kvs?.length === 1) return manager;
   }

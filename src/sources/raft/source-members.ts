@@ -2,7 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toId, toLong } from '../../etcd/client/int64.ts';
+import { toId } from '../../etcd/client/int64.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 
 /**
@@ -85,7 +85,7 @@ async function slotTaken(source: EtcdClient, cause: SyncerError): Promise<Syncer
  */
 export async function removeMember(source: EtcdClient, id: bigint): Promise<boolean> {
   try {
-    await source.memberRemove(toLong(id));
+    await source.memberRemove(id);
     return true;
   } catch (error) {
     // etcd gives this error for a member that was removed before, too.

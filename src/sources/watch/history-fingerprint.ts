@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toLong } from '../../etcd/client/int64.ts';
 import { rowsIn } from './entry-codec.ts';
 import { fieldsOf, keyOf } from './key-walk.ts';
 import { readRangePage } from './messages.ts';
@@ -47,7 +46,7 @@ async function isThere(
   { key, revision, hash }: Landmark,
 ): Promise<boolean> {
   try {
-    const request = { key: fromByteString(key), revision: toLong(BigInt(revision)) };
+    const request = { key: fromByteString(key), revision };
     const [row] = readRangePage(await client.rangeBytes(request)).rows;
     return row !== undefined && hashOf(row) === hash;
   } catch (error) {

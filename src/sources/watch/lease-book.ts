@@ -1,6 +1,6 @@
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toLong, toNumber } from '../../etcd/client/int64.ts';
+import { leaseTimes } from '../../etcd/client/leases.ts';
 import type { LeaseNews } from './entry-codec.ts';
 
 const LOOKUPS_IN_FLIGHT = 64;
@@ -77,11 +77,9 @@ export class LeaseBook {
     const { client, retry } = this.#options;
     const answers: LeaseNews[] = [];
     await inParallel(ids, LOOKUPS_IN_FLIGHT, async id => {
-      const { grantedTTL } = await retry('ask for a lease', () =>
-        client.leaseTimeToLive(toLong(id), false),
-      );
+      const { granted } = await retry('ask for a lease', () => leaseTimes(client, id));
       // The time left says nothing: a lease that is overdue lives on when the leader changes before it is revoked.
-      answers.push([id, toNumber(grantedTTL)]);
+      answers.push([id, granted]);
     });
     return answers;
   }

@@ -2,7 +2,6 @@ import { FROM_KEY } from '../../base/model/ranges.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { toId, toNumber } from '../../etcd/client/int64.ts';
 import type { LeftOverOptions, OpenLeftOver } from '../../mirror/source/source.ts';
 import type { End, GivenUp } from '../../mirror/source/stream.ts';
 import { closeKeptState, openKeptState } from '../../storage/data-dir/storage.ts';
@@ -59,5 +58,5 @@ async function askRevision(options: LeftOverOptions): Promise<number | undefined
   const { config, clusterId } = options;
   using client = await openSourceClient(options);
   const header = await readHeader(client, keyFilterOf(config).sourcePrefixes[0] || FROM_KEY);
-  return toId(header.cluster_id) === clusterId ? toNumber(header.revision) : undefined;
+  return header.clusterId === clusterId ? header.revision : undefined;
 }

@@ -25,8 +25,8 @@ export const meetByClientUrls: MeetSource = async context => {
   const client = await openSourceClient(context);
   try {
     const [range] = rangesOf(config);
-    const header = await readHeader(client, range?.start || FROM_KEY);
-    return { clusterId: toId(header.cluster_id), memberIds: await memberIdsOf(client) };
+    const { clusterId } = await readHeader(client, range?.start || FROM_KEY);
+    return { clusterId, memberIds: await memberIdsOf(client) };
   } finally {
     client.close();
   }

@@ -1,8 +1,7 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import { FROM_KEY, type KeyRange } from '../../base/model/ranges.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { EtcdClient, RangeRequest } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toLong } from '../../etcd/client/int64.ts';
 import { type RangePage, readRangePage } from './messages.ts';
 
 /**
@@ -60,12 +59,12 @@ export class RangeReader {
     const request = {
       key: fromByteString(range.start === '' ? FROM_KEY : range.start),
       range_end: fromByteString(range.end ?? FROM_KEY),
-      limit: toLong(BigInt(limit)),
+      limit,
       keys_only: keysOnly,
     };
     for (;;) {
       try {
-        return await this.#ask({ ...request, revision: toLong(BigInt(this.#revision)) }, maxBytes);
+        return await this.#ask({ ...request, revision: this.#revision }, maxBytes);
       } catch (error) {
         if (!isEtcdError(error, 'has been compacted')) throw error;
         this.#count += 1;
@@ -74,10 +73,7 @@ export class RangeReader {
     }
   }
 
-  async #ask(
-    request: Parameters<EtcdClient['rangeBytes']>[0],
-    maxBytes?: number,
-  ): Promise<RangePage> {
+  async #ask(request: RangeRequest, maxBytes?: number): Promise<RangePage> {
     return readRangePage(await this.#client.rangeBytes(request, maxBytes));
   }
 }

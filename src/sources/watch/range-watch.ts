@@ -6,7 +6,6 @@ import { FROM_KEY, type KeyRange } from '../../base/model/ranges.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { EtcdClient, WatchStream } from '../../etcd/client/etcd-client.ts';
 import { isResponseTooLarge } from '../../etcd/client/grpc-errors.ts';
-import { toLong } from '../../etcd/client/int64.ts';
 import { type Header, type RevisionPart, readWatchMessage, type WatchMessage } from './messages.ts';
 
 /** A watch whose creation the source has not confirmed within this time is reopened. */
@@ -132,7 +131,7 @@ export class RangeWatch {
     const request = {
       key: fromByteString(range.start === '' ? FROM_KEY : range.start),
       range_end: fromByteString(range.end ?? FROM_KEY),
-      start_revision: toLong(BigInt(shown() + 1)),
+      start_revision: shown() + 1,
       progress_notify: true,
     };
     attempt.stream = await client.watchBytes(request, MAX_MESSAGE_BYTES, {

@@ -9,7 +9,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { toId, toLong, toNumber } from '../../etcd/client/int64.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
 import type { RaftPosition, SourceHeader } from './history-evidence.ts';
 import { faultsOf, type ReleaseFaults } from './release-faults.ts';
 
@@ -91,10 +91,9 @@ export class Questions {
   /** Makes a linearizable read, and returns its header. */
   async header(): Promise<SourceHeader> {
     const { client, readable } = this.#options;
-    const { revision, raft_term, member_id } = await readHeader(client, readable);
+    const { revision, term, memberId } = await readHeader(client, readable);
     this.heard();
-    const memberId = toId(member_id).toString(16);
-    return { revision: toNumber(revision), term: toNumber(raft_term), memberId };
+    return { revision, term, memberId: memberId.toString(16) };
   }
 
   /** Returns true when the source has compacted this revision. Errors: those of the client. */
@@ -102,7 +101,7 @@ export class Questions {
     const { client, readable } = this.#options;
     const key = fromByteString(readable);
     try {
-      await client.range({ key, revision: toLong(BigInt(revision)), count_only: true });
+      await client.range({ key, revision, count_only: true });
       return false;
     } catch (error) {
       if (isEtcdError(error, 'has been compacted')) return true;

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { toLong, toNumber } from '../../../src/etcd/client/int64.ts';
+import { toNumber } from '../../../src/etcd/client/int64.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { writePutOp, writeTouchOp } from '../../../src/etcd/wire/txn-encode.ts';
 import { availableReleases } from '../../kit/binaries.ts';
@@ -48,8 +48,8 @@ test('calls by HTTP/2 alone: certificates, a user, refusals and a restart are as
     await expect(touch('missing')).rejects.toMatchObject({
       details: { etcd: 'etcdserver: key not found', method: 'KV/Txn' },
     });
-    await many.leaseGrant(toLong(-7n), 60);
-    const again = many.leaseGrant(toLong(-7n), 60);
+    await many.leaseGrant(-7n, 60);
+    const again = many.leaseGrant(-7n, 60);
     await expect(again).rejects.toThrow('lease already exists');
 
     const [member] = cluster.members;

@@ -3,16 +3,15 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
-import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { toNumber } from '../../../src/etcd/client/int64.ts';
+import type { EtcdClient, RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { previewSeeding } from '../../../src/mirror/bootstrap/seeding-preview.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 
 test('a page that is too much for one answer is asked for in smaller ones', async () => {
   const kvs = Array.from({ length: 8 }, (_, i) => ({ key: Buffer.from(`k${i}`) }));
-  const range = async ({ limit }: pb.RangeRequest.$Properties): Promise<pb.RangeResponse> => {
-    if (toNumber(limit) > 16) throw new SyncerError('DEST_UNREACHABLE', 'larger than max');
+  const range = async ({ limit = 0 }: RangeRequest): Promise<pb.RangeResponse> => {
+    if (limit > 16) throw new SyncerError('DEST_UNREACHABLE', 'larger than max');
     return new pb.RangeResponse({ kvs });
   };
   const preview = await previewSeeding({

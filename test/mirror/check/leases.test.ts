@@ -1,7 +1,7 @@
-import type Long from 'long';
 import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
+import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { lookAtLeases } from '../../../src/mirror/check/leases.ts';
@@ -12,7 +12,7 @@ import { Patience } from '../../../src/mirror/check/retry-budget.ts';
 function lagging(readable: string) {
   let applied = [1n];
   return {
-    range: async ({ key, serializable }: pb.RangeRequest.$Properties) => {
+    range: async ({ key, serializable }: RangeRequest) => {
       expect([Buffer.from(key ?? []).toString(), serializable]).toEqual([readable, undefined]);
       applied = [1n, 2n];
       return new pb.RangeResponse();
@@ -29,8 +29,8 @@ test('with a filter, only leases that carry a replicated key have to be there wi
   const cluster = (ids: readonly bigint[], ttl: bigint) => ({
     range: async () => new pb.RangeResponse(),
     leases: async () => new pb.LeaseLeasesResponse({ leases: ids.map(id => ({ ID: toLong(id) })) }),
-    leaseTimeToLive: async (id: Long) => {
-      const keys = [Buffer.from(id.isOdd() ? 'a/k' : 'b/k')];
+    leaseTimeToLive: async (id: bigint) => {
+      const keys = [Buffer.from(id % 2n === 1n ? 'a/k' : 'b/k')];
       return new pb.LeaseTimeToLiveResponse({ TTL: toLong(ttl), grantedTTL: toLong(ttl), keys });
     },
   });

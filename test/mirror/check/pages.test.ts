@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { type ByteString, prefixEnd } from '../../../src/base/model/bytes.ts';
+import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { Pace } from '../../../src/mirror/check/pace.ts';
@@ -31,7 +32,7 @@ class CountingServer {
     return { header: this.#header, version: '3.6.14' } as unknown as pb.StatusResponse;
   }
 
-  async range({ key, range_end, limit }: pb.RangeRequest.$Properties): Promise<pb.RangeResponse> {
+  async range({ key, range_end, limit }: RangeRequest): Promise<pb.RangeResponse> {
     const start = text(key);
     const end = text(range_end) === '\0' ? undefined : text(range_end);
     const from = this.#place(start);

@@ -7,7 +7,8 @@ import {
   EMPTY_BYTES,
 } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
-import { toLong, toNumber } from '../../../src/etcd/client/int64.ts';
+import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { AlignedPairs } from '../../../src/mirror/check/pair.ts';
 import { Patience } from '../../../src/mirror/check/retry-budget.ts';
@@ -45,9 +46,9 @@ class Destination {
     this.#compacted = compacted;
   }
 
-  async range(request: pb.RangeRequest.$Properties): Promise<pb.RangeResponse> {
+  async range(request: RangeRequest): Promise<pb.RangeResponse> {
     this.reads += 1;
-    const asked = toNumber(request.revision);
+    const asked = request.revision ?? 0;
     const at = asked === 0 ? this.now : asked;
     if (at < this.#compacted) {
       const etcd = 'etcdserver: mvcc: required revision has been compacted';

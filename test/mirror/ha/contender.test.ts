@@ -45,7 +45,7 @@ class Destination {
       const value = Buffer.from(JSON.stringify({ id: 'w', name: 'w', url: this.leader }));
       return { kvs: [{ value, create_revision: toLong(5n), lease: toLong(7n) }] };
     },
-    leaseGrant: async () => ({ ID: toLong(9n), TTL: toLong(BigInt(LEASE_SECONDS)) }),
+    leaseGrant: async () => ({ id: 9n, ttl: LEASE_SECONDS }),
     leaseRevoke: async () => ({}),
     txn: async () => ({ succeeded: true, header: { revision: toLong(6n) } }),
     failOver: () => undefined,

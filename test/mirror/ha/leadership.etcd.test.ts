@@ -4,7 +4,7 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { toBigInt, toLong, toNumber } from '../../../src/etcd/client/int64.ts';
+import { toBigInt, toNumber } from '../../../src/etcd/client/int64.ts';
 import { campaign, leaderKey, readLeader } from '../../../src/mirror/ha/leader-key.ts';
 import { Leadership } from '../../../src/mirror/ha/leadership.ts';
 import { encodeTxn } from '../../../src/mirror/writer/planner/encode.ts';
@@ -103,7 +103,7 @@ describe('leadership', () => {
   test('that lapsed is taken again, with another fence', async () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', LONG_TTL);
-    await client.leaseRevoke(toLong(mandate.leaseId));
+    await client.leaseRevoke(mandate.leaseId);
     leadership.start(() => undefined);
     await until(async () => (await readLeader(client, key)) !== undefined, 'the key');
     await until(() => leadership.fence.createRevision > mandate.createRevision, 'the fence');
@@ -114,7 +114,7 @@ describe('leadership', () => {
   test('that was taken again without hearing of it is not lost to ourselves', async () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', LONG_TTL);
-    await client.leaseRevoke(toLong(mandate.leaseId));
+    await client.leaseRevoke(mandate.leaseId);
     const unheard = await campaign(client, key, replica('a'), LONG_TTL);
     const lost: unknown[] = [];
     leadership.start(successor => lost.push(successor));
@@ -127,7 +127,7 @@ describe('leadership', () => {
   test('that lapsed is lost when another led meanwhile, which has gone already', async () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', LONG_TTL);
-    await client.leaseRevoke(toLong(mandate.leaseId));
+    await client.leaseRevoke(mandate.leaseId);
     const other = await lead(key, 'b', LONG_TTL);
     await other.leadership.resign();
     const successor = await new Promise(resolve => leadership.start(resolve));
@@ -154,7 +154,7 @@ describe('leadership', () => {
     await until(() => !leadership.isHeld, 'the leadership to lapse');
     const left: number[] = [];
     await until(async () => {
-      const { TTL } = await client.leaseTimeToLive(toLong(mandate.leaseId), false);
+      const { TTL } = await client.leaseTimeToLive(mandate.leaseId, false);
       left.push(toNumber(TTL));
       return (await readLeader(client, key)) === undefined;
     }, 'the lease to expire');
@@ -171,17 +171,17 @@ describe('leadership', () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', LONG_TTL);
     const gated = open(leadership);
-    const kept = await gated.leaseGrant(toLong(0n), LONG_TTL);
-    await client.leaseRevoke(toLong(mandate.leaseId));
+    const kept = await gated.leaseGrant(0n, LONG_TTL);
+    await client.leaseRevoke(mandate.leaseId);
     const other = await lead(key, 'b', LONG_TTL);
     const before = await leaseIds();
     const successor = await new Promise(resolve => leadership.start(resolve));
     expect(successor).toMatchObject({ name: 'b' });
     expect(codeOf(() => leadership.check())).toBe('DEST_FENCED');
     for (const attempt of [
-      () => gated.leaseGrant(toLong(0n), LONG_TTL),
-      () => gated.leaseRevoke(kept.ID ?? toLong(0n)),
-      () => gated.compact(toLong(1n)),
+      () => gated.leaseGrant(0n, LONG_TTL),
+      () => gated.leaseRevoke(kept.id),
+      () => gated.compact(1),
       () => gated.auth('RoleAdd', new Uint8Array(0)),
       () => gated.txn(new Uint8Array(0)),
     ]) {
@@ -214,7 +214,7 @@ describe('leadership', () => {
         ),
       );
     expect((await send(0)).succeeded).toBe(true);
-    await client.leaseRevoke(toLong(mandate.leaseId));
+    await client.leaseRevoke(mandate.leaseId);
     expect((await send(1)).succeeded).toBe(false);
     // Nor when another replica leads, which has claimed nothing yet.
     const other = await lead(key, 'b', LONG_TTL);

@@ -4,7 +4,7 @@ import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { toLong, toNumber } from '../../../src/etcd/client/int64.ts';
+import { toNumber } from '../../../src/etcd/client/int64.ts';
 import { refreshRevisions } from '../../../src/mirror/promote/fresh-revisions.ts';
 import { OwnLifetimes } from '../../../src/mirror/promote/own-lifetimes.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
@@ -48,15 +48,15 @@ function lifetimes(
 }
 
 async function leaseWith(id: bigint, count: number): Promise<void> {
-  await client.leaseGrant(toLong(id), 600);
+  await client.leaseGrant(id, 600);
   for (let i = 0; i < count; i += 1) {
     const key = Buffer.from(`key/${id}/${i}`);
-    await client.put({ key, value: Buffer.from(`value ${i}`), lease: toLong(id) });
+    await client.put({ key, value: Buffer.from(`value ${i}`), lease: id });
   }
 }
 
 async function seen(id: bigint): Promise<{ ttl: number; keys: number }> {
-  const { grantedTTL, keys } = await client.leaseTimeToLive(toLong(id), true);
+  const { grantedTTL, keys } = await client.leaseTimeToLive(id, true);
   return { ttl: toNumber(grantedTTL), keys: keys?.length ?? 0 };
 }
 
@@ -100,7 +100,7 @@ test.each(['leaseRevoke', 'leaseGrant'])(
 
 test('a lease stays as it is when it carries a foreign key, also one that is bound after its keys were listed', async () => {
   const bindForeign = (id: bigint) =>
-    client.put({ key: Buffer.from(`foreign/${id}`), value: Buffer.from('x'), lease: toLong(id) });
+    client.put({ key: Buffer.from(`foreign/${id}`), value: Buffer.from('x'), lease: id });
   for (const id of [51n, 52n, 53n]) await leaseWith(id, 1);
   await bindForeign(51n);
   const txn: EtcdClient['txn'] = async request => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
-import { toBigInt, toLong } from '../../../src/etcd/client/int64.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
 import { settleLeases } from '../../../src/mirror/promote/settle-leases.ts';
 
 test('a new leader of the destination before the first lease is due: nobody is said to have refreshed it', async () => {
@@ -38,11 +38,16 @@ test('a lease that an earlier, higher floor has raised ends at its time; one wit
     client: {
       // Nobody has refreshed them since a moment before clients were let in.
       leaseTimeToLive: async id => {
-        const ttl = granted.get(toBigInt(id)) ?? 0;
-        return { ID: id, TTL: toLong(BigInt(ttl - 75)), grantedTTL: toLong(BigInt(ttl)), keys: [] };
+        const ttl = granted.get(id) ?? 0;
+        return {
+          ID: toLong(id),
+          TTL: toLong(BigInt(ttl - 75)),
+          grantedTTL: toLong(BigInt(ttl)),
+          keys: [],
+        };
       },
       leaseRevoke: async id => {
-        revoked.push(toBigInt(id));
+        revoked.push(id);
         return {};
       },
     },
@@ -72,15 +77,15 @@ test('a lease that no client has refreshed is not revoked when it carries a fore
   const counts = await settleLeases({
     client: {
       leaseTimeToLive: async (id, withKeys) => {
-        const bound = keys.get(toBigInt(id));
+        const bound = keys.get(id);
         const etcd = 'etcdserver: permission denied';
         if (withKeys && bound === undefined)
           throw new SyncerError('DEST_PERMISSION', etcd, { etcd });
         const times = { TTL: toLong(500n), grantedTTL: toLong(600n) };
-        return { ID: id, ...times, keys: (bound ?? []).map(key => Buffer.from(key)) };
+        return { ID: toLong(id), ...times, keys: (bound ?? []).map(key => Buffer.from(key)) };
       },
       leaseRevoke: async id => {
-        revoked.push(toBigInt(id));
+        revoked.push(id);
         return {};
       },
     },

@@ -8,8 +8,8 @@ function mirrored(): { mirror: CompactionMirror; asked: number[]; logged: string
   const asked: number[] = [];
   const logged: string[] = [];
   const client = {
-    compact: async (revision: { toNumber(): number }) => {
-      asked.push(revision.toNumber());
+    compact: async (revision: number) => {
+      asked.push(revision);
       return new pb.CompactionResponse();
     },
   };

@@ -5,7 +5,6 @@ import { expect, onTestFinished, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { toBigInt } from '../../../src/etcd/client/int64.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
 
 const LEASES = 5_000;
@@ -19,9 +18,9 @@ class SlowStream extends EventEmitter {
   readonly asked = new Set<bigint>();
   most = 0;
 
-  write(id: Long): void {
-    this.unanswered.push(toBigInt(id));
-    this.asked.add(toBigInt(id));
+  write(id: bigint): void {
+    this.unanswered.push(id);
+    this.asked.add(id);
     this.most = Math.max(this.most, this.unanswered.length);
   }
 
@@ -106,10 +105,10 @@ test('an abandoned lease that becomes ours while others are revoked is not revok
     leaseGrant: async () => {
       throw new SyncerError('DEST_REFUSED', '', { etcd: 'etcdserver: lease already exists' });
     },
-    leaseRevoke: async (id: Long) => {
+    leaseRevoke: async (id: bigint) => {
       adopted ??= keeper.grant(new Map([[last, TTL]]));
       await adopted;
-      revoked.push(toBigInt(id));
+      revoked.push(id);
     },
   };
   const logger = createLogger({ level: 'error', format: 'json' });

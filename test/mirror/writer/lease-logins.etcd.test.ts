@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, type OnTestFinishedHandler, test } from 'vitest';
-import { toLong, toNumber } from '../../../src/etcd/client/int64.ts';
+import { toNumber } from '../../../src/etcd/client/int64.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { GrpcProxy } from '../../kit/grpc-proxy.ts';
 import { until } from '../../kit/until.ts';
@@ -84,7 +84,7 @@ describe.concurrent('leases and logins', () => {
       expect(await cluster.etcdctl(['get', 'leased'])).toContain('value');
       expect(rig.leases.stats.lost).toBeGreaterThan(0);
       await cluster.etcdctl(['del', '', '--prefix']);
-      await rig.client.leaseRevoke(toLong(ID));
+      await rig.client.leaseRevoke(ID);
     }
     await using rig = new Rig({
       endpoints: [proxy.url, ...cluster.endpoints],
@@ -96,7 +96,7 @@ describe.concurrent('leases and logins', () => {
     await until(() => rig.codes().includes('DEST_LEASES_END'), 'the code');
     await sleep(30_000);
     expect(rig.leases.stats.lost).toBe(0);
-    const { TTL: left } = await rig.client.leaseTimeToLive(toLong(ID), false);
+    const { TTL: left } = await rig.client.leaseTimeToLive(ID, false);
     expect(toNumber(left)).toBeGreaterThan(15);
   });
 });

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { toLong } from '../../../src/etcd/client/int64.ts';
 import { LeaseSweep } from '../../../src/mirror/writer/lease-sweep.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
@@ -48,7 +47,7 @@ describe.each(releases)('leases on etcd $version', programs => {
       [3n, 60],
       [4n, 5],
     ] as const) {
-      await rig.client.leaseGrant(toLong(id), ttl);
+      await rig.client.leaseGrant(id, ttl);
     }
     await reader.put('__foreign').value('x').lease('3').exec();
     const stopped = new AbortController();
@@ -264,7 +263,7 @@ describe('leases that the destination loses', () => {
     await using rig = new Rig({ endpoints: cluster.endpoints, leaseTtlFloor: 600 });
     await rig.start();
     await rig.write([grant(5n, 600)]);
-    const [value, lease] = [Buffer.from('1'), toLong(5n)];
+    const [value, lease] = [Buffer.from('1'), 5n];
     for (let i = 100; i < 230; i += 1) {
       await rig.client.put({ key: Buffer.alloc(1024 * 1024, String(i)), value, lease });
     }

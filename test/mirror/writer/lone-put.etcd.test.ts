@@ -1,6 +1,5 @@
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
-import { toLong } from '../../../src/etcd/client/int64.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { until } from '../../kit/until.ts';
 import { release } from '../../replication/bad-input-helpers.ts';
@@ -99,7 +98,7 @@ test('what a process that died had on its way changes nothing once the next one 
   await second.writer.reconcileLeases(second.confirmed);
   await second.write([second.put(KEY, value)]);
   await second.write([second.put(KEY, 'newer')]);
-  await expect(put({ ...sent, lease: toLong(1n) })).rejects.toThrow('requested lease not found');
+  await expect(put({ ...sent, lease: 1n })).rejects.toThrow('requested lease not found');
   expect(await reader.get(KEY).string()).toBe('newer');
   await first[Symbol.asyncDispose]();
 });

@@ -2,7 +2,6 @@ import { afterAll, beforeEach, expect, test } from 'vitest';
 import { NEW_AUTH_STATE } from '../../../src/base/model/auth.ts';
 import { type ByteString, toByteString, utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import type { AuthState, Change } from '../../../src/base/model/changes.ts';
-import { toLong } from '../../../src/etcd/client/int64.ts';
 import { toPermissions } from '../../../src/etcd/client/read-auth.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
@@ -179,7 +178,7 @@ test('where the state is older than the checkpoint, it still tells whose the use
     await cluster.etcdctl(['role', 'add', `role of ${user}`]);
   }
   await using next = await met('second');
-  for (const id of [leased, foreign]) await next.client.leaseGrant(toLong(id), 5);
+  for (const id of [leased, foreign]) await next.client.leaseGrant(id, 5);
   const older = stateOf([
     grant(leased, 5),
     { kind: 'auth', auth: authOf('left'), mutation: { kind: 'disable' } },
@@ -406,8 +405,8 @@ test('a lease that went out with a batch which nobody heard of goes, also when a
   await first.start();
   await first.write([grant(known, 60), first.put('k', 'v', known)]);
   const before = stateOf([grant(known, 60), first.put('k', 'v', known)]);
-  await first.client.leaseGrant(toLong(lost), 600);
-  await first.client.leaseGrant(toLong(foreign), 5);
+  await first.client.leaseGrant(lost, 600);
+  await first.client.leaseGrant(foreign, 5);
   // The snapshot has none of the three.
   first.preload([{ kind: 'lease-revoke', id: known }]);
   first.preload([first.put('other', 'v')]);
@@ -502,7 +501,7 @@ test('leases that a run granted which nobody knows of any more go when they hold
     [leader, 5],
     [locked, 600],
   ] as const) {
-    await rig.client.leaseGrant(toLong(id), ttl);
+    await rig.client.leaseGrant(id, ttl);
   }
   await cluster.etcdctl(['put', '__etcd_syncer__/other', 'x', `--lease=${locked.toString(16)}`]);
   await rig.writer.open({

@@ -4,7 +4,6 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import type { Change } from '../../../src/base/model/changes.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { toLong } from '../../../src/etcd/client/int64.ts';
 import { leaseDetails, leaseTimes } from '../../../src/etcd/client/leases.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { binariesFor } from '../../kit/binaries.ts';
@@ -54,7 +53,7 @@ async function restart(rig: Rig, changes: readonly Change[]): Promise<void> {
 }
 
 async function bind(key: string, lease: bigint): Promise<void> {
-  await client.put({ key: Buffer.from(key), value: Buffer.from('x'), lease: toLong(lease) });
+  await client.put({ key: Buffer.from(key), value: Buffer.from('x'), lease });
 }
 
 /** The keys of a lease at the destination, or 'gone'. */
@@ -126,7 +125,7 @@ test.concurrent('a lease with only foreign keys expires and is not granted again
 });
 
 test.concurrent('a lease that was left to others is renewed again once it carries a replicated key', async () => {
-  await client.leaseGrant(toLong(51n), 6);
+  await client.leaseGrant(51n, 6);
   await bind('a5/k', 51n);
   await using b = await started('b5');
   await b.write([grant(51n, 6)]);
@@ -142,7 +141,7 @@ test.concurrent('after a restart, leases that ended meanwhile keep their foreign
     await using b = await started('b6');
     await b.write([grant(61n), b.put('b6/k', 'x', 61n), grant(62n)]);
   }
-  await client.leaseGrant(toLong(63n), 600);
+  await client.leaseGrant(63n, 600);
   for (const id of ids) await bind(`a6/${id}`, id);
   await using b = pairOf('b6');
   await restart(b, [grant(61n), b.put('b6/k', 'x', 61n), grant(62n)]);
@@ -182,8 +181,8 @@ test.concurrent('a longer TTL at the source recreates only leases whose keys are
 test.concurrent('a key that goes when another pair recreates its lease is put again', async () => {
   await using b = await started('b9');
   await b.write([grant(91n, 9), b.put('b9/k', 'x', 91n)]);
-  await client.leaseRevoke(toLong(91n));
-  await client.leaseGrant(toLong(91n), 8);
+  await client.leaseRevoke(91n);
+  await client.leaseGrant(91n, 8);
   await until(async () => String(await keysOf(91n)) === 'b9/k', 'the key to be back');
 });
 
@@ -203,7 +202,7 @@ test.concurrent('a failed lookup is repeated, and never counts as an empty lease
 test.concurrent('a user who may not read the other prefix starts, renews its own leases and leaves the others', async () => {
   await using secured = await EtcdCluster.start({ programs });
   const root = new EtcdClient({ endpoints: secured.endpoints, ...NO_LOGIN });
-  await root.leaseGrant(toLong(1n), 600);
+  await root.leaseGrant(1n, 600);
   root.close();
   for (const command of [
     'put a/k x --lease=1',

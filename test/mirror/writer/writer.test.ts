@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
-import type Long from 'long';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
@@ -8,7 +7,6 @@ import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { toBigInt } from '../../../src/etcd/client/int64.ts';
 import type { AuthWriter } from '../../../src/mirror/writer/auth/auth-writer.ts';
 import { LeaseKeeper } from '../../../src/mirror/writer/lease-keeper.ts';
 import { DestinationWriter, type WriterOptions } from '../../../src/mirror/writer/writer.ts';
@@ -170,12 +168,12 @@ test('what is asked of a writer that was stopped is turned down', async () => {
 test('a lease that is lost while others are brought back at the start has its turn after them', async () => {
   const destination = new FakeDestination();
   const granted: bigint[] = [];
-  const leaseGrant = async (id: Long, ttl: number) => {
-    granted.push(toBigInt(id));
+  const leaseGrant = async (id: bigint, ttl: number) => {
+    granted.push(id);
     if (granted.length === 1) writer.leaseLost(1n);
     // The one that is lost meanwhile would take longer than those that it met.
     await sleep(granted.length * 20);
-    return { ID: id, TTL: ttl };
+    return { id, ttl };
   };
   Object.assign(destination, { leases: async () => ({ leases: [{ ID: 1 }] }), leaseGrant });
   const writer = writerTo(destination);
@@ -194,8 +192,8 @@ test('a lease that is lost while others are brought back at the start has its tu
 test('when a revocation fails, those that were done are not asked for again', async () => {
   const destination = new FakeDestination();
   const asked: bigint[] = [];
-  const leaseRevoke = async (id: Long) => {
-    asked.push(toBigInt(id));
+  const leaseRevoke = async (id: bigint) => {
+    asked.push(id);
     await sleep(1);
     if (asked.length === 200) throw new SyncerError('DEST_UNREACHABLE', 'lost');
   };

@@ -8,6 +8,7 @@ import { sourceProfile } from '../../../src/apply/semantics.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import type { Applied, Change } from '../../../src/base/model/changes.ts';
+import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { fromGrpcError } from '../../../src/etcd/client/grpc-errors.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
@@ -91,7 +92,7 @@ test('what the reference member could not decide is not asked again', async () =
 
 test('a member that no longer knows of one entry is asked for the next', async () => {
   const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
-  const range = async ({ revision }: pb.RangeRequest.$Properties) => {
+  const range = async ({ revision }: RangeRequest) => {
     // Nothing at the revision before, nor at the one that a put would have made: it refused the second entry.
     if (Number(revision) > 10) return new pb.RangeResponse();
     const details = 'etcdserver: mvcc: required revision has been compacted';

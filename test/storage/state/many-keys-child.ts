@@ -2,10 +2,12 @@
  * Begun by many-keys.test.ts, with a small heap: an entry that deletes very many keys, each bound to a lease, goes its
  * whole way from the log through what the destination is sent into the state.
  */
+
 import { sourceProfile } from '../../../src/apply/semantics.ts';
 import { type ByteString, prefixEnd } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
+import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
@@ -103,7 +105,7 @@ async function send(entry: EntryEffects): Promise<string> {
   return `${planned.oversize.batch.ops.size} deletes in ${parts.length} part`;
 }
 
-function held({ key, range_end, limit }: pb.IRangeRequest): pb.RangeResponse {
+function held({ key, range_end, limit }: RangeRequest): pb.RangeResponse {
   const [start, end] = [key, range_end].map(
     bytes => Buffer.from(bytes ?? []).toString('latin1') as ByteString,
   );

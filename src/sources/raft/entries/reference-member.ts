@@ -5,7 +5,7 @@ import { type ByteString, EMPTY_BYTES } from '../../../base/model/bytes.ts';
 import type { KeyRecord } from '../../../base/model/changes.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
-import { toBigInt, toLong, toNumber } from '../../../etcd/client/int64.ts';
+import { toBigInt, toNumber } from '../../../etcd/client/int64.ts';
 
 const POLL_MS = 20;
 /** How long to wait for a member that has not applied the entry yet. */
@@ -46,7 +46,7 @@ export class ReferenceMember {
   async #record(key: ByteString, revision: number): Promise<KeyRecord | undefined> {
     const { kvs } = await this.#client.range({
       key: Buffer.from(key, 'latin1'),
-      revision: toLong(BigInt(revision)),
+      revision,
       serializable: true,
     });
     const [kv] = kvs ?? [];

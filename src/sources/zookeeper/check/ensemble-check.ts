@@ -3,7 +3,7 @@ import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/mode
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
-import { toBigInt, toLong, toNumber } from '../../../etcd/client/int64.ts';
+import { toBigInt, toId, toNumber } from '../../../etcd/client/int64.ts';
 import {
   type CheckOptions,
   type CompareOptions,
@@ -93,10 +93,7 @@ export class EnsembleCheck {
       patience: this.#patience,
       confirmedIndex: async () => {
         const { header } = await destination.range({ key: fromByteString(this.#checkpointKey) });
-        return await options.confirmedIndex(
-          clusterId,
-          BigInt.asUintN(64, toBigInt(header?.cluster_id)),
-        );
+        return await options.confirmedIndex(clusterId, toId(header?.cluster_id));
       },
     });
   }
@@ -353,7 +350,7 @@ export class EnsembleCheck {
     const { destination } = this.#options;
     const request = {
       key: fromByteString(this.#checkpointKey),
-      revision: toLong(BigInt(revision)),
+      revision,
     };
     try {
       const { kvs } = await this.#patience.with('read the checkpoint', () =>
