@@ -1,4 +1,5 @@
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { Connections } from '../base/http/connections.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { retry } from '../base/util/retry.ts';
 import { standbyFilesOf } from '../config/load.ts';
@@ -20,9 +21,8 @@ import type { Identity } from '../storage/data-dir/identity.ts';
 import { inOneHistory } from '../storage/data-dir/one-history.ts';
 import { closeStorage, closing } from '../storage/data-dir/storage.ts';
 import { ALL_PEERS } from '../transport/allowed-peers.ts';
-import { Connections } from '../transport/connections.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
-import { PeerServer, REQUEST_HEAD_MS } from '../transport/server.ts';
+import { PeerServer } from '../transport/server.ts';
 import { meetStandby, type StandbyCluster } from './cluster.ts';
 import { notePromoted, refuseEnded } from './end-notes.ts';
 import { startPromotion } from './promote/promoter.ts';
@@ -221,7 +221,7 @@ export class ReplicaMode implements Mode {
       {
         tls,
         logger: this.#context.logger,
-        connections: new Connections(1, REQUEST_HEAD_MS),
+        connections: new Connections(1),
         allowed: ALL_PEERS,
         onStranger: () => undefined,
       },

@@ -1,12 +1,9 @@
 import type { IncomingMessage } from 'node:http';
+import { BODY_MS, IDLE_MS } from '../base/http/limits.ts';
 import { Reader, WireError } from '../etcd/wire/cursor.ts';
 import { decodeMessage, decodeMessageHead } from '../etcd/wire/raft-message.ts';
 import type { Message, MessageHead } from '../etcd/wire/types.ts';
 
-/** A body that stands still for so long is broken off. */
-const IDLE_MS = 5_000;
-/** A body that comes, but too slowly, would hold its share of the memory for ever. */
-const WHOLE_MS = 60_000;
 /** More than the head of a message takes. */
 const HEAD_BYTES = 4 * 1024;
 
@@ -50,7 +47,7 @@ export class MessageReceiver {
     const chunks: Buffer[] = [];
     let bytes = 0;
     let kept = 0;
-    const timer = setTimeout(() => request.destroy(new Error('the body takes too long')), WHOLE_MS);
+    const timer = setTimeout(() => request.destroy(new Error('the body takes too long')), BODY_MS);
     // Kept here: `request.socket` may be gone once the request is broken off.
     const { socket } = request;
     socket.setTimeout(IDLE_MS);

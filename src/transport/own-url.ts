@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { Connections } from '../base/http/connections.ts';
 import { createLogger, type Logger } from '../base/logger.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { pause } from '../base/util/pause.ts';
 import { ALL_PEERS } from './allowed-peers.ts';
-import { Connections } from './connections.ts';
 import { fetchMembers } from './discovery.ts';
 import { formatId, type PeerHttp, peerUrl } from './peer-http.ts';
-import { PeerServer, REQUEST_HEAD_MS } from './server.ts';
+import { PeerServer } from './server.ts';
 
 /** A URL that only the members can reach may swallow the question. */
 const ANSWER_MS = 1_000;
@@ -34,7 +34,7 @@ interface OwnUrlOptions {
 export async function proveOwnUrls(options: OwnUrlOptions): Promise<void> {
   const { listenUrls, advertiseUrls, tls } = options;
   const asked = new Set<string>();
-  const connections = new Connections(MAX_CONNECTIONS, REQUEST_HEAD_MS);
+  const connections = new Connections(MAX_CONNECTIONS);
   // Refused connections are of no interest before there is a seat, so nothing is logged.
   const logger = createLogger({ level: 'silent', format: 'json' });
   const onStranger = (): void => undefined;

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { errorText } from '../base/errors/errors.ts';
+import { pathOf } from '../base/http/requests.ts';
 import type { Logger } from '../base/logger.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import type { Message } from '../etcd/wire/types.ts';
@@ -8,6 +9,7 @@ import { hasPeerCertificate } from './allowed-peers.ts';
 import type { HeardTerms } from './heard-terms.ts';
 import { MessageReceiver } from './message-receiver.ts';
 import { formatId } from './peer-http.ts';
+import { SNAPSHOT_PATH } from './server.ts';
 import { SnapshotRoute } from './snapshot-route.ts';
 import type {
   StreamKind,
@@ -76,11 +78,11 @@ export class Routes {
     const { logger } = this.#options;
     request.on('error', error => logger.debug({ reason: errorText(error) }, 'request broken off'));
     response.on('error', error => logger.debug({ reason: errorText(error) }, 'answer broken off'));
-    const path = (request.url ?? '/').split('?', 1)[0] ?? '/';
+    const path = pathOf(request);
     const stream = STREAM_PATH.exec(path);
     if (stream !== null) this.#stream(request, response, stream[1] as StreamKind, stream[2] ?? '');
     else if (path === '/raft') this.#message(request, response);
-    else if (path === '/raft/snapshot') this.#snapshot(request, response);
+    else if (path === SNAPSHOT_PATH) this.#snapshot(request, response);
     else if (request.method !== 'GET') this.#refuse(response, 405, 'Method Not Allowed');
     else this.#get(path, response);
   }

@@ -4,18 +4,16 @@ import type { TLSSocket } from 'node:tls';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import { Refusals } from '../base/errors/refusals.ts';
+import type { Connections } from '../base/http/connections.ts';
+import { SERVER_OPTIONS } from '../base/http/limits.ts';
+import { type RequestHandler, serveRequests } from '../base/http/requests.ts';
 import type { Logger } from '../base/logger.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { alertOf, isAlert } from '../base/tls/tls-probe.ts';
 import { type AllowedPeers, commonNameOf, isAllowed } from './allowed-peers.ts';
-import type { Connections } from './connections.ts';
 import type { TransportEvents } from './types.ts';
 
-/** A connection that has not sent the head of a request, or finished its TLS handshake, by then is closed. */
-export const REQUEST_HEAD_MS = 5_000;
-const MAX_HEADER_BYTES = 16 * 1024;
-
-type Handler = (request: IncomingMessage, response: ServerResponse) => void;
+export const SNAPSHOT_PATH = '/raft/snapshot';
 
 interface PeerServerOptions {
   readonly tls: TlsSource;
@@ -33,10 +31,10 @@ export class PeerServer {
   readonly #connections: Connections;
   readonly #allowed: AllowedPeers;
   readonly #onStranger: TransportEvents['onStranger'];
-  readonly #handler: Handler;
+  readonly #handler: RequestHandler;
   readonly #refusals = new Refusals();
 
-  constructor(options: PeerServerOptions, handler: Handler) {
+  constructor(options: PeerServerOptions, handler: RequestHandler) {
     this.#tls = options.tls;
     this.#logger = options.logger;
     this.#connections = options.connections;
@@ -68,9 +66,10 @@ export class PeerServer {
   }
 
   async #listen(url: URL): Promise<void> {
-    const server = url.protocol === 'https:' ? this.#secureServer(url) : this.#plainServer();
-    server.on('request', (request, response) => this.#handle(request, response));
-    server.on('connection', socket => this.#connections.add(socket));
+    const server =
+      url.protocol === 'https:' ? this.#secureServer(url) : createServer(SERVER_OPTIONS);
+    this.#connections.track(server);
+    serveRequests(server, (request, response) => this.#handle(request, response), SNAPSHOT_PATH);
     server.on('clientError', (error, socket) => {
       this.#logger.debug({ reason: errorText(error) }, 'malformed request on the peer port');
       socket.destroy();
@@ -90,10 +89,6 @@ export class PeerServer {
 
   /** Runs the handler; if it throws, only this request's connection is closed. */
   #handle(request: IncomingMessage, response: ServerResponse): void {
-    // A refused client's request may have come together with the end of its handshake.
-    if (request.socket.destroyed) return;
-    // From here on the routes bound the time.
-    request.socket.setTimeout(0);
     try {
       this.#handler(request, response);
     } catch (error) {
@@ -133,19 +128,10 @@ export class PeerServer {
 
   #secured(socket: TLSSocket): void {
     const certificate = socket.getPeerX509Certificate();
-    if (isAllowed(this.#allowed, certificate)) {
-      this.#connections.ready(socket);
-      return;
-    }
+    if (isAllowed(this.#allowed, certificate)) return;
     const name = certificate === undefined ? '' : commonNameOf(certificate);
     this.#refused(`the certificate of ${name} is not an allowed one`, socket.remoteAddress);
     socket.destroy();
-  }
-
-  #plainServer(): Server {
-    const server = createServer(HTTP_OPTIONS);
-    server.on('connection', socket => this.#connections.ready(socket));
-    return server;
   }
 
   #secureServer(url: URL): Server {
@@ -155,9 +141,8 @@ export class PeerServer {
     }
     const isMutual = material.ca !== undefined;
     const server = createSecureServer({
-      ...HTTP_OPTIONS,
+      ...SERVER_OPTIONS,
       ...material,
-      handshakeTimeout: REQUEST_HEAD_MS,
       requestCert: isMutual,
       rejectUnauthorized: isMutual,
     });
@@ -170,12 +155,3 @@ export class PeerServer {
     return server;
   }
 }
-
-const HTTP_OPTIONS = {
-  maxHeaderSize: MAX_HEADER_BYTES,
-  headersTimeout: REQUEST_HEAD_MS,
-  // A snapshot may take as long as it takes; the routes bound their own bodies.
-  requestTimeout: 0,
-  keepAliveTimeout: REQUEST_HEAD_MS,
-  connectionsCheckingInterval: 1_000,
-};

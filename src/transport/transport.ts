@@ -1,16 +1,16 @@
 import { SyncerError } from '../base/errors/errors.ts';
+import { Connections } from '../base/http/connections.ts';
 import type { Logger } from '../base/logger.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { retry } from '../base/util/retry.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import { ALL_PEERS, type AllowedPeers } from './allowed-peers.ts';
-import { Connections } from './connections.ts';
 import { HeardTerms } from './heard-terms.ts';
 import { MembersPoll } from './members-poll.ts';
 import { Peer } from './peer.ts';
 import type { PeerHttp } from './peer-http.ts';
 import { Routes } from './routes.ts';
-import { PeerServer, REQUEST_HEAD_MS } from './server.ts';
+import { PeerServer } from './server.ts';
 import { StolenIdWatch } from './stolen-id.ts';
 import {
   DEFAULT_LIMITS,
@@ -90,7 +90,7 @@ export class Transport {
     });
     const onStranger = (error: SyncerError): void => events.onStranger(error);
     this.#terms = new HeardTerms(logger, onStranger);
-    const connections = new Connections(this.#limits.maxConnections, REQUEST_HEAD_MS);
+    const connections = new Connections(this.#limits.maxConnections);
     this.#routes = new Routes({
       identity,
       limits: this.#limits,
@@ -100,7 +100,7 @@ export class Transport {
       snapshotDir,
       terms: this.#terms,
       isPeer: id => this.#peers.has(id),
-      serveMember: socket => connections.serveMember(socket),
+      serveMember: socket => connections.protect(socket),
       onStream: (id, kind, response) => {
         this.#isDialed = true;
         this.#peers.get(id)?.attach(kind, response);

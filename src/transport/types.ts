@@ -1,4 +1,5 @@
 import type { SyncerError } from '../base/errors/errors.ts';
+import { MAX_CONNECTIONS } from '../base/http/limits.ts';
 import type { Member } from '../base/model/changes.ts';
 import type { Message } from '../etcd/wire/types.ts';
 
@@ -93,7 +94,7 @@ export const DEFAULT_LIMITS: TransportLimits = {
   maxMessageBytes: 64 * 1024 * 1024,
   maxInFlightBytes: 128 * 1024 * 1024,
   maxSnapshotBytes: Number.MAX_SAFE_INTEGER,
-  maxConnections: 512,
+  maxConnections: MAX_CONNECTIONS,
   snapshotRefusalMs: 30_000,
 };
 

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { get } from 'node:https';
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { Connections } from '../../src/base/http/connections.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
 import { ALL_PEERS, isAllowed } from '../../src/transport/allowed-peers.ts';
-import { Connections } from '../../src/transport/connections.ts';
 import { PeerServer } from '../../src/transport/server.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { freePort } from '../kit/ports.ts';
@@ -62,7 +62,7 @@ describe('the peer port', () => {
   beforeAll(async () => {
     const own = await folder.issue(authority, 'own', { name: 'seat' });
     tls = await TlsSource.open({ ca: folder.write('ca.crt', authority.pem), ...own }, logger);
-    const connections = new Connections(10, 5_000);
+    const connections = new Connections(10);
     const allowed = { commonNames: ['member'], hostnames: [] };
     server = new PeerServer({ tls, logger, connections, allowed, onStranger }, (_, response) => {
       handled();

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { errorText } from '../../base/errors/errors.ts';
 import { readBody } from '../../base/http/reply.ts';
+import { pathOf } from '../../base/http/requests.ts';
 import type { Logger } from '../../base/logger.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { StreamKind } from '../../transport/types.ts';
@@ -47,7 +48,7 @@ export class OwnRoutes {
     const { logger } = this.#options;
     request.on('error', error => logger.debug({ reason: errorText(error) }, 'request broken off'));
     response.on('error', error => logger.debug({ reason: errorText(error) }, 'answer broken off'));
-    const path = (request.url ?? '/').split('?', 1)[0] ?? '/';
+    const path = pathOf(request);
     const [, kind, from] = STREAM_PATH.exec(path) ?? [];
     const [, promoted] = PROMOTE_PATH.exec(path) ?? [];
     if (kind !== undefined && from !== undefined) {

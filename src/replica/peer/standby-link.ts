@@ -1,14 +1,14 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import { Connections } from '../../base/http/connections.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import type { Message } from '../../etcd/wire/types.ts';
 import type { AllowedPeers } from '../../transport/allowed-peers.ts';
-import { Connections } from '../../transport/connections.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { ServedStream } from '../../transport/served-stream.ts';
-import { PeerServer, REQUEST_HEAD_MS } from '../../transport/server.ts';
-import { DEFAULT_LIMITS, type TransportStats } from '../../transport/types.ts';
+import { PeerServer } from '../../transport/server.ts';
+import type { TransportStats } from '../../transport/types.ts';
 import { VersionCache } from '../../transport/version-cache.ts';
 import type { StandbyCluster } from '../cluster.ts';
 import { MemberLink } from './member-link.ts';
@@ -63,7 +63,7 @@ export class StandbyLink {
     this.#options = options;
     this.versions = new VersionCache(http, () => real, { onVersions: () => undefined });
     this.links = new Map(real.map(member => [member.id, this.#link(member)]));
-    const connections = new Connections(DEFAULT_LIMITS.maxConnections, REQUEST_HEAD_MS);
+    const connections = new Connections();
     const [speaker] = own;
     const routes = new OwnRoutes({
       clusterId,
@@ -75,7 +75,7 @@ export class StandbyLink {
       },
       askLeases: options.askLeases,
       logger,
-      serveMember: socket => connections.serveMember(socket),
+      serveMember: socket => connections.protect(socket),
       onStream: (from, to, kind, response) => {
         this.#isDialed = true;
         // The form of the entries depends on the member's release, which may have changed since the last poll.

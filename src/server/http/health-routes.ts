@@ -1,6 +1,10 @@
 import { replyJson, replyText } from '../../base/http/reply.ts';
 import type { Metrics } from '../../base/metrics.ts';
+import { coalesce } from '../../base/util/coalesce.ts';
 import type { Route } from './routes.ts';
+
+/** Rendering the metrics takes about 5 ms, and any client of the port can request it. */
+const RENDER_GAP_MS = 50;
 
 interface HealthSource {
   /** The answer of /status. */
@@ -13,6 +17,7 @@ interface HealthSource {
 
 /** /livez, /readyz, /metrics and /status: open, they only read. */
 export function healthRoutes(metrics: Metrics, health: HealthSource): readonly Route[] {
+  const render = coalesce(() => metrics.text(), RENDER_GAP_MS);
   return [
     {
       method: 'GET',
@@ -33,8 +38,7 @@ export function healthRoutes(metrics: Metrics, health: HealthSource): readonly R
       method: 'GET',
       path: '/metrics',
       access: 'open',
-      handle: async (_, response) =>
-        replyText(response, 200, await metrics.text(), metrics.contentType),
+      handle: async (_, response) => replyText(response, 200, await render(), metrics.contentType),
     },
     {
       method: 'GET',

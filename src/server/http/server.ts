@@ -3,7 +3,10 @@ import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { Refusals } from '../../base/errors/refusals.ts';
+import { Connections } from '../../base/http/connections.ts';
+import { SERVER_OPTIONS } from '../../base/http/limits.ts';
 import { RequestError, replyError } from '../../base/http/reply.ts';
+import { pathOf, serveRequests } from '../../base/http/requests.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type OnTlsTrouble, TlsSource } from '../../base/tls/tls.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
@@ -26,6 +29,7 @@ export class HttpServer {
   readonly #onTlsTrouble: OnTlsTrouble | undefined;
   readonly #routes = new RouteTable();
   readonly #refusals = new Refusals();
+  readonly #connections = new Connections();
   #server: Server | undefined;
   #tls: TlsSource | undefined;
 
@@ -62,7 +66,8 @@ export class HttpServer {
       );
     }
     this.#server = tls.cert === undefined ? createServer(SERVER_OPTIONS) : this.#secureServer();
-    this.#server.on('request', (request, response) => void this.#handle(request, response));
+    this.#connections.track(this.#server);
+    serveRequests(this.#server, (request, response) => void this.#handle(request, response));
     await this.#open(this.#server, Number(listen.slice(at + 1)), host);
   }
 
@@ -71,7 +76,7 @@ export class HttpServer {
     const server = this.#server;
     if (server?.listening !== true) return;
     const closed = new Promise<void>(resolve => server.close(() => resolve()));
-    server.closeAllConnections();
+    this.#connections.destroyAll();
     await closed;
   }
 
@@ -95,7 +100,6 @@ export class HttpServer {
     const server = createSecureServer({
       ...SERVER_OPTIONS,
       ...tls.material,
-      handshakeTimeout: SERVER_OPTIONS.headersTimeout,
       requestCert: this.#options.tls.ca !== undefined,
       // Probes and scrapers have no certificate: each route decides whether one is needed.
       rejectUnauthorized: false,
@@ -111,7 +115,10 @@ export class HttpServer {
   async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
       const route = this.#find(request);
-      if (route.access === 'operator') await this.#admit(request);
+      if (route.access === 'operator') {
+        await this.#admit(request);
+        response.once('close', this.#connections.protect(request.socket));
+      }
       await route.handle(request, response);
     } catch (error) {
       const { code } = toSyncerError(error);
@@ -121,9 +128,9 @@ export class HttpServer {
     }
   }
 
-  #find({ method = '', url = '' }: IncomingMessage): Route {
-    const path = url.split('?', 1)[0] ?? '';
-    const found = this.#routes.find(method, path);
+  #find(request: IncomingMessage): Route {
+    const path = pathOf(request);
+    const found = this.#routes.find(request.method ?? '', path);
     if (found === undefined) {
       throw new RequestError(404, `not found; there is ${this.#routes.paths.join(' ')}`);
     }
@@ -143,16 +150,9 @@ export class HttpServer {
 
   #refused(request: IncomingMessage, { code, message }: SyncerError): void {
     const address = request.socket.remoteAddress;
-    const facts = { code, address, path: request.url?.split('?', 1)[0], reason: message };
+    const facts = { code, address, path: pathOf(request), reason: message };
     const text = 'refused a request for operators on the HTTP port';
     if (this.#refusals.isNews(`${address} ${code}`)) this.#logger.warn(facts, text);
     else this.#logger.debug(facts, text);
   }
 }
-
-const SERVER_OPTIONS = {
-  maxHeaderSize: 16 * 1024,
-  headersTimeout: 5_000,
-  /** Milliseconds to receive a request; answers may stream for as long as they like. */
-  requestTimeout: 10_000,
-};
