@@ -1,14 +1,22 @@
+import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { ERROR_CODES, isErrorCode } from '../base/errors/error-codes.ts';
+import { ERROR_CODES, type ErrorCode } from '../base/errors/error-codes.ts';
 import { SyncerError } from '../base/errors/errors.ts';
+import { closestNames, normalizeName } from '../base/util/closest.ts';
+
+/** The npm package and the container image both ship docs/ beside dist/. */
+const RUNBOOKS = new URL('../../docs/runbooks.md', import.meta.url);
 
 export function explainCommand(parent: Command): void {
   parent
     .command('explain')
-    .argument('[code]', 'such as SEAT_MISSING; without it, all codes are listed')
-    .description('what an error code means and what to do')
-    .action((code: string | undefined) => {
-      process.stdout.write(code === undefined ? listCodes() : explain(code.toUpperCase()));
+    .argument(
+      '[code]',
+      'an error code such as SEAT_MISSING, or an alert such as EtcdSyncerDown; without it, all codes are listed',
+    )
+    .description('what an error code or an alert means, and what to do')
+    .action((name: string | undefined) => {
+      process.stdout.write(name === undefined ? listCodes() : explain(name));
     });
 }
 
@@ -19,14 +27,35 @@ function listCodes(): string {
     .join('');
 }
 
-/** Errors: CONFIG_INVALID for a code that is none. */
-function explain(code: string): string {
-  if (!isErrorCode(code)) {
-    throw new SyncerError(
-      'CONFIG_INVALID',
-      `there is no error code ${code}; \`etcd-syncer explain\` lists all`,
-    );
+/** Describes an error code or an alert. Throws CONFIG_INVALID for an unknown name, with similar names if there are any. */
+export function explain(name: string): string {
+  const isMeant = (known: string): boolean => normalizeName(known) === normalizeName(name);
+  const codes = Object.keys(ERROR_CODES) as ErrorCode[];
+  const code = codes.find(isMeant);
+  if (code !== undefined) {
+    const { what, why, action, effect } = ERROR_CODES[code];
+    return `${code} (${effect})\n\nWhat happened: ${what}\nWhy: ${why}\nWhat to do: ${action}\n`;
   }
-  const { what, why, action, effect } = ERROR_CODES[code];
-  return `${code} (${effect})\n\nWhat happened: ${what}\nWhy: ${why}\nWhat to do: ${action}\n`;
+  const runbooks = readRunbooks();
+  const alert = [...runbooks.keys()].find(isMeant);
+  if (alert !== undefined) {
+    return `${alert} (alert)\n\n${runbooks.get(alert)}\n\nSee docs/runbooks.md#${alert.toLowerCase()}\n`;
+  }
+  const similar = closestNames(name, [...codes, ...runbooks.keys()]);
+  const advice =
+    similar.length === 0
+      ? '`etcd-syncer explain` lists all codes'
+      : `did you mean ${similar.join(' or ')}?`;
+  throw new SyncerError('CONFIG_INVALID', `there is no error code or alert ${name}; ${advice}`);
+}
+
+/** Returns the runbook of each alert, by the alert's name. */
+function readRunbooks(): ReadonlyMap<string, string> {
+  const sections = readFileSync(RUNBOOKS, 'utf8').split(/^## /m);
+  return new Map(
+    sections.flatMap(section => {
+      const [, alert, text = ''] = /^(EtcdSyncer\w+)\n(.*)/s.exec(section) ?? [];
+      return alert === undefined ? [] : [[alert, text.trim()] as const];
+    }),
+  );
 }

@@ -1,0 +1,41 @@
+/** How many names a suggestion lists at most. */
+const MAX_SUGGESTIONS = 3;
+/** A shorter word is part of too many names to say anything. */
+const MIN_PART_LENGTH = 4;
+
+/**
+ * Returns the names that a mistyped word most likely meant: the nearest by edit distance, or else those that contain
+ * it. Case and punctuation are ignored.
+ */
+export function closestNames(word: string, names: readonly string[]): string[] {
+  const wanted = normalizeName(word);
+  const distances = names.map(name => editDistance(wanted, normalizeName(name)));
+  const least = Math.min(...distances);
+  const isTypo = least <= Math.max(1, Math.floor(wanted.length / 4));
+  return names
+    .filter((name, i) =>
+      isTypo
+        ? distances[i] === least
+        : wanted.length >= MIN_PART_LENGTH && normalizeName(name).includes(wanted),
+    )
+    .slice(0, MAX_SUGGESTIONS);
+}
+
+/** Makes `log-full`, `LOG_FULL` and `LogFull` equal. */
+export function normalizeName(name: string): string {
+  return name.replaceAll(/[^a-z\d]/gi, '').toLowerCase();
+}
+
+/** Levenshtein distance. */
+function editDistance(a: string, b: string): number {
+  let previous = Array.from({ length: b.length + 1 }, (_, j) => j);
+  for (let i = 0; i < a.length; i++) {
+    const row = [i + 1];
+    for (let j = 0; j < b.length; j++) {
+      const replaced = (previous[j] ?? 0) + (a[i] === b[j] ? 0 : 1);
+      row.push(Math.min(replaced, (previous[j + 1] ?? 0) + 1, (row[j] ?? 0) + 1));
+    }
+    previous = row;
+  }
+  return previous[b.length] ?? 0;
+}

@@ -1,0 +1,28 @@
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { readDeploySurface } from '../../scripts/surface.ts';
+import { explain } from '../../src/cli/explain.ts';
+
+test.each(['LOG_FULL', 'log-full'])('%s is an error code', name => {
+  expect(explain(name)).toMatch(/^LOG_FULL \(.*What to do: /s);
+});
+
+test('every alert is explained by its own runbook', () => {
+  const { alerts } = readDeploySurface(join(import.meta.dirname, '../..'));
+  expect(alerts).toContain('EtcdSyncerDown');
+  for (const alert of alerts) {
+    expect(explain(alert)).toMatch(new RegExp(`^${alert} \\(alert\\)\n\n\\S`));
+    expect(explain(alert)).not.toContain('\n## ');
+  }
+});
+
+test.each([
+  ['SEAT_MISING', 'did you mean SEAT_MISSING?'],
+  ['EtcdSyncerLaging', 'did you mean EtcdSyncerLagging?'],
+  ['lagging', 'EtcdSyncerLagging'],
+  ['toString', 'lists all codes'],
+  ['', 'lists all codes'],
+])('the unknown name %j is answered with: %s', (name, advice) => {
+  expect(() => explain(name)).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
+  expect(() => explain(name)).toThrow(advice);
+});
