@@ -39,6 +39,11 @@ export function liftCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
       const config = configOf(options);
+      if (config.mode === 'replica') {
+        const text =
+          'lift is for --mode=mirror: in replica mode the standby already has the revisions of the source';
+        throw new SyncerError('CONFIG_INVALID', text);
+      }
       requireEndpoints('dest', config);
       const logger = sideLogger(config);
       using destination = await openDestinationClient(contextOf(config, logger));
