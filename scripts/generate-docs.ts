@@ -5,7 +5,8 @@ import { fileURLToPath } from 'node:url';
 import type { ErrorDescription, ErrorSubject } from '../src/base/errors/codes/description.ts';
 import { ERROR_CODES } from '../src/base/errors/error-codes.ts';
 import { METRICS } from '../src/base/metric-names.ts';
-import type { Option } from '../src/config/option.ts';
+import { CONFIGURATIONS } from '../src/config/configurations.ts';
+import { describeNeed, type Option } from '../src/config/option.ts';
 import { environmentName, optionsByHeading } from '../src/config/options.ts';
 
 const docs = join(dirname(dirname(fileURLToPath(import.meta.url))), 'docs');
@@ -57,16 +58,26 @@ function options(): string {
   }
   const tables = [...sections].map(
     ([heading, rows]) =>
-      `## ${heading}\n\n| Flag | Environment | Default | Commands | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`,
+      `## ${heading}\n\n| Flag | Environment | Default | Commands | Applies to | Meaning |\n|---|---|---|---|---|---|\n${rows.join('\n')}\n`,
   );
-  return `# Options\n\nGenerated from \`src/config/options.ts\`. A flag goes before the environment, that before the file named by \`--config\` (YAML with the flag names as keys), that before the default. An empty variable, and a key of the file without a value, count as not given. Lists are given with commas; an item of a YAML list is taken whole, so that a prefix may have one. Durations are written as \`30s\`, \`10m\` or \`1h30m\`, sizes as \`1.5MiB\` or \`8Gi\` (1024) and \`8G\` (1000). A mistyped variable has no effect; \`run\` and \`preflight\` warn of it. Passwords are never flags.\n\n${tables.join('\n')}`;
+  return `# Options\n\nGenerated from \`src/config/options.ts\`. [Configuration](configuration.md) explains flags, variables and the file, the forms of values, and the four configurations under "Applies to".\n\n${tables.join('\n')}`;
 }
 
-function optionRow({ flag, placeholder = '', default: initial, help, commands }: Option): string {
+function optionRow(option: Option): string {
+  const { flag, placeholder = '', default: initial, help, commands } = option;
   const value = Array.isArray(initial) ? initial.join(',') : (initial ?? '');
   const byDefault = value === '' || value === false ? '' : `\`${String(value)}\``;
   const given = `--${flag}${placeholder === '' ? '' : ` ${placeholder}`}`;
-  return `| \`${given}\` | \`${environmentName(flag)}\` | ${byDefault} | ${commands.join(', ')} | ${help} |`;
+  return `| \`${given}\` | \`${environmentName(flag)}\` | ${byDefault} | ${commands.join(', ')} | ${applicability(option)} | ${help} |`;
+}
+
+function applicability({ appliesTo, needs, refusedIn = {} }: Option): string {
+  const refusing = Object.keys(refusedIn);
+  return [
+    appliesTo.length === CONFIGURATIONS.length ? 'all' : appliesTo.join(', '),
+    ...(needs === undefined ? [] : [`needs \`${describeNeed(needs)}\``]),
+    ...(refusing.length === 0 ? [] : [`refused in ${refusing.join(', ')}`]),
+  ].join('; ');
 }
 
 function metrics(): string {

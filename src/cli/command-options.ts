@@ -1,53 +1,44 @@
 import {
   type Command as Commander,
   Option as CommanderOption,
-  Help,
   InvalidArgumentError,
 } from 'commander';
-import type { GivenFlags } from '../config/load.ts';
-import { loadConfig } from '../config/load.ts';
+import { type GivenFlags, type LoadedConfig, loadSettings } from '../config/load.ts';
 import type { Command, Option } from '../config/option.ts';
-import type { Config } from '../config/options.ts';
-import { environmentName, optionsByHeading } from '../config/options.ts';
+import { type Config, optionsByHeading } from '../config/options.ts';
+import { configureOptionHelp } from './option-help.ts';
 
-/** Where commander puts options without a heading. */
-const OWN_OPTIONS = 'Options:';
-const FOOTER = `
-Each option but those of the first list is also a variable, such as ${environmentName('data-dir')} for --data-dir, and a key of the file that
---config names.`;
-
-/** Gives a command its options from the table, below those that it alone has. */
+/**
+ * Adds the option table to a command. Every command accepts every flag, so that one command line can be reused; flags
+ * that the command does not use are hidden from its help, and dropped with a warning.
+ */
 export function addOptions(commander: Commander, command: Command): Commander {
-  commander.configureHelp({ groupItems: ownFirst }).addHelpText('after', FOOTER);
   for (const [name, option, heading] of optionsByHeading()) {
-    if (!option.commands.includes(command)) continue;
     const flags = `--${option.flag}${option.placeholder === undefined ? '' : ` ${option.placeholder}`}`;
-    const given = new CommanderOption(flags, describe(option)).argParser(
-      (value: string, before: unknown) =>
-        option.kind === 'list' && Array.isArray(before)
-          ? [...before, value]
-          : option.kind === 'list'
-            ? [value]
-            : value,
-    );
+    const given = new CommanderOption(flags, describe(option));
+    if (option.kind === 'list') {
+      given.argParser((value: string, before: readonly string[] = []) => [...before, value]);
+    }
     // Commander reads --no-x as the opposite of --x; ours is an option of its own.
     given.negate = false;
     given.attributeName = () => name;
-    given.helpGroup(`${heading}:`);
-    commander.addOption(given);
+    commander.addOption(
+      given.helpGroup(`${heading}:`).hideHelp(!option.commands.includes(command)),
+    );
   }
-  return commander;
+  configureOptionHelp(commander, command);
+  return commander.hook('preAction', () => dropUnusedFlags(commander, command));
 }
 
-/** Commander has the groups in the order in which their first options were added. */
-function ownFirst<T extends Commander | CommanderOption>(
-  all: T[],
-  visible: T[],
-  groupOf: (item: T) => string,
-): Map<string, T[]> {
-  const groups = new Help().groupItems(all, visible, groupOf);
-  const own = groups.get(OWN_OPTIONS);
-  return own === undefined ? groups : new Map([[OWN_OPTIONS, own], ...groups]);
+function dropUnusedFlags(commander: Commander, command: Command): void {
+  const unused = optionsByHeading().filter(
+    ([name, { commands }]) =>
+      !commands.includes(command) && commander.getOptionValue(name) !== undefined,
+  );
+  if (unused.length === 0) return;
+  for (const [name] of unused) commander.setOptionValue(name, undefined);
+  const flags = unused.map(([, { flag }]) => `--${flag}`).join(', ');
+  commander.configureOutput().writeErr?.(`warning: this command ignores ${flags}\n`);
 }
 
 function describe({ help, default: initial }: Option): string {
@@ -57,9 +48,14 @@ function describe({ help, default: initial }: Option): string {
   return `${help}${byDefault}`;
 }
 
-/** Loads a command's configuration from the flags that commander has parsed. Errors: those of loadConfig. */
+/** Loads a command's configuration from the flags that commander has parsed. */
 export function configOf(options: Record<string, unknown>): Config {
-  return loadConfig(options as GivenFlags, process.env);
+  return settingsOf(options).config;
+}
+
+/** Like configOf, and also returns where each value came from. */
+export function settingsOf(options: Record<string, unknown>): LoadedConfig {
+  return loadSettings(options as GivenFlags, process.env);
 }
 
 /** The value of a flag that counts something. */

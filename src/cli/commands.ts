@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 export const COMMANDS: Readonly<Record<string, () => Promise<(parent: Command) => void>>> = {
   run: async () => (await import('./run.ts')).runCommand,
   preflight: async () => (await import('./preflight.ts')).preflightCommand,
+  config: async () => (await import('./config.ts')).configCommand,
   bootstrap: async () => (await import('./bootstrap.ts')).bootstrapCommand,
   status: async () => (await import('./status.ts')).statusCommand,
   'log-level': async () => (await import('./log-level.ts')).logLevelCommand,

@@ -21,11 +21,17 @@ export function completionCommand(parent: Command): void {
 
 /** Lists, for a command and each sub-command, its path of names and the words that may follow. */
 function nextWords(command: Command, names = ''): [string, string][] {
-  const { commands, options } = command;
+  const { commands } = command;
+  const options = offeredOptions(command);
   const next = [...commands.map(child => child.name()), ...options.map(({ long }) => long)];
   const below = commands.flatMap(child => nextWords(child, `${names} ${child.name()}`.trim()));
   // A shell takes the first pattern that fits: the longer one has to be before.
   return [...below, [names, next.join(' ')]];
+}
+
+/** Hidden options are accepted, but the command does not use them. */
+function offeredOptions({ options }: Command): Command['options'] {
+  return options.filter(({ hidden }) => !hidden);
 }
 
 function bash(program: Command, isZsh: boolean): string {
@@ -50,7 +56,7 @@ function fish(program: Command): string {
       ...command.commands.map(
         child => `${within} -f -a ${child.name()} -d ${quoted(child.description())}`,
       ),
-      ...command.options.map(({ long, description, required }) => {
+      ...offeredOptions(command).map(({ long, description, required }) => {
         const value = required ? ' -r' : '';
         return `${within} -l ${(long ?? '').slice(2)}${value} -d ${quoted(description)}`;
       }),

@@ -7,7 +7,11 @@ import { sourceOf } from './sources.ts';
 
 /** The configuration of a command that works with keys. Errors: those of loadConfig and Source.complete. */
 export async function loadKeyConfig(options: Record<string, unknown>): Promise<Config> {
-  const config = configOf(options);
+  return await completeConfig(configOf(options));
+}
+
+/** Resolves the values that depend on the source, such as --prefix=auto. May connect to the source. */
+export async function completeConfig(config: Config): Promise<Config> {
   return (await sourceOf(config).complete?.(contextOf(config, sideLogger(config)))) ?? config;
 }
 

@@ -1,6 +1,8 @@
 import type { Finding } from '../base/errors/finding.ts';
+import { loadTlsFiles } from '../base/tls/tls-files.ts';
+import { standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
-import { requireReplica, requireRunnable } from '../config/required.ts';
+import { requireClientFiles, requireMirrorOptions, requireReplica } from '../config/required.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { mirrorPreflight } from '../mirror/preflight/preflight.ts';
 import type { LookAtSourceOptions } from '../mirror/source/source.ts';
@@ -11,8 +13,10 @@ import { sourceOf } from './sources.ts';
 
 /** A value of --mode. */
 export interface ModeDefinition {
-  /** Rejects options that the mode cannot run with, before anything is touched. */
-  validate(config: Config, environment: NodeJS.ProcessEnv): Promise<void>;
+  /** Rejects options that the mode cannot run with. Reads no file. */
+  validateOptions(config: Config): void;
+  /** Rejects unusable credentials for the destination, which the mode would otherwise read after joining the source. */
+  validateFiles(config: Config, environment: NodeJS.ProcessEnv): Promise<void>;
   /** Checks everything that a start depends on, and changes nothing. */
   preflight(options: LookAtSourceOptions): AsyncGenerator<Finding>;
   create(context: ModeContext): Mode;
@@ -20,12 +24,16 @@ export interface ModeDefinition {
 
 const MODES: Readonly<Record<Config['mode'], ModeDefinition>> = {
   mirror: {
-    validate: requireRunnable,
+    validateOptions: requireMirrorOptions,
+    validateFiles: (config, environment) => requireClientFiles('dest', config, environment),
     preflight: options => mirrorPreflight(options, sourceOf(options.config)),
     create: context => new MirrorMode(context, sourceOf(context.config)),
   },
   replica: {
-    validate: async config => requireReplica(config),
+    validateOptions: requireReplica,
+    validateFiles: async config => {
+      await loadTlsFiles(standbyFilesOf(config));
+    },
     preflight: replicaPreflight,
     create: context => new ReplicaMode(context),
   },

@@ -1,9 +1,11 @@
 import type { Command } from 'commander';
 import type { Finding } from '../base/errors/finding.ts';
+import { refuseUnsafeOptions } from '../config/applicability.ts';
 import type { Config } from '../config/options.ts';
+import { configWarnings } from '../config/warnings.ts';
 import { sideLogger, untilInterrupted } from './answering.ts';
-import { addOptions } from './command-options.ts';
-import { loadKeyConfig } from './load-config.ts';
+import { addOptions, settingsOf } from './command-options.ts';
+import { completeConfig } from './load-config.ts';
 import { modeOf } from './modes.ts';
 
 const EXIT_FAILED = 3;
@@ -32,9 +34,16 @@ export function preflightCommand(parent: Command): void {
     .option('--json', 'print the findings as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
-      const config = await loadKeyConfig(options);
-      await modeOf(config).validate(config, process.env);
-      const findings = await collect(config, options.json === true ? undefined : print);
+      const loaded = settingsOf(options);
+      refuseUnsafeOptions(loaded);
+      const config = await completeConfig(loaded.config);
+      const mode = modeOf(config);
+      mode.validateOptions(config);
+      await mode.validateFiles(config, process.env);
+      const tell = options.json === true ? () => undefined : print;
+      const warnings = configWarnings(loaded, process.env);
+      for (const finding of warnings) tell(finding);
+      const findings = [...warnings, ...(await collect(config, tell))];
       if (options.json === true) {
         process.stdout.write(`${JSON.stringify({ findings }, null, 2)}\n`);
       }
@@ -42,7 +51,7 @@ export function preflightCommand(parent: Command): void {
     });
 }
 
-async function collect(config: Config, tell = (_: Finding): void => undefined): Promise<Finding[]> {
+async function collect(config: Config, tell: (finding: Finding) => void): Promise<Finding[]> {
   const logger = sideLogger(config);
   const signal = untilInterrupted('stopped before all was looked at');
   const findings: Finding[] = [];

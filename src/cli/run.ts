@@ -3,20 +3,36 @@ import type { Command } from 'commander';
 import { logStrayWords } from '../base/console-capture.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { createLogger } from '../base/logger.ts';
+import { refuseUnsafeOptions } from '../config/applicability.ts';
+import type { Configuration } from '../config/configurations.ts';
 import { contextOf } from '../config/context.ts';
+import { configWarnings } from '../config/warnings.ts';
 import { Server } from '../server/server.ts';
-import { addOptions } from './command-options.ts';
-import { loadKeyConfig } from './load-config.ts';
+import { addOptions, settingsOf } from './command-options.ts';
+import { completeConfig } from './load-config.ts';
 import { logPreflight } from './log-preflight.ts';
 import { modeOf } from './modes.ts';
+import { chosenConfiguration } from './option-help.ts';
 
-const EXAMPLES = `
-Examples:
-  etcdctl member add etcd-syncer --learner --peer-urls=http://10.0.0.9:2390
-  etcd-syncer run --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
+const EXAMPLES: Readonly<Record<Configuration, string>> = {
+  raft: `--join --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
     --data-dir=/var/lib/etcd-syncer --listen-peer-urls=http://0.0.0.0:2390 \\
-    --initial-advertise-peer-urls=http://10.0.0.9:2390
-  ETCD_SYNCER_DEST_PASSWORD=... etcd-syncer run --config=/etc/etcd-syncer/config.yaml --dest-user=root`;
+    --initial-advertise-peer-urls=http://10.0.0.9:2390`,
+  watch: `--source=watch --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
+    --data-dir=/var/lib/etcd-syncer`,
+  zookeeper: `--source=zookeeper --source-endpoints=zk1:2888,zk2:2888,zk3:2888 \\
+    --dest-endpoints=10.1.0.1:2379 --data-dir=/var/lib/etcd-syncer`,
+  replica: `--mode=replica --join --source-endpoints=10.0.0.1:2379 --data-dir=/var/lib/etcd-syncer \\
+    --listen-peer-urls=http://10.1.0.9:2390 --standby-peers=http://10.1.0.1:2380 \\
+    --standby-listen-peer-urls=http://10.1.0.9:2480,http://10.1.0.9:2481`,
+};
+
+function examplesFor(configuration: Configuration): string {
+  return `Examples:
+  etcd-syncer run ${EXAMPLES[configuration]}
+  etcd-syncer run --config=/etc/etcd-syncer/config.yaml
+`;
+}
 
 /**
  * Objects that Node.js and gRPC keep per call survive young collections, so old space fills with garbage: V8 would let it
@@ -26,11 +42,12 @@ const HEAP_GROWTH = '--heap-growing-percent=200';
 
 export function runCommand(parent: Command): void {
   addOptions(parent.command('run'), 'run')
-    .description('take the seat (or resume it) and replicate until stopped')
-    .addHelpText('after', EXAMPLES)
+    .description('replicate from the source to the destination until stopped')
+    .addHelpText('before', ({ command }) => examplesFor(chosenConfiguration(command)))
     .action(async options => {
       setFlagsFromString(HEAP_GROWTH);
-      const config = await loadKeyConfig(options);
+      const loaded = settingsOf(options);
+      const config = await completeConfig(loaded.config);
       const logger = createLogger({ level: config.logLevel, format: config.logFormat });
       logStrayWords(logger);
       const context = contextOf(config, logger);
@@ -59,7 +76,12 @@ export function runCommand(parent: Command): void {
       const ended = new AbortController();
       let preflight: Promise<void> | undefined;
       try {
-        await mode.validate(config, process.env);
+        refuseUnsafeOptions(loaded);
+        mode.validateOptions(config);
+        await mode.validateFiles(config, process.env);
+        for (const { check, code, text } of configWarnings(loaded, process.env)) {
+          logger.warn({ code, check }, text);
+        }
         preflight = logPreflight(context, ended.signal);
         await server.run();
       } catch (error) {

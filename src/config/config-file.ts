@@ -1,11 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { type Document, isCollection, isScalar, LineCounter, parseDocument, Scalar } from 'yaml';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { closestNames, normalizeName } from '../base/util/closest.ts';
 import { OPTIONS } from './options.ts';
 
-/** A value and the place it came from, for errors. */
+/** A value and the place it came from, for errors and for `etcd-syncer config`. */
 export interface Given {
   readonly value: unknown;
+  readonly origin: 'flag' | 'variable' | 'file' | 'default';
+  /** The flag, the variable, `path:line:column`, or `default`. */
   readonly from: string;
 }
 
@@ -58,7 +61,7 @@ export function readConfigFile(path: string): Map<string, Given> {
       const text = `${from}: ${name} has typographic quotes: write " instead`;
       throw new SyncerError('CONFIG_INVALID', text);
     }
-    if (value !== null) given.set(name, { value, from });
+    if (value !== null) given.set(name, { value, origin: 'file', from });
   }
   return given;
 }
@@ -72,11 +75,14 @@ function reasonOf({ code, message }: Document['errors'][number]): string {
   return message;
 }
 
-/** Other spellings of an option: source_endpoints, sourceEndpoints, --source-endpoints. */
+/** Suggests options for a typo or another spelling: source_endpoints, sourceEndpoints, --source-endpoints. */
 function hint(name: string): string {
-  const bare = (text: string): string => text.replaceAll(/[^a-z]/gi, '').toLowerCase();
-  const meant = NAMES.find(known => bare(known) === bare(name));
-  return meant === undefined ? '' : `: it is called ${meant}`;
+  const similar = closestNames(name, NAMES);
+  if (similar.length === 0) return '';
+  const isRespelled = similar.some(known => normalizeName(known) === normalizeName(name));
+  return isRespelled
+    ? `: it is called ${similar.join()}`
+    : `: did you mean ${similar.join(' or ')}?`;
 }
 
 function isQuotedOddly(node: unknown): boolean {

@@ -18,20 +18,42 @@ const PASSWORDS = ['source-password', 'dest-password'] as const;
 /** Flags as the command line gave them, by option name; undefined = not given. */
 export type GivenFlags = Readonly<Partial<Record<OptionName, unknown>>>;
 
+/** One option after loading. */
+export interface Setting extends Omit<Given, 'value'> {
+  readonly name: OptionName;
+  readonly option: Option;
+  /** The value before parsing, such as `10m`. */
+  readonly given: unknown;
+  /** The parsed value, such as 600. */
+  readonly value: unknown;
+}
+
+/** A configuration together with the origin of each of its values. */
+export interface LoadedConfig {
+  readonly config: Config;
+  /** In the order of the option table. */
+  readonly settings: readonly Setting[];
+}
+
+export function loadConfig(flags: GivenFlags, environment: NodeJS.ProcessEnv): Config {
+  return loadSettings(flags, environment).config;
+}
+
 /**
  * Puts the configuration together: flag before environment before file before default. As with etcd, an empty
  * variable counts as one that is not there, and so does an option of the file without a value.
  *
  * Errors: CONFIG_INVALID naming flag, variable or line; CONFIG_FILE.
  */
-export function loadConfig(flags: GivenFlags, environment: NodeJS.ProcessEnv): Config {
+export function loadSettings(flags: GivenFlags, environment: NodeJS.ProcessEnv): LoadedConfig {
   const { config: path } = OPTIONS;
   const found = parse(path, find('config', path, flags, environment, new Map()));
   const file = typeof found === 'string' ? readConfigFile(found) : new Map<string, Given>();
   for (const name of PASSWORDS) {
     if (variableOf(environment, environmentName(name)) !== undefined) file.delete(`${name}-file`);
   }
-  const load = <Name extends OptionName>(name: Name): Config[Name] => {
+  const load = <Name extends OptionName>(name: Name) => settingOf(name).value as Config[Name];
+  const settingOf = (name: OptionName): Setting => {
     const option = OPTIONS[name];
     let given = find(name, option, flags, environment, file);
     if (isZooKeeperFlag(option.flag) && load('source') === 'zookeeper') {
@@ -45,9 +67,14 @@ export function loadConfig(flags: GivenFlags, environment: NodeJS.ProcessEnv): C
       const text = `${given.from}: ${option.flag} names a ZooKeeper ensemble: add --source=zookeeper`;
       throw new SyncerError('CONFIG_INVALID', text, { option: option.flag, from: given.from });
     }
-    return parse(option, given) as Config[Name];
+    return { ...given, name, option, given: given.value, value: parse(option, given) };
   };
-  const entries = (Object.keys(OPTIONS) as OptionName[]).map(name => [name, load(name)]);
+  const settings = (Object.keys(OPTIONS) as OptionName[]).map(settingOf);
+  return { config: toConfig(settings), settings };
+}
+
+function toConfig(settings: readonly Setting[]): Config {
+  const entries = settings.map(({ name, value }) => [name, value]);
   const values = Object.fromEntries(entries) as Omit<Config, 'ensemble'>;
   if (values.source !== 'zookeeper') return { ...values, ensemble: [] };
   // Nobody must speak to these ports as to an etcd, and ZooKeeper has no users that an etcd could have.
@@ -65,6 +92,12 @@ export function unknownVariables(environment: NodeJS.ProcessEnv): readonly strin
 
 /** The prefix of options that both sides have: sourceUser, destUser ... */
 export type Side = 'source' | 'dest';
+
+/** The name of the variable that holds a side's password, if that variable is set. */
+export function passwordVariable(side: Side, environment: NodeJS.ProcessEnv): string | undefined {
+  const name = environmentName(`${side}-password`);
+  return variableOf(environment, name) === undefined ? undefined : name;
+}
 
 /**
  * A user and its password. As with etcdctl, the user may be given as `name:password`, which then wins; a
@@ -140,11 +173,15 @@ function find(
   const flag = flags[name];
   // A repeated flag means the same as one flag with commas.
   if (flag !== undefined)
-    return { value: Array.isArray(flag) ? flag.join() : flag, from: `--${option.flag}` };
+    return {
+      value: Array.isArray(flag) ? flag.join() : flag,
+      origin: 'flag',
+      from: `--${option.flag}`,
+    };
   const variable = environmentName(option.flag);
   const text = variableOf(environment, variable);
-  if (text !== undefined) return { value: text, from: variable };
-  return file.get(option.flag) ?? { value: option.default, from: 'default' };
+  if (text !== undefined) return { value: text, origin: 'variable', from: variable };
+  return file.get(option.flag) ?? { value: option.default, origin: 'default', from: 'default' };
 }
 
 function variableOf(environment: NodeJS.ProcessEnv, name: string): string | undefined {

@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import type { Configuration } from './configurations.ts';
 import { path } from './values.ts';
 
 /** An option as its table has it. */
@@ -9,6 +10,16 @@ interface OptionRow {
   readonly placeholder?: string;
   readonly help: string;
   readonly commands: readonly Command[];
+  /** The configurations in which the option has an effect. Setting it in another one draws a warning. */
+  readonly appliesTo: readonly Configuration[];
+  /** Configurations outside `appliesTo` that refuse the option instead, each with the reason. */
+  readonly refusedIn?: Readonly<Partial<Record<Configuration, string>>>;
+  /** Configurations outside `appliesTo` that always behave as with one value. Giving that value is correct. */
+  readonly fixedIn?: Readonly<Partial<Record<Configuration, string>>>;
+  /** `file`: the named file holds a secret. `login`: the value may be `name:password`. */
+  readonly secret?: 'file' | 'login';
+  /** Another option without which this one has no effect. It must be set, or have `value` if there is one. */
+  readonly needs?: { readonly option: string; readonly value?: string };
 }
 
 /** An option with its flag and kind, which follow from its name and its default. */
@@ -48,15 +59,28 @@ export const NEEDING = {
 export type OptionTable = Readonly<Record<string, OptionRow>>;
 
 /** A file that need not be given. */
-export function file(help: string, commands: readonly Command[]) {
-  return { schema: path.optional(), placeholder: '<file>', help, commands } as const;
+export function file(help: string) {
+  return { schema: path.optional(), placeholder: '<file>', help } as const;
+}
+
+/** A file with a password, token or private key. */
+export function secretFile(help: string) {
+  return { ...file(help), secret: 'file' } as const;
 }
 
 /** The option `sourceEndpoints` has the flag `source-endpoints`. */
 export function optionOf(name: string, row: OptionRow): Option {
-  const flag = name.replaceAll(/[A-Z]/g, letter => `-${letter.toLowerCase()}`);
   const kind = Array.isArray(row.default) ? 'list' : row.default === false ? 'flag' : 'text';
-  return { ...row, flag, kind };
+  return { ...row, flag: flagOf(name), kind };
+}
+
+function flagOf(name: string): string {
+  return name.replaceAll(/[A-Z]/g, letter => `-${letter.toLowerCase()}`);
+}
+
+/** The option that another one needs, as it is typed: `--ha`, `--auth=replicate`. */
+export function describeNeed({ option, value }: NonNullable<Option['needs']>): string {
+  return `--${flagOf(option)}${value === undefined ? '' : `=${value}`}`;
 }
 
 /** The parsed values of an option table: durations in seconds, sizes in bytes. */

@@ -16,12 +16,12 @@ import { SOURCE_OPTIONS } from './options/source.ts';
 /** The groups by their headings, in the order of the help and of docs/options.md. */
 const GROUPS = {
   Source: SOURCE_OPTIONS,
-  'Seat at the source': SEAT_OPTIONS,
+  'Learner at the source': SEAT_OPTIONS,
   Destination: DESTINATION_OPTIONS,
-  'Standby with revisions of the source': STANDBY_OPTIONS,
+  'Mode, and the standby in replica mode': STANDBY_OPTIONS,
   'What is replicated, and how': REPLICATION_OPTIONS,
-  'Checks while it runs': CHECKS_OPTIONS,
-  'Several replicas': HA_OPTIONS,
+  'Scheduled checks': CHECKS_OPTIONS,
+  'High availability': HA_OPTIONS,
   'HTTP port': HTTP_OPTIONS,
   'This program': PROGRAM_OPTIONS,
 } as const;

@@ -3,7 +3,7 @@ import { loadTlsFiles } from '../base/tls/tls-files.ts';
 import { keyFilterOf } from './key-filter.ts';
 import { loadLogin, type Side, tlsFilesOf } from './load.ts';
 import type { SeatConfig } from './options/learner.ts';
-import type { Config, OptionName } from './options.ts';
+import type { Config } from './options.ts';
 import { isReplicaReached, replicaUrl } from './own-urls.ts';
 import { txnLimits } from './txn-limits.ts';
 import { isWildcard } from './values.ts';
@@ -37,38 +37,44 @@ export function requireClientPorts(
 }
 
 /**
- * Checks that a replicator can work with these options, as far as they tell by themselves: which of them go together,
- * and what it needs at the destination. Called at the start, before anything is touched: a seat that was taken by then
- * would stay in the source, often in the place of the only learner.
- *
- * Errors: CONFIG_INVALID, CONFIG_FILE, TLS_FILES.
+ * Validates the options and the destination's files for mirror mode. This must happen before anything is touched: a
+ * learner that was added by then would stay in the source, which often has room for only one.
  */
 export async function requireRunnable(
   config: Config,
   environment: NodeJS.ProcessEnv,
 ): Promise<void> {
+  requireMirrorOptions(config);
+  await requireClientFiles('dest', config, environment);
+}
+
+/** Validates the options for mirror mode without reading any file. */
+export function requireMirrorOptions(config: Config): void {
   requireEndpoints('dest', config);
   const flaw = flawOf(config);
   if (flaw !== undefined) throw new SyncerError('CONFIG_INVALID', flaw);
   const { sharesKeys } = keyFilterOf(config);
   txnLimits(config.maxTxnOps, config.maxRequestBytes, sharesKeys);
-  loadLogin('dest', config, environment);
-  await loadTlsFiles(tlsFilesOf('dest', config));
 }
 
-/** Checks the options for --mode=replica, as requireRunnable does for a mirror. Errors: CONFIG_INVALID. */
+/** Validates the password and the certificates for one side's client API. */
+export async function requireClientFiles(
+  side: Side,
+  config: Config,
+  environment: NodeJS.ProcessEnv,
+): Promise<void> {
+  loadLogin(side, config, environment);
+  await loadTlsFiles(tlsFilesOf(side, config));
+}
+
+/** Validates the options for replica mode without reading any file. */
 export function requireReplica(config: Config): void {
-  requireEndpoints('source', config);
   const { standbyPeers, standbyListenPeerUrls, source } = config;
-  const other = Object.entries(OF_MIRROR).find(([name]) => isGiven(config[name as OptionName]));
+  if (source !== 'raft')
+    throw new SyncerError('CONFIG_INVALID', '--mode=replica needs --source=raft');
+  requireEndpoints('source', config);
   const flaw =
-    flawOfWildcard(config) ??
-    flawOfAllowed(config) ??
-    (source === 'raft' ? undefined : '--mode=replica needs --source=raft') ??
-    (config.ha
-      ? '--ha does not work with --mode=replica: one process leads the standby; give our members there names that another host can take over'
-      : undefined) ??
-    (other && `${other[1]} has no meaning with --mode=replica, which copies all there is`) ??
+    flawOfPeerPort(config) ??
     (standbyPeers.length === 0 ? '--mode=replica needs --standby-peers' : undefined) ??
     (standbyListenPeerUrls.length <= standbyPeers.length
       ? '--standby-listen-peer-urls needs one URL more than --standby-peers has'
@@ -76,17 +82,8 @@ export function requireReplica(config: Config): void {
   if (flaw !== undefined) throw new SyncerError('CONFIG_INVALID', flaw);
 }
 
-const OF_MIRROR = {
-  destEndpoints: '--dest-endpoints',
-  prefix: '--prefix',
-  excludePrefix: '--exclude-prefix',
-  destPrefix: '--dest-prefix',
-  noDestPrefix: '--no-dest-prefix',
-  publishName: '--publish-name',
-} as const satisfies Partial<Record<OptionName, string>>;
-
-function isGiven(value: unknown): boolean {
-  return Array.isArray(value) ? value.length > 0 : Boolean(value);
+function flawOfPeerPort(config: Config): string | undefined {
+  return flawOfWildcard(config) ?? flawOfAllowed(config);
 }
 
 function flawOfWildcard({ initialAdvertisePeerUrls, listenPeerUrls }: Config): string | undefined {
@@ -97,8 +94,8 @@ function flawOfWildcard({ initialAdvertisePeerUrls, listenPeerUrls }: Config): s
 
 function flawOf(config: Config): string | undefined {
   const { source, sourceEndpoints } = config;
-  const ofWildcard = flawOfWildcard(config);
-  if (ofWildcard !== undefined) return ofWildcard;
+  const ofPeerPort = source === 'raft' ? flawOfPeerPort(config) : undefined;
+  if (ofPeerPort !== undefined) return ofPeerPort;
   if (source === 'watch' && sourceEndpoints.length === 0) {
     return '--source=watch needs --source-endpoints';
   }
@@ -107,16 +104,13 @@ function flawOf(config: Config): string | undefined {
   if (config.checkInterval > 0 && sourceEndpoints.length === 0) {
     return '--check-interval needs --source-endpoints';
   }
-  return flawOfAllowed(config) ?? (config.ha ? flawOfReplica(config) : undefined);
+  return config.ha ? flawOfReplica(config) : undefined;
 }
 
 function flawOfEnsemble(config: Config): string | undefined {
-  const { ensemble, sourceClientEndpoints, checkInterval, ha } = config;
+  const { ensemble, sourceClientEndpoints, ha } = config;
   if (ensemble.length + sourceClientEndpoints.length === 0) {
     return '--source=zookeeper needs --source-endpoints (quorum ports), or --source-client-endpoints where only those are open';
-  }
-  if (checkInterval > 0) {
-    return '--check-interval needs an etcd as the source: an observer compares every transaction, and `etcd-syncer check` all nodes';
   }
   if (ha && ensemble.length === 0) {
     return '--ha needs the quorum ports in --source-endpoints: two clients of ZooKeeper do not see the same steps';

@@ -32,11 +32,12 @@ export function isZooKeeperFlag(flag: string): flag is ZooKeeperFlag {
  */
 export function normalizeZooKeeperEndpoints(
   flag: ZooKeeperFlag,
-  { value, from }: Given,
+  given: Given,
   prefixes: Prefixes,
 ): Given {
+  const { value, from } = given;
   const items: unknown[] = [value].flat();
-  if (!items.every(item => typeof item === 'string')) return { value, from };
+  if (!items.every(item => typeof item === 'string')) return given;
   const invalid = (reason: string): SyncerError =>
     new SyncerError('CONFIG_INVALID', `${from}: ${flag} ${reason}`, { option: flag, from });
   const text = items.join();
@@ -56,7 +57,7 @@ export function normalizeZooKeeperEndpoints(
     const options = [`--${flag}=${endpoints.join()}`, ...chrootOptions(chroot, prefixes)];
     throw invalid(`does not take a chroot (${chroot}). Use: ${options.join(' ')}`);
   }
-  return { value: endpoints, from };
+  return { ...given, value: endpoints };
 }
 
 /** Turns Dubbo's `a:2181?timeout=3000&backup=b:2181,c:2181` into a plain list. Other parameters configure Dubbo only. */

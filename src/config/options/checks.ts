@@ -1,3 +1,4 @@
+import { APPLIES } from '../configurations.ts';
 import type { OptionTable, ValuesOf } from '../option.ts';
 import { count, duration, percent, timer } from '../values.ts';
 
@@ -7,8 +8,13 @@ export const CHECKS_OPTIONS = {
     schema: timer,
     default: '0',
     placeholder: '<duration>',
-    help: 'compare the destination with the source this often, as `check` does; needs --source-endpoints; 0 = never',
+    help: 'compare the destination with the source this often, as `check` does (in replica mode: by their hashes); needs --source-endpoints; 0 = never',
     commands: ['run'],
+    appliesTo: APPLIES.etcdSource,
+    refusedIn: {
+      zookeeper:
+        'scheduled checks need an etcd source; compare a ZooKeeper source with `etcd-syncer check`',
+    },
   },
   checkMaxRate: {
     schema: count,
@@ -16,6 +22,8 @@ export const CHECKS_OPTIONS = {
     placeholder: '<n>',
     help: 'keys a second that --check-interval reads of each side; 0 = no limit',
     commands: ['run'],
+    appliesTo: APPLIES.etcdMirror,
+    needs: { option: 'checkInterval' },
   },
   checkMaxLoad: {
     schema: percent,
@@ -23,6 +31,8 @@ export const CHECKS_OPTIONS = {
     placeholder: '<percent>',
     help: 'share of the time that --check-interval may read each side: the slower it answers, the longer it is left alone',
     commands: ['run'],
+    appliesTo: APPLIES.etcdMirror,
+    needs: { option: 'checkInterval' },
   },
   checkMaxLag: {
     schema: duration,
@@ -30,6 +40,8 @@ export const CHECKS_OPTIONS = {
     placeholder: '<duration>',
     help: '--check-interval waits while replication lags more than this; 0 = it does not look',
     commands: ['run'],
+    appliesTo: APPLIES.etcdMirror,
+    needs: { option: 'checkInterval' },
   },
   checkSample: {
     schema: percent,
@@ -37,6 +49,8 @@ export const CHECKS_OPTIONS = {
     placeholder: '<percent>',
     help: 'share of the values and TTLs that --check-interval compares, another part each time; keys and bindings are compared all',
     commands: ['run'],
+    appliesTo: APPLIES.etcdMirror,
+    needs: { option: 'checkInterval' },
   },
 } as const satisfies OptionTable;
 

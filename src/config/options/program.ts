@@ -1,4 +1,5 @@
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { APPLIES } from '../configurations.ts';
 import { file, NEEDING, type OptionTable, type ValuesOf } from '../option.ts';
 import { flag, logLevel, logSize, path, word } from '../values.ts';
 
@@ -9,7 +10,8 @@ export const PROGRAM_OPTIONS = {
     default: 'etcd-syncer.data',
     placeholder: '<dir>',
     help: 'local log and state',
-    commands: ['run', 'bootstrap', 'promote', 'leave', 'log-dump', 'auth'],
+    commands: NEEDING.anything,
+    appliesTo: APPLIES.always,
   },
   logMaxSize: {
     schema: logSize,
@@ -17,26 +19,34 @@ export const PROGRAM_OPTIONS = {
     placeholder: '<size>',
     help: 'size of the local log at which entries are no longer acknowledged',
     commands: NEEDING.replication,
+    appliesTo: APPLIES.etcdSource,
   },
   afterPromote: {
     schema: flag,
     default: false,
     help: 'when the destination was promoted: do what `promote` left to do and wait, instead of ending with DEST_PROMOTED',
     commands: ['run'],
+    appliesTo: APPLIES.mirror,
   },
-  config: file('YAML file with options by their flag names', NEEDING.anything),
+  config: {
+    ...file('YAML file with options by their flag names'),
+    commands: NEEDING.anything,
+    appliesTo: APPLIES.always,
+  },
   logLevel: {
     schema: logLevel,
     default: 'info',
     placeholder: '<level>',
     help: 'trace, debug, info, warn or error; `etcd-syncer log-level` changes that of a running process, SIGUSR2 switches it between debug and back',
     commands: NEEDING.source,
+    appliesTo: APPLIES.always,
   },
   logFormat: {
     schema: word('json', 'console').optional(),
     placeholder: '<format>',
     help: 'json or console (default: console on a terminal, else json)',
     commands: NEEDING.source,
+    appliesTo: APPLIES.always,
   },
 } as const satisfies OptionTable;
 

@@ -5,9 +5,10 @@ import { type Finding, notice, ok, unknown, warning } from '../../base/errors/fi
 import { createLogger } from '../../base/logger.ts';
 import { freeBytes } from '../../base/util/files.ts';
 import { formatBytes } from '../../base/util/units.ts';
-import { unknownVariables } from '../../config/load.ts';
+import { appliesIn } from '../../config/applicability.ts';
 import type { HttpConfig } from '../../config/options/http.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
+import type { Config } from '../../config/options.ts';
 import { HttpServer } from '../../server/http/server.ts';
 import { percentilesOf } from '../check/percentiles.ts';
 
@@ -19,13 +20,6 @@ const BLOCK_BYTES = 8 * 1024;
  * single entry.
  */
 const SLOW_MS = 100;
-
-/** Warns of environment variables that match no option. Their values are not shown: one may be a password. */
-export function lookAtEnvironment(environment: NodeJS.ProcessEnv): readonly Finding[] {
-  const names = unknownVariables(environment).join(', ');
-  if (names === '') return [];
-  return [{ check: 'environment', state: 'warning', text: `there is no option for ${names}` }];
-}
 
 /**
  * Checks that an operator can ask the running etcd-syncer for a cut-over: when the source is dead it is too late to find
@@ -60,11 +54,11 @@ export async function lookAtHttpPort({
 }
 
 /** Room and speed of the data directory's disk, or of the one that it will be made on. Errors: DATA_DIR. */
-export async function lookAtDisk(config: ProgramConfig): Promise<readonly Finding[]> {
+export async function lookAtDisk(config: Config): Promise<readonly Finding[]> {
   const dir = resolve(config.dataDir.path);
   try {
     return await nearestThere(dir, async existing => [
-      await lookAtSpace(existing, config.logMaxSize),
+      await lookAtSpace(existing, config),
       await lookAtSync(existing),
     ]);
   } catch (error) {
@@ -93,8 +87,11 @@ async function nearestThere<T>(dir: string, work: (dir: string) => Promise<T>): 
   }
 }
 
-async function lookAtSpace(dir: string, logMaxSize: number): Promise<Finding> {
+async function lookAtSpace(dir: string, config: Config): Promise<Finding> {
   const free = await freeBytes(dir);
+  if (!appliesIn('logMaxSize', config))
+    return ok('disk space', `${formatBytes(free)} free at ${dir}`);
+  const { logMaxSize } = config;
   const text = `${formatBytes(free)} free at ${dir}, the log may take ${formatBytes(logMaxSize)}`;
   return free < logMaxSize ? warning('disk space', 'DISK_SPACE', text) : ok('disk space', text);
 }

@@ -19,7 +19,7 @@ import {
   lookAtOtherPairs,
   lookAtRevisions,
 } from './destination.ts';
-import { lookAtDisk, lookAtEnvironment, lookAtHttpPort, lookAtOperators } from './local.ts';
+import { lookAtDisk, lookAtHttpPort, lookAtOperators } from './local.ts';
 import { lookAtMembers } from './members.ts';
 
 /*
@@ -29,8 +29,7 @@ import { lookAtMembers } from './members.ts';
 
 /** Checks this host, in any mode. */
 export async function* hostPreflight(options: LookAtSourceOptions): AsyncGenerator<Finding> {
-  const { config, environment } = options;
-  yield* lookAtEnvironment(environment);
+  const { config } = options;
   yield* await look('disk', () => lookAtDisk(config));
   yield* lookAtOperators(config);
   // `run` already holds the port when it runs these checks.

@@ -1,11 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import type { Finding } from '../../../src/base/errors/finding.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import { checkVariables } from '../../../src/config/warnings.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { patchFirst } from '../../../src/etcd/client/supported-releases.ts';
 import { lookAtContents } from '../../../src/mirror/preflight/destination.ts';
 import { maxRequestBytes, maxTxnOps } from '../../../src/mirror/preflight/limits.ts';
-import { lookAtEnvironment, lookAtOperators } from '../../../src/mirror/preflight/local.ts';
+import { lookAtOperators } from '../../../src/mirror/preflight/local.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import { lookAtPeerPort } from '../../../src/sources/raft/preflight/certificate.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
@@ -94,7 +95,7 @@ test('a mistyped variable is named without its value; what Kubernetes sets for a
     ETCD_SYNCER_PORT_9380_TCP_ADDR: '10.0.0.1',
     ETCD_SYNCER_PEER_SERVICE_HOST: '10.0.0.2',
   };
-  expect(lookAtEnvironment(environment)).toEqual([
+  expect(checkVariables(environment)).toEqual([
     {
       check: 'environment',
       state: 'warning',

@@ -5,16 +5,31 @@ export const REQUEST_ERRORS = {
   CONFIG_INVALID: {
     what: 'An option has a value that cannot be used.',
     why: 'A flag, an environment variable or the configuration file holds it; the message names which.',
-    action: 'Correct the value. `etcd-syncer run --help` lists the options with their forms.',
+    action:
+      'Correct the value. `etcd-syncer run --help` lists the options with their forms, and `etcd-syncer config` shows where each value comes from.',
     effect: 'stops',
     isUsage: true,
   },
   CONFIG_FILE: {
-    what: 'The configuration file cannot be read.',
-    why: 'It is missing, unreadable, or not YAML; the message names the line.',
-    action: 'Correct the file named by --config.',
+    what: 'The configuration file or a password file cannot be used.',
+    why: 'It is missing or unreadable, the configuration is not YAML, or the password is not one line of UTF-8.',
+    action: 'Correct the file that the message names.',
     effect: 'stops',
     isUsage: true,
+  },
+  OPTION_IGNORED: {
+    what: 'An option is set but has no effect.',
+    why: 'It does not apply to the chosen --source and --mode, or it depends on another option that is not set.',
+    action:
+      'Remove the option, or set the one it depends on. `etcd-syncer config` shows where it is set.',
+    effect: 'reported',
+  },
+  SECRET_FILE_EXPOSED: {
+    what: 'Every user of this host can read a file that contains a password, token or private key.',
+    why: 'The permissions of the file and of its directories allow it.',
+    action:
+      'Run `chmod o-r FILE`, and make sure that the user of etcd-syncer can still read it. In Kubernetes, set `defaultMode: 0440` on the volume.',
+    effect: 'reported',
   },
   INTERRUPTED: {
     what: 'The command was told to stop before it was done.',

@@ -1,0 +1,98 @@
+import { type Command as Commander, type Option as CommanderOption, Help } from 'commander';
+import { SyncerError } from '../base/errors/errors.ts';
+import { type Configuration, configurationOf, flagsOf } from '../config/configurations.ts';
+import { loadSettings } from '../config/load.ts';
+import type { Command, Option } from '../config/option.ts';
+import { environmentName, OPTIONS } from '../config/options.ts';
+
+/** Where commander puts options without a heading. */
+const OWN_OPTIONS = 'Options:';
+const OTHER_OPTIONS = 'Only with another source or mode:';
+const FOOTER = `
+Each option but those of the first list is also a variable, such as ${environmentName('data-dir')} for --data-dir, and a key of the file that
+--config names.`;
+
+const BY_FLAG: ReadonlyMap<string | undefined, Option> = new Map(
+  Object.values(OPTIONS).map(option => [`--${option.flag}`, option]),
+);
+
+/** The configuration that the help describes. */
+interface Choice {
+  readonly configuration: Configuration;
+  /** False when neither --source nor --mode is set anywhere. */
+  readonly isExplicit: boolean;
+  /** Why the settings could not be loaded. The help must still work then, so it describes the default. */
+  readonly problem?: string;
+}
+
+/**
+ * Limits a command's help to the options of the chosen source and mode. When none is chosen, the help describes the
+ * default configuration and lists the remaining options by name. --help-all describes every option.
+ */
+export function configureOptionHelp(commander: Commander, command: Command): void {
+  let showsAll = false;
+  let cached: Choice | undefined;
+  const choice = (): Choice => {
+    cached ??= choiceOf(commander);
+    return cached;
+  };
+  const isOther = ({ long }: CommanderOption): boolean =>
+    !showsAll && BY_FLAG.get(long)?.appliesTo.includes(choice().configuration) === false;
+  const standard = new Help();
+  commander.configureHelp({
+    visibleOptions: shown =>
+      standard.visibleOptions(shown).filter(option => !(isOther(option) && choice().isExplicit)),
+    optionDescription: option => {
+      const where = BY_FLAG.get(option.long)?.appliesTo;
+      const description = standard.optionDescription(option);
+      if (where === undefined) return description;
+      if (isOther(option)) return where.map(flagsOf).join(', ');
+      return showsAll ? `${description} [${where.join(', ')}]` : description;
+    },
+    groupItems: (all, visible, groupOf) => {
+      const groups = standard.groupItems(all, visible, item =>
+        'long' in item && isOther(item) ? OTHER_OPTIONS : groupOf(item),
+      );
+      const rank = (heading: string): number =>
+        heading === OWN_OPTIONS ? -1 : heading === OTHER_OPTIONS ? 1 : 0;
+      return new Map([...groups].sort(([a], [b]) => rank(a) - rank(b)));
+    },
+  });
+  commander.addHelpText('after', FOOTER);
+  if (!dependsOnConfiguration(command)) return;
+  commander
+    .option('--help-all', 'display the options of every source and mode')
+    .on('option:help-all', () => {
+      showsAll = true;
+      commander.help();
+    })
+    .addHelpText('after', () => (showsAll ? '' : describeChoice(choice())));
+}
+
+export function chosenConfiguration(commander: Commander): Configuration {
+  return choiceOf(commander).configuration;
+}
+
+function dependsOnConfiguration(command: Command): boolean {
+  return OPTIONS.source.commands.includes(command);
+}
+
+function choiceOf(commander: Commander): Choice {
+  const { source, mode, config: file } = commander.opts();
+  try {
+    const { config, settings } = loadSettings({ source, mode, config: file }, process.env);
+    const isExplicit = settings.some(
+      ({ name, origin }) => (name === 'source' || name === 'mode') && origin !== 'default',
+    );
+    return { configuration: configurationOf(config), isExplicit };
+  } catch (error) {
+    if (!(error instanceof SyncerError)) throw error;
+    return { configuration: 'raft', isExplicit: false, problem: error.message };
+  }
+}
+
+function describeChoice({ configuration, problem }: Choice): string {
+  const note = problem === undefined ? '' : `\nThe settings could not be loaded: ${problem}`;
+  return `${note}
+This help is for ${flagsOf(configuration)}. Add --source or --mode for another configuration, or use --help-all.`;
+}

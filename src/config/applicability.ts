@@ -1,0 +1,57 @@
+import { SyncerError } from '../base/errors/errors.ts';
+import { configurationOf, flagsOf } from './configurations.ts';
+import type { LoadedConfig, Setting } from './load.ts';
+import { describeNeed } from './option.ts';
+import { type Config, OPTIONS, type OptionName } from './options.ts';
+
+/** Why a setting that the user gave cannot take effect. */
+export interface Mismatch {
+  /** True when ignoring the setting is not acceptable. */
+  readonly isRefused: boolean;
+  /** Names the option and where it was set, and never its value. */
+  readonly text: string;
+}
+
+export function appliesIn(name: OptionName, config: Pick<Config, 'source' | 'mode'>): boolean {
+  return OPTIONS[name].appliesTo.includes(configurationOf(config));
+}
+
+/** Returns undefined when the setting takes effect, or asks for nothing: a default, `false`, or an empty list. */
+export function mismatchOf(setting: Setting, config: Config): Mismatch | undefined {
+  const { name, option, value, origin, from } = setting;
+  if (origin === 'default' || value === false || isEmptyList(value)) return undefined;
+  const configuration = configurationOf(config);
+  const subject = origin === 'flag' ? from : `--${option.flag} (${from})`;
+  if (!appliesIn(name, config)) {
+    if (option.fixedIn?.[configuration] === value) return undefined;
+    const flags = flagsOf(configuration);
+    const reason = option.refusedIn?.[configuration];
+    if (reason === undefined)
+      return { isRefused: false, text: `${subject} has no effect with ${flags}` };
+    // A value such as --check-interval=0 turns the refused feature off.
+    if (!isSet(value)) return undefined;
+    return { isRefused: true, text: `${subject} cannot be used with ${flags}: ${reason}` };
+  }
+  const { needs } = option;
+  if (needs === undefined) return undefined;
+  const other = config[needs.option as OptionName];
+  if (needs.value === undefined ? isSet(other) : other === needs.value) return undefined;
+  return { isRefused: false, text: `${subject} has no effect without ${describeNeed(needs)}` };
+}
+
+/** Throws CONFIG_INVALID if the option table refuses any of the settings in this configuration. */
+export function refuseUnsafeOptions({ config, settings }: LoadedConfig): void {
+  const refusals = settings
+    .flatMap(setting => mismatchOf(setting, config) ?? [])
+    .filter(({ isRefused }) => isRefused);
+  if (refusals.length === 0) return;
+  throw new SyncerError('CONFIG_INVALID', refusals.map(({ text }) => text).join('. '));
+}
+
+function isSet(value: unknown): boolean {
+  return Boolean(value) && !isEmptyList(value);
+}
+
+function isEmptyList(value: unknown): boolean {
+  return Array.isArray(value) && value.length === 0;
+}

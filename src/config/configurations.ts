@@ -1,0 +1,24 @@
+/** The valid combinations of --source and --mode. The first three are mirror mode; replica mode always reads raft. */
+export const CONFIGURATIONS = ['raft', 'watch', 'zookeeper', 'replica'] as const;
+export type Configuration = (typeof CONFIGURATIONS)[number];
+
+/** The sets of configurations that options commonly apply to. */
+export const APPLIES = {
+  always: CONFIGURATIONS,
+  mirror: ['raft', 'watch', 'zookeeper'],
+  etcdMirror: ['raft', 'watch'],
+  etcdSource: ['raft', 'watch', 'replica'],
+  learner: ['raft', 'replica'],
+} as const satisfies Readonly<Record<string, readonly Configuration[]>>;
+
+export function configurationOf(config: {
+  readonly source: Exclude<Configuration, 'replica'>;
+  readonly mode: 'mirror' | 'replica';
+}): Configuration {
+  return config.mode === 'replica' ? 'replica' : config.source;
+}
+
+/** The flags that select a configuration. */
+export function flagsOf(configuration: Configuration): string {
+  return configuration === 'replica' ? '--mode=replica' : `--source=${configuration} --mode=mirror`;
+}

@@ -1,0 +1,47 @@
+import { appliesIn, mismatchOf } from './applicability.ts';
+import { type LoadedConfig, passwordVariable, type Setting } from './load.ts';
+
+const MASK = '********';
+
+/** One line of `etcd-syncer config`. */
+export interface ReportedSetting extends Pick<Setting, 'origin' | 'from'> {
+  /** The flag without dashes, which is also the key in the configuration file. */
+  readonly name: string;
+  /** In the form that the configuration file takes; null = not set. */
+  readonly value: string | boolean | readonly string[] | null;
+  /** True when the setting was given and has no effect. */
+  readonly ignored: boolean;
+}
+
+/** Lists the options that apply to the configuration, and any others that were given. Passwords are masked. */
+export function reportSettings(
+  { config, settings }: LoadedConfig,
+  environment: NodeJS.ProcessEnv,
+): ReportedSetting[] {
+  const options = settings
+    .filter(({ name, origin }) => origin !== 'default' || appliesIn(name, config))
+    .map(setting => ({
+      name: setting.option.flag,
+      value: displayValue(setting),
+      origin: setting.origin,
+      from: setting.from,
+      ignored: mismatchOf(setting, config) !== undefined,
+    }));
+  const passwords = (['source', 'dest'] as const).flatMap((side): ReportedSetting[] => {
+    const from = passwordVariable(side, environment);
+    if (from === undefined) return [];
+    const user = config[`${side}User`];
+    const ignored =
+      user === undefined || user.includes(':') || config[`${side}PasswordFile`] !== undefined;
+    return [{ name: `${side}-password`, value: MASK, origin: 'variable', from, ignored }];
+  });
+  return [...options, ...passwords];
+}
+
+function displayValue({ option, value, given }: Setting): ReportedSetting['value'] {
+  if (value === undefined) return null;
+  if (typeof value === 'boolean' || Array.isArray(value)) return value;
+  // Durations and sizes keep their units.
+  if (typeof value === 'number') return String(given);
+  return option.secret === 'login' ? String(value).replace(/:.*/s, `:${MASK}`) : String(value);
+}

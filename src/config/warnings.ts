@@ -1,0 +1,78 @@
+import { errorText } from '../base/errors/errors.ts';
+import { type Finding, unknown, warning } from '../base/errors/finding.ts';
+import { isWorldReadable } from '../base/secret-file.ts';
+import { mismatchOf } from './applicability.ts';
+import { type LoadedConfig, passwordVariable, type Setting, unknownVariables } from './load.ts';
+import type { Config } from './options.ts';
+
+/** Everything that is questionable about a configuration but does not prevent a start. Connects to nothing. */
+export function configWarnings(
+  loaded: LoadedConfig,
+  environment: NodeJS.ProcessEnv,
+): readonly Finding[] {
+  return [...optionWarnings(loaded, environment), ...checkSecretFiles(loaded.settings)];
+}
+
+/** The warnings that need no access to the file system. */
+export function optionWarnings(
+  { config, settings }: LoadedConfig,
+  environment: NodeJS.ProcessEnv,
+): readonly Finding[] {
+  const ignored = settings
+    .flatMap(setting => mismatchOf(setting, config) ?? [])
+    .filter(({ isRefused }) => !isRefused)
+    .map(({ text }) => text);
+  return [
+    ...checkVariables(environment),
+    ...[...ignored, ...ignoredPasswords(config, environment)].map(text =>
+      warning('options', 'OPTION_IGNORED', text),
+    ),
+  ];
+}
+
+/** Warns of environment variables that match no option. Their values are not shown: one may be a password. */
+export function checkVariables(environment: NodeJS.ProcessEnv): readonly Finding[] {
+  const names = unknownVariables(environment).join(', ');
+  if (names === '') return [];
+  return [{ check: 'environment', state: 'warning', text: `there is no option for ${names}` }];
+}
+
+/** Describes each password that loadLogin does not use, because there is no user or another password wins. */
+function ignoredPasswords(config: Config, environment: NodeJS.ProcessEnv): string[] {
+  return (['source', 'dest'] as const).flatMap(side => {
+    const user = config[`${side}User`];
+    const variable = passwordVariable(side, environment);
+    const file =
+      config[`${side}PasswordFile`] === undefined ? undefined : `--${side}-password-file`;
+    if (user?.includes(':')) {
+      return [file, variable].flatMap(name =>
+        name === undefined ? [] : `${name} has no effect: --${side}-user includes a password`,
+      );
+    }
+    if (variable === undefined) return [];
+    if (user === undefined) return `${variable} has no effect without --${side}-user`;
+    return file === undefined ? [] : `${variable} has no effect: ${file} takes precedence`;
+  });
+}
+
+function checkSecretFiles(settings: readonly Setting[]): Finding[] {
+  const check = 'secret files';
+  const configFile = settings.find(({ name }) => name === 'config')?.value;
+  return settings.flatMap(({ option, value, origin }) => {
+    const isInConfigFile =
+      option.secret === 'login' && origin === 'file' && String(value).includes(':');
+    const path = isInConfigFile ? configFile : option.secret === 'file' ? value : undefined;
+    if (typeof path !== 'string') return [];
+    try {
+      if (!isWorldReadable(path)) return [];
+    } catch (error) {
+      return unknown(check, `cannot read the permissions of ${path}: ${errorText(error)}`);
+    }
+    const role = isInConfigFile ? `with the password in ${option.flag}` : `--${option.flag}`;
+    return warning(
+      check,
+      'SECRET_FILE_EXPOSED',
+      `${path} (${role}) is readable by every user of this host`,
+    );
+  });
+}

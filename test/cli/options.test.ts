@@ -1,0 +1,116 @@
+import { Command, CommanderError } from 'commander';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { addOptions } from '../../src/cli/command-options.ts';
+import { configCommand } from '../../src/cli/config.ts';
+import { liftCommand } from '../../src/cli/lift.ts';
+import { runCommand } from '../../src/cli/run.ts';
+import { OPTIONS } from '../../src/config/options.ts';
+import { CertificateFolder } from '../kit/certs.ts';
+
+const MIRROR = ['--source-endpoints=127.0.0.1:1', '--dest-endpoints=127.0.0.1:1'];
+
+/** Runs a command in this process. */
+async function execute(add: (parent: Command) => void, ...words: string[]) {
+  const result = { stdout: '', stderr: '', error: undefined as unknown };
+  const spies = (['stdout', 'stderr'] as const).map(name =>
+    vi.spyOn(process[name], 'write').mockImplementation(text => {
+      result[name] += String(text);
+      return true;
+    }),
+  );
+  const program = new Command().exitOverride();
+  try {
+    add(program);
+    await program.parseAsync(words, { from: 'user' });
+  } catch (error) {
+    if (!(error instanceof CommanderError && error.exitCode === 0)) result.error = error;
+  } finally {
+    for (const spy of spies) spy.mockRestore();
+  }
+  return result;
+}
+
+const helpOf = async (...words: string[]) => (await execute(runCommand, 'run', ...words)).stdout;
+const flagsIn = (help: string) => [...help.matchAll(/^ {2}--([\w-]+)/gm)].map(([, flag]) => flag);
+
+test.each([
+  ['--source=raft', 'join', 'standby-peers'],
+  ['--source=watch', 'prefix', 'join'],
+  ['--source=zookeeper', 'source-name', 'auth'],
+  ['--mode=replica', 'forward-writes', 'prefix'],
+])(
+  'run --help %s shows --%s but not --%s, after an example that is valid',
+  async (choice, shown, hidden) => {
+    const help = await helpOf('--help', choice);
+    expect(flagsIn(help)).toContain(shown);
+    expect(flagsIn(help)).not.toContain(hidden);
+    const [, example = ''] =
+      /^Examples:\n {2}etcd-syncer run (.*)/.exec(help.replaceAll('\\\n', '')) ?? [];
+    const { stdout } = await execute(configCommand, 'config', '--json', ...example.split(/ +/));
+    expect(JSON.parse(stdout)).toMatchObject({
+      configuration: choice.split('=')[1],
+      warnings: [],
+      error: null,
+    });
+  },
+);
+
+test('the help follows the configuration file and the environment, and works with a broken file', async () => {
+  using folder = new CertificateFolder();
+  const config = `--config=${folder.write('config.yaml', 'source: watch\n')}`;
+  expect(await helpOf(config, '--help')).toContain('This help is for --source=watch');
+  expect(await helpOf(`${config}.missing`, '--help')).toMatch(
+    /--join.*could not be loaded.*ENOENT/s,
+  );
+  vi.stubEnv('ETCD_SYNCER_MODE', 'replica');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await helpOf('--help')).toContain('This help is for --mode=replica');
+});
+
+test.each([[['--help']], [['--source=watch', '--help-all']]])(
+  'run %j names every option',
+  async words => {
+    const all = Object.values(OPTIONS).map(({ flag }) => flag);
+    expect(flagsIn(await helpOf(...words))).toEqual(expect.arrayContaining(all));
+  },
+);
+
+test('a command drops the flags of other commands with a warning, and keeps them out of its help', async () => {
+  const action = vi.fn();
+  const add = (parent: Command) => addOptions(parent.command('check'), 'check').action(action);
+  const { stderr } = await execute(add, 'check', '--join', '--name=x', '--mode=replica');
+  expect(stderr).toBe('warning: this command ignores --join, --name\n');
+  expect(action.mock.lastCall?.[0]).toEqual({ mode: 'replica' });
+  expect(flagsIn((await execute(add, 'check', '--help-all')).stdout)).not.toContain('join');
+});
+
+test('config prints the settings and warnings, also when it refuses them', async () => {
+  const words = ['config', ...MIRROR, '--source-name=x', '--dest-prefix=a b', '--forward-writes'];
+  const { stdout, error } = await execute(configCommand, ...words);
+  expect(stdout).toMatch(/^source-name +x +flag \(no effect\)$/m);
+  expect(stdout).toMatch(/^dest-prefix +"a b" +flag$/m);
+  expect(stdout).toMatch(/^lease-ttl-floor +10m +default$/m);
+  expect(stdout).toMatch(/^warning: OPTION_IGNORED: --source-name has no effect/m);
+  expect(error).toMatchObject({ code: 'CONFIG_INVALID' });
+});
+
+test.each([
+  ['TLS_FILES', ['--source-cacert=/nowhere']],
+  ['TLS_FILES', ['--dest-cacert=/nowhere']],
+  ['TLS_FILES', ['--peer-trusted-ca-file=/nowhere']],
+  ['CONFIG_FILE', ['--source-user=root', '--source-password-file=/nowhere']],
+  ['HTTP_TOKEN', ['--http-token-file=/nowhere']],
+])('config reports %s for %j, except with --skip-files', async (code, flags) => {
+  const words = ['config', '--json', ...MIRROR, ...flags];
+  const { stdout, error } = await execute(configCommand, ...words);
+  expect([error, JSON.parse(stdout).error]).toMatchObject([{ code }, { code }]);
+  expect((await execute(configCommand, ...words, '--skip-files')).error).toBeUndefined();
+});
+
+test('lift is refused in replica mode', async () => {
+  const { error } = await execute(liftCommand, 'lift', '--mode=replica', ...MIRROR);
+  expect(error).toMatchObject({
+    code: 'CONFIG_INVALID',
+    message: expect.stringContaining('--mode=mirror'),
+  });
+});
