@@ -1,13 +1,12 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { SyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
+import { Condition } from '../base/util/condition.ts';
 import { type Message, type MessageHead, MessageType } from '../etcd/wire/types.ts';
 import { formatId } from './peer-http.ts';
 import type { TransportEvents } from './types.ts';
 
 /** A real member that posts to us shows its term on a stream within this time. */
 const PROOF_MS = 5_000;
-const POLL_MS = 50;
 const REPORT_INTERVAL_MS = 60_000;
 
 /**
@@ -19,6 +18,7 @@ const REPORT_INTERVAL_MS = 60_000;
 export class HeardTerms {
   readonly #logger: Logger;
   readonly #onStranger: TransportEvents['onStranger'];
+  readonly #heard = new Condition();
   #highest = 0;
   #claim: { readonly term: number; readonly from: bigint; readonly address: string } | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -34,16 +34,14 @@ export class HeardTerms {
    * snapshot, may come first.
    */
   async isShown(term: number): Promise<boolean> {
-    for (let waitedMs = 0; waitedMs < PROOF_MS && this.#highest < term; waitedMs += POLL_MS) {
-      await sleep(POLL_MS, undefined, { ref: false });
-    }
-    return this.#highest >= term;
+    return await this.#heard.until(() => this.#highest >= term, { timeoutMs: PROOF_MS });
   }
 
   /** A message of the source itself. A pre-vote asks about a term that does not exist yet. */
   heard({ type, term }: Message): void {
     if (type === MessageType.PreVote || type === MessageType.PreVoteResp) return;
     this.#highest = Math.max(this.#highest, term);
+    this.#heard.notify();
   }
 
   /** Notes a message from an unproven sender, which is dropped. Reports it if no member shows its term in time. */

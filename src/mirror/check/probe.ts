@@ -4,6 +4,7 @@ import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, toByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { Condition } from '../../base/util/condition.ts';
 import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys, keysUnder } from '../../etcd/client/prefix.ts';
@@ -75,6 +76,7 @@ class Run {
   readonly #sentAt = new Map<ByteString, number>();
   readonly #lags: number[] = [];
   readonly #writes: number[] = [];
+  readonly #answered = new Condition();
   #sent = 0;
   #inFlight = 0;
   #failure: SyncerError | undefined;
@@ -126,7 +128,7 @@ class Run {
       // Check the clock as well: the source may be slower than the interval, which may be 0.
       if (Math.max(dueMs, performance.now()) - begin >= durationMs) return;
       await this.#pause(dueMs - performance.now());
-      while (this.#inFlight >= MAX_IN_FLIGHT && !this.#isOver) await this.#pause(POLL_MS);
+      await this.#answered.until(() => this.#inFlight < MAX_IN_FLIGHT);
       if (this.#isOver) return;
       arrivals.throwIfBroken();
       void this.#put(i);
@@ -146,6 +148,7 @@ class Run {
       this.#failure ??= toSyncerError(error);
     } finally {
       this.#inFlight -= 1;
+      this.#answered.notify();
     }
   }
 
@@ -170,7 +173,7 @@ class Run {
 
   /** Waits for the puts under way, whose keys the clean-up might otherwise miss. */
   async #settleWrites(): Promise<void> {
-    while (this.#inFlight > 0) await sleep(POLL_MS);
+    await this.#answered.until(() => this.#inFlight === 0);
   }
 
   async #isClean(): Promise<boolean> {

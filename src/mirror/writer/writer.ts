@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
+import { Condition } from '../../base/util/condition.ts';
 import { BatchSender } from './batch-sender.ts';
 import { CompactionMirror } from './compaction-mirror.ts';
 import { EntryQueue } from './entry-queue.ts';
@@ -24,8 +24,6 @@ import type { LocalPosition } from './validate-checkpoint.ts';
  * Brings effects to the destination, each exactly once. Read this file, then batch-sender.ts and
  * guarded-commits.ts; planner/ is the pure part. It does not know what kind of source there is.
  */
-
-const DRAIN_POLL_MS = 10;
 
 /** Counters for metrics and status; they only grow. */
 interface WriterStats extends Readonly<CommitStats> {
@@ -73,6 +71,8 @@ export class DestinationWriter {
   readonly #lonePut: LonePut;
   readonly #paced: PacedCommits;
   readonly #sender: BatchSender;
+  /** Notified when the writer may have become idle, or has ended. */
+  readonly #progress = new Condition();
   #wake: (() => void) | undefined;
   /** False while the loop waits for an answer, or until another batch may be sent. */
   #newEntriesWake = true;
@@ -310,6 +310,7 @@ export class DestinationWriter {
       await this.#sendAll();
     } catch (error) {
       this.#failure ??= toSyncerError(error);
+      this.#progress.notify();
       throw error;
     }
   }
@@ -319,10 +320,7 @@ export class DestinationWriter {
    * the writer has failed or is stopped.
    */
   async drain(timeoutMs: number): Promise<boolean> {
-    const deadline = performance.now() + timeoutMs;
-    while (!this.isIdle && performance.now() < deadline && !this.#hasEnded) {
-      await sleep(DRAIN_POLL_MS);
-    }
+    await this.#progress.until(() => this.isIdle || this.#hasEnded, { timeoutMs });
     await this.#stateNoted;
     return this.isIdle;
   }
@@ -333,11 +331,13 @@ export class DestinationWriter {
     this.#options.leases.stop();
     this.#wake?.();
     this.#queue.stopped();
+    this.#progress.notify();
     for (const job of this.#jobs) job.reject(this.#abort.signal.reason);
   }
 
   async #sendAll(): Promise<void> {
     while (!this.#abort.signal.aborted) {
+      this.#progress.notify();
       if (this.#failure !== undefined) throw this.#failure;
       await this.#nextStep();
     }
@@ -487,6 +487,7 @@ export class DestinationWriter {
       this.#failure ??= toSyncerError(error);
       this.#wake?.();
     });
+    this.#progress.notify();
   }
 
   async #recoverLostLeases(): Promise<void> {

@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { Condition } from '../../base/util/condition.ts';
 import type { Entry, Message } from '../../etcd/wire/types.ts';
 import type { Learner } from '../../raft/learner.ts';
 import type { Membership } from './membership.ts';
@@ -8,7 +8,6 @@ import { requestId } from './request-id.ts';
 
 /** Interval at which the proposal to leave is repeated, since it may be lost with a leader. */
 const LEAVE_MS = 500;
-const POLL_MS = 20;
 
 interface SeatWatchOptions {
   readonly memberId: bigint;
@@ -28,6 +27,7 @@ interface SeatWatchOptions {
 export class SeatWatch {
   readonly #options: SeatWatchOptions;
   #promoted = false;
+  readonly #removal = new Condition();
   #isRemoved = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -77,13 +77,12 @@ export class SeatWatch {
   /** Removes the seat on purpose; false when that was not seen in time. */
   async leave(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
     if (this.#isRemoved) return true;
-    const deadline = performance.now() + timeoutMs;
     this.#leave();
     try {
-      while (!this.#isRemoved && performance.now() < deadline && !signal.aborted) {
-        await sleep(POLL_MS, undefined, { ref: false });
-      }
-      return this.#isRemoved;
+      // A caller that is stopping gets the answer at once.
+      return await this.#removal
+        .until(() => this.#isRemoved, { signal, timeoutMs })
+        .catch(() => false);
     } finally {
       // A voter has to go in any case.
       if (!this.#promoted) this.stop();
@@ -96,6 +95,7 @@ export class SeatWatch {
 
   #removed(text: string): void {
     this.#isRemoved = true;
+    this.#removal.notify();
     this.#options.onEnd(
       this.#promoted
         ? new SyncerError('SEAT_PROMOTED', 'the seat was promoted and has removed itself')

@@ -3,7 +3,7 @@ import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
-import { pause } from '../../base/util/pause.ts';
+import { Condition } from '../../base/util/condition.ts';
 import type {
   Backlog,
   End,
@@ -38,7 +38,6 @@ import type { Port } from './visit.ts';
 const READ_AT_ONCE = 1_000;
 /** How long the leader is given to say what it has. */
 const TELL_MS = 5_000;
-const LOOK_MS = 50;
 
 export interface ZooKeeperSourceOptions {
   /** The ID that stands for the ensemble, which has none of its own: see nameEnsemble. */
@@ -73,6 +72,7 @@ export class ZooKeeperSource implements SourceStream {
   readonly #met = new Promise<Checkpoint>(resolve => {
     this.#meet = resolve;
   });
+  readonly #advanced = new Condition();
   #committed = 0;
   #following: Promise<void> = Promise.resolve();
 
@@ -224,7 +224,7 @@ export class ZooKeeperSource implements SourceStream {
     const { seeding, keepsForeign = false } = checkpoint;
     if (seeding === undefined || keepsForeign || !this.#options.scope.hasChanged) return;
     // A comparison with the state would delete the keys of nodes that were never read: it waits for the first picture.
-    while (this.#committed === 0) await pause(LOOK_MS, this.#context.signal);
+    await this.#advanced.until(() => this.#committed > 0, { signal: this.#context.signal });
   }
 
   async confirmed(): Promise<void> {
@@ -257,6 +257,7 @@ export class ZooKeeperSource implements SourceStream {
     if (this.#link.isPictureComing || committed <= this.#committed) return;
     this.#committed = committed;
     this.#context.onCommitted(committed);
+    this.#advanced.notify();
   }
 
   #pictured(index: number): void {
@@ -264,6 +265,7 @@ export class ZooKeeperSource implements SourceStream {
     this.#context.onPicture();
     this.#committed = Math.max(index, this.#link.history.committed);
     this.#context.onCommitted(this.#committed);
+    this.#advanced.notify();
   }
 }
 

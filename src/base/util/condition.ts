@@ -1,0 +1,39 @@
+export interface WaitOptions {
+  /** Ends the wait with the signal's reason. */
+  readonly signal?: AbortSignal;
+  readonly timeoutMs?: number;
+}
+
+/** A condition variable: the owner of some state calls `notify` after each change, and others wait for that instead of polling. */
+export class Condition {
+  readonly #waiters = new Set<() => void>();
+
+  /** Costs nothing while nobody waits. */
+  notify(): void {
+    if (this.#waiters.size > 0) for (const check of [...this.#waiters]) check();
+  }
+
+  /** Resolves with true once `holds` is true, or with false at the timeout. The timer does not keep the process alive. */
+  until(holds: () => boolean, options: WaitOptions = {}): Promise<boolean> {
+    const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;
+    if (holds()) return Promise.resolve(true);
+    if (signal?.aborted) return Promise.reject(signal.reason);
+    return new Promise((resolve, reject) => {
+      const end = (settle: () => void): void => {
+        this.#waiters.delete(check);
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', abort);
+        settle();
+      };
+      const check = (): void => {
+        if (holds()) end(() => resolve(true));
+      };
+      const abort = (): void => end(() => reject(signal?.reason));
+      const timer = Number.isFinite(timeoutMs)
+        ? setTimeout(() => end(() => resolve(holds())), timeoutMs).unref()
+        : undefined;
+      signal?.addEventListener('abort', abort);
+      this.#waiters.add(check);
+    });
+  }
+}
