@@ -4,7 +4,7 @@ import { utf8ToByteString } from '../base/model/bytes.ts';
 import type { FilterConfig } from '../config/key-filter.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import type { Config } from '../config/options.ts';
-import { requireClientPorts, requireEndpoints } from '../config/required.ts';
+import { requireClientPorts } from '../config/required.ts';
 import { checkOptionsOf } from '../mirror/check/check.ts';
 
 /** The flags of `check`, beside the options of the shared table. */
@@ -32,10 +32,11 @@ export interface CheckFlags {
 /** Errors: CONFIG_INVALID for flags that do not go together. */
 export function requireSense(config: Config, flags: CheckFlags, hasScope: boolean): void {
   const fault =
-    flawOf(flags, hasScope) ?? (config.source === 'zookeeper' ? noEtcd(flags) : undefined);
+    flawOf(flags, hasScope) ??
+    (config.source === 'zookeeper' ? noEtcd(flags) : undefined) ??
+    (config.mode === 'replica' ? mirrorOnly(flags) : undefined);
   if (fault !== undefined) throw new SyncerError('CONFIG_INVALID', fault);
   if (flags.snapshot === undefined) requireClientPorts(config);
-  requireEndpoints('dest', config);
 }
 
 function flawOf(flags: CheckFlags, hasScope: boolean): string | undefined {
@@ -53,6 +54,11 @@ function flawOf(flags: CheckFlags, hasScope: boolean): string | undefined {
     return '--repair is for a running source: a snapshot is of the past';
   }
   return hasScope ? undefined : '--only-prefix names keys that --prefix leaves out';
+}
+
+function mirrorOnly({ snapshot, repair }: CheckFlags): string | undefined {
+  if (snapshot === undefined && repair !== true) return undefined;
+  return '--repair and --snapshot are for --mode=mirror. To repair a member in replica mode, start it with an empty data directory';
 }
 
 function noEtcd({ snapshot, logins, resume }: CheckFlags): string | undefined {

@@ -186,7 +186,7 @@ function pairLines({ kind, pairs, sourceRevision }: CheckReport): string[] {
   }
   const lines = pairs.map(
     (pair, i) =>
-      `${i === 0 ? 'Source' : 'After a compaction: source'} revision ${pair.sourceRevision} (entry ${pair.index}), destination revision ${pair.destinationRevision}.`,
+      `${i === 0 ? 'Source' : 'After a compaction: source'} revision ${pair.sourceRevision}${pair.index === 0 ? '' : ` (entry ${pair.index})`}, destination revision ${pair.destinationRevision}.`,
   );
   const ahead = sourceRevision - (pairs.at(-1)?.sourceRevision ?? 0);
   if (ahead > 0) lines.push(`The source, or its snapshot, is ${ahead} revisions beyond that.`);

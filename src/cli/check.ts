@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
 import { contextOf } from '../config/context.ts';
-import { openDestinationClient } from '../config/destination-client.ts';
 import type { Config } from '../config/options.ts';
 import { WAIT_SECONDS } from '../mirror/check/check.ts';
 import { planRepair } from '../mirror/check/repair-plan.ts';
 import type { CheckReport } from '../mirror/check/report.ts';
 import { scopeOf } from '../mirror/check/scope.ts';
 import { checkSnapshot } from '../mirror/check/snapshot-check.ts';
+import { alignEqualRevisions } from '../replica/equal-revisions.ts';
 import { openRunning } from '../server/admin-client.ts';
 import { sideLogger, untilInterrupted } from './answering.ts';
 import { type CheckFlags, flag, optionsOf, parsePercent, requireSense } from './check-flags.ts';
@@ -17,7 +17,8 @@ import { checkJson, checkText, exitCodeOf, type RepairOutcome } from './check-re
 import { type Common, checkSource } from './check-run.ts';
 import { withSnapshot } from './check-snapshot.ts';
 import { addOptions, parseClusterId, parseCount } from './command-options.ts';
-import { loadKeyConfig, requireMirror } from './load-config.ts';
+import { openDestination } from './destination.ts';
+import { loadKeyConfig } from './load-config.ts';
 
 /** The most differences that --repair mends in one run; more call for a bootstrap. */
 const MAX_REPAIRED = 100_000;
@@ -29,6 +30,8 @@ Examples:
   etcd-syncer check --config=/etc/etcd-syncer/config.yaml --only-prefix=/registry/secrets/ --no-auth
   etcd-syncer check --config=/etc/etcd-syncer/config.yaml --repair         # what would be done
   etcd-syncer check --config=/etc/etcd-syncer/config.yaml --repair --yes   # has the running replicator do it
+
+With --mode=replica both sides are compared at the same revision; --repair and --snapshot do not apply.
 
 Give it the filter of \`run\`, best by the same file. Exit code 0: nothing differs, or nothing does after the
 repair; 1: something does; 3: it could not be told, or replication has stopped. 0 does not say how old the
@@ -73,7 +76,6 @@ export function checkCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & CheckFlags) => {
       const config = await loadKeyConfig(options);
-      requireMirror('check', config);
       const { report, repair } = await check(config, options);
       const print = options.json === true ? checkJson : checkText;
       process.stdout.write(print(report, options.limit, repair));
@@ -91,11 +93,12 @@ async function check(config: Config, flags: CheckFlags): Promise<Checked> {
   requireSense(config, flags, scopeOf(options.filter, options.onlyPrefix).source.length > 0);
   const logger = sideLogger(config);
   const signal = untilInterrupted('stopped before all was compared');
-  using destination = await openDestinationClient(contextOf(config, logger));
+  using access = await openDestination(contextOf(config, logger));
   try {
     const common = {
       ...options,
-      destination,
+      destination: access.client,
+      ...(config.mode === 'replica' && { align: alignEqualRevisions }),
       limit: flags.repair === true ? MAX_REPAIRED : flags.limit,
       logger,
       signal,

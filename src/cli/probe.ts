@@ -2,10 +2,9 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Logger } from '../base/logger.ts';
 import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
 import { contextOf } from '../config/context.ts';
-import { openDestinationClient } from '../config/destination-client.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
-import { requireClientPorts, requireEndpoints } from '../config/required.ts';
+import { requireClientPorts } from '../config/required.ts';
 import { openSourceClient } from '../config/source-client.ts';
 import { parseDuration } from '../config/values.ts';
 import type { Percentiles } from '../mirror/check/percentiles.ts';
@@ -15,6 +14,7 @@ import { openEnsembleAccess } from '../sources/zookeeper/check/ensemble-access.t
 import { ProbedEnsemble } from '../sources/zookeeper/check/probed-ensemble.ts';
 import { answer, sideLogger } from './answering.ts';
 import { addOptions } from './command-options.ts';
+import { openDestination } from './destination.ts';
 import { loadKeyConfig } from './load-config.ts';
 
 const OWN_PREFIX = '__etcd_syncer_probe__/';
@@ -73,7 +73,6 @@ export function probeCommand(parent: Command): void {
 
 async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
   requireClientPorts(config);
-  requireEndpoints('dest', config);
   const logger = sideLogger(config);
   const stopped = new AbortController();
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
@@ -83,13 +82,13 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
       stopped.abort();
     });
   }
+  using destination = await openDestination(contextOf(config, logger));
   using source = await openProbed(config, logger);
-  using destination = await openDestinationClient(contextOf(config, logger));
   const unlimited = flags.duration === undefined ? 100 : Number.MAX_SAFE_INTEGER;
   return await runProbe({
     source: source.probed,
-    destination,
-    destEndpoints: config.destEndpoints,
+    destination: destination.client,
+    destEndpoints: destination.client.endpoints,
     filter: keyFilterOf(config),
     prefix: prefixOf(config, flags),
     count: flags.count ?? unlimited,

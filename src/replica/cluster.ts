@@ -69,12 +69,17 @@ export function judgeStandby(
     throw unfit(`${started.name} runs, and --standby-peers does not name it`);
   }
   if (members.some(({ isLearner }) => isLearner)) throw unfit('it has a learner');
-  const other = own.map(({ name }) => OWN_NAME.exec(name)?.[1]).find(id => id !== undefined);
+  const [other] = followedSources(own.map(({ name }) => name));
   if (other !== undefined && source !== undefined && other !== source.toString(16)) {
     const text = `it holds what cluster ${other} has, and the source is ${source.toString(16)}`;
     throw new SyncerError('STANDBY_OTHER_SOURCE', text);
   }
   return { clusterId, real, own };
+}
+
+/** The source cluster IDs, in hex, that these member names of a standby carry. */
+export function followedSources(names: readonly string[]): readonly string[] {
+  return names.flatMap(name => OWN_NAME.exec(name)?.[1] ?? []);
 }
 
 /** Returns true when we have given the standby a database: then the names of our members tell the source. */

@@ -20,7 +20,7 @@ import { LiveSource } from './key-source.ts';
 import { lookAtLeases } from './leases.ts';
 import { type Authenticate, type Login, lookAtLogins } from './logins.ts';
 import { type PaceLimits, paceOf } from './pace.ts';
-import { AlignedPairs } from './pair.ts';
+import { AlignedPairs, type Alignment, type AlignOptions } from './pair.ts';
 import { type BesideKeys, type CheckReport, Findings, reportOf } from './report.ts';
 import { Patience } from './retry-budget.ts';
 import { scopeOf } from './scope.ts';
@@ -52,6 +52,8 @@ export interface CompareOptions extends PaceLimits {
 
 export interface CheckOptions extends CompareOptions {
   readonly source: EtcdClient;
+  /** Replaces the alignment by the checkpoint, for a destination that has none. */
+  readonly align?: (options: AlignOptions) => Promise<Alignment>;
   readonly withLeases: boolean;
   readonly withAuth: boolean;
   /** Count the keys first, so that `progress` has a total. A member holds up all other requests while it counts. */
@@ -147,28 +149,19 @@ export class Check {
    * signal's reason.
    */
   async run(): Promise<CheckReport> {
-    const { destination, filter, checkpointPrefix, waitMs } = this.#options;
-    const { withLeases, withAuth, logins } = this.#options;
+    const { destination, align, withLeases, withAuth, logins } = this.#options;
     const begin = await this.#sourceHeader();
-    const clusterId = begin.clusterId;
-    const committed = await this.#committedIndex();
-    const key = checkpointKey(checkpointPrefix, clusterId);
-    const { checkpoint: found, answeredBy } = await this.#refuseSource(clusterId, key);
-    if (found?.diverged !== undefined) {
-      throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
-    }
-    this.#isWatched = found?.source === 'watch';
-    const index = this.#isWatched ? begin.revision : committed;
-    this.#ownership = ownershipOf(filter, {
-      keepsForeign: keepsForeign(found, this.#options.onNonempty),
-    });
-    const pairs = new AlignedPairs({
+    const { clusterId } = begin;
+    const readable = this.#readable;
+    const alignment = await (align?.({
       destination,
-      checkpointKey: key,
-      waitMs,
+      clusterId,
+      readable,
       patience: this.#patience,
-      confirmedIndex: () => this.#options.confirmedIndex(clusterId, answeredBy),
-    });
+    }) ?? this.#alignByCheckpoint(clusterId, begin.revision));
+    const { pairs } = alignment;
+    this.#isWatched = alignment.isWatched;
+    this.#ownership = alignment.ownership;
     const keys = this.#keyCheck(pairs);
     this.#keys = keys;
     await keys.run();
@@ -177,10 +170,7 @@ export class Check {
     if (withLeases) await this.#checkLeases(pairs);
     if (withAuth) await this.#checkAuth(pairs);
     if (logins !== undefined) await this.#checkLogins(pairs, logins);
-    const goesOn = await pairs.goesOn(found?.index ?? 0, {
-      index,
-      revision: begin.revision,
-    });
+    const goesOn = await alignment.isReplicating();
     const end = await this.#sourceHeader();
     return reportOf(keys.progress, this.#findings, {
       clusterId,
@@ -191,6 +181,32 @@ export class Check {
       firstUnsettled: this.#unsettled.first,
       seconds: this.#seconds,
     });
+  }
+
+  /** @param revision the source's, when the check began */
+  async #alignByCheckpoint(clusterId: bigint, revision: number): Promise<Alignment> {
+    const { destination, filter, checkpointPrefix, waitMs, onNonempty } = this.#options;
+    const committed = await this.#committedIndex();
+    const key = checkpointKey(checkpointPrefix, clusterId);
+    const { checkpoint: found, answeredBy } = await this.#refuseSource(clusterId, key);
+    if (found?.diverged !== undefined) {
+      throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
+    }
+    const isWatched = found?.source === 'watch';
+    const pairs = new AlignedPairs({
+      destination,
+      checkpointKey: key,
+      waitMs,
+      patience: this.#patience,
+      confirmedIndex: () => this.#options.confirmedIndex(clusterId, answeredBy),
+    });
+    const index = isWatched ? revision : committed;
+    return {
+      pairs,
+      ownership: ownershipOf(filter, { keepsForeign: keepsForeign(found, onNonempty) }),
+      isWatched,
+      isReplicating: () => pairs.goesOn(found?.index ?? 0, { index, revision }),
+    };
   }
 
   get #seconds(): number {
@@ -243,7 +259,7 @@ export class Check {
     return there;
   }
 
-  #keyCheck(pairs: AlignedPairs): KeyCheck {
+  #keyCheck(pairs: Alignment['pairs']): KeyCheck {
     const { source, destination, filter, onlyPrefix } = this.#options;
     const { withValues, share, seed } = this.#options;
     const scope = scopeOf(filter, onlyPrefix);
@@ -272,7 +288,7 @@ export class Check {
     });
   }
 
-  async #checkLeases(pairs: AlignedPairs): Promise<void> {
+  async #checkLeases(pairs: Alignment['pairs']): Promise<void> {
     const { source, destination, filter, share, seed } = this.#options;
     const scope = new LeaseScope(filter, undefined);
     const options = {
@@ -306,7 +322,7 @@ export class Check {
     }
   }
 
-  async #checkAuth(pairs: AlignedPairs): Promise<void> {
+  async #checkAuth(pairs: Alignment['pairs']): Promise<void> {
     const { source, destination, filter, keptUsers } = this.#options;
     const rules = { ownUser: destination.user, keptUsers };
     await this.#settle(pairs, async () => {
@@ -325,7 +341,7 @@ export class Check {
   }
 
   async #checkLogins(
-    pairs: AlignedPairs,
+    pairs: Alignment['pairs'],
     { list, source, destination }: LoginOptions,
   ): Promise<void> {
     const patient =
@@ -339,7 +355,10 @@ export class Check {
     });
   }
 
-  async #settle(pairs: AlignedPairs, look: () => Promise<readonly Difference[]>): Promise<void> {
+  async #settle(
+    pairs: Alignment['pairs'],
+    look: () => Promise<readonly Difference[]>,
+  ): Promise<void> {
     const { differences, isCertain } = await settledDifferences({
       look,
       committedIndex: () => this.#committedIndex(),

@@ -5,6 +5,7 @@ import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { decodeCheckpoint } from '../writer/checkpoint.ts';
+import type { Ownership } from '../writer/ownership.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import type { Patience } from './retry-budget.ts';
 import type { AlignedPair } from './types.ts';
@@ -26,6 +27,25 @@ interface SourceStand {
   /** undefined = the source does not tell its index. */
   readonly index: number | undefined;
   readonly revision: number;
+}
+
+export interface AlignOptions {
+  readonly destination: EtcdClient;
+  /** The source's. */
+  readonly clusterId: bigint;
+  /** A key that our user may read. */
+  readonly readable: ByteString;
+  readonly patience: Patience;
+}
+
+/** How a check relates the destination to the source. */
+export interface Alignment {
+  readonly pairs: Pick<AlignedPairs, 'take' | 'reaches'>;
+  readonly ownership: Ownership;
+  /** True when the destination follows a watch, whose positions are revisions. */
+  readonly isWatched: boolean;
+  /** Waits for a sign that replication has not stopped. */
+  isReplicating(): Promise<boolean>;
 }
 
 /**

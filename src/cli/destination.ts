@@ -1,0 +1,15 @@
+import type { Context } from '../config/context.ts';
+import { openDestinationClient } from '../config/destination-client.ts';
+import { requireEndpoints } from '../config/required.ts';
+import { type DestinationAccess, openStandbyClient } from '../replica/standby-client.ts';
+
+/** Connects to the destination's client API, in either mode. */
+export async function openDestination(context: Context): Promise<DestinationAccess> {
+  const { config } = context;
+  if (config.mode === 'replica' && config.destEndpoints.length === 0) {
+    return await openStandbyClient(context);
+  }
+  requireEndpoints('dest', config);
+  const client = await openDestinationClient(context);
+  return { client, [Symbol.dispose]: () => client.close() };
+}

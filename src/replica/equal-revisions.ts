@@ -1,0 +1,50 @@
+import { SyncerError } from '../base/errors/errors.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { readHeader } from '../etcd/client/header.ts';
+import type { Alignment, AlignOptions } from '../mirror/check/pair.ts';
+import { followedSources } from './cluster.ts';
+
+/**
+ * Aligns `check` in replica mode, where both sides have equal revisions and there is no checkpoint. A linearizable read at
+ * the standby waits for everything that the source has committed, so it also shows that replication is running.
+ */
+export async function alignEqualRevisions(options: AlignOptions): Promise<Alignment> {
+  const { destination, clusterId, readable, patience } = options;
+  const { members } = await patience.with('list the members', () => destination.memberList());
+  requireFollowing(
+    (members ?? []).map(({ name }) => name ?? ''),
+    clusterId,
+  );
+  const revision = (): Promise<number> =>
+    patience.with('read the standby', () => revisionOf(destination, readable));
+  const isCurrent = async (): Promise<boolean> => (await revision()) > 0;
+  return {
+    ownership: { keys: true, leases: true },
+    isWatched: false,
+    pairs: {
+      take: async () => {
+        const current = await revision();
+        return { index: 0, sourceRevision: current, destinationRevision: current };
+      },
+      reaches: isCurrent,
+    },
+    isReplicating: isCurrent,
+  };
+}
+
+async function revisionOf(client: EtcdClient, readable: ByteString): Promise<number> {
+  return (await readHeader(client, readable)).revision;
+}
+
+function requireFollowing(names: readonly string[], source: bigint): void {
+  const [followed] = followedSources(names);
+  if (followed === source.toString(16)) return;
+  if (followed !== undefined) {
+    const text = `the standby follows cluster ${followed}, and the source is ${source.toString(16)}`;
+    throw new SyncerError('STANDBY_OTHER_SOURCE', text);
+  }
+  const text =
+    'the destination is not a standby of replica mode: it is not seeded yet, or was promoted';
+  throw new SyncerError('CHECK_NO_PAIR', text);
+}

@@ -1,0 +1,51 @@
+import { SyncerError } from '../base/errors/errors.ts';
+import { utf8ToByteString } from '../base/model/bytes.ts';
+import { TlsSource } from '../base/tls/tls.ts';
+import type { Context } from '../config/context.ts';
+import { standbyFilesOf } from '../config/load.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { readHeader } from '../etcd/client/header.ts';
+import { PeerHttp } from '../transport/peer-http.ts';
+import { meetStandby } from './cluster.ts';
+import { atAnyPort, ClientPorts } from './promote/client-ports.ts';
+
+export interface DestinationAccess extends Disposable {
+  readonly client: EtcdClient;
+}
+
+/**
+ * Connects to the standby's client API. The members at --standby-peers tell their client URLs, so the configuration of `run`
+ * is enough for `check` and `probe`.
+ */
+export async function openStandbyClient(context: Context): Promise<DestinationAccess> {
+  const { config, environment, logger } = context;
+  if (config.standbyPeers.length === 0) {
+    throw new SyncerError(
+      'CONFIG_INVALID',
+      'name the standby with --standby-peers or --dest-endpoints',
+    );
+  }
+  const peerTls = await TlsSource.open(standbyFilesOf(config), logger);
+  const http = new PeerHttp(peerTls);
+  const opened: Disposable[] = [];
+  const close = (): void => {
+    for (const part of opened) part[Symbol.dispose]();
+    http.close();
+    peerTls.close();
+  };
+  try {
+    const { real: members } = await meetStandby(http, config.standbyPeers, undefined, true);
+    const ports = new ClientPorts({ config, environment, logger, members, http, peerTls });
+    opened.push(ports);
+    const readable = utf8ToByteString(config.checkpointPrefix);
+    const client = await atAnyPort((await ports.find()).flat(), async (trial, port) => {
+      await readHeader(trial, readable);
+      return port.connect();
+    });
+    opened.unshift(client);
+    return { client, [Symbol.dispose]: close };
+  } catch (error) {
+    close();
+    throw error;
+  }
+}
