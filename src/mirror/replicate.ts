@@ -64,7 +64,11 @@ export class Replication {
       await this.#follow(known ?? (await this.#identify()));
       return false;
     } catch (error) {
-      if (this.#signal.aborted) throw error;
+      if (this.#signal.aborted) {
+        // A failure that the source can repair is no reason to exit: `recover` reports it, and rejects with the signal's reason.
+        await this.#session.recover?.(toSyncerError(error));
+        throw error;
+      }
       if (promoter.shouldSeekSeatAgain(error)) return true;
       // A first run has learned the cluster ID since it started.
       const clusterId = known ?? (await this.#storedClusterId());
@@ -186,7 +190,8 @@ export class Replication {
     const { config, logger } = this.#context;
     const unknown = await refuseReversed(this.#context);
     if (unknown === undefined || !isForbiddenAtSource(unknown.code)) return;
-    if (this.#hasWarnedOfRights) return;
+    // Only a learner receives keys that its user may not read.
+    if (this.#hasWarnedOfRights || this.#context.config.source !== 'raft') return;
     this.#hasWarnedOfRights = true;
     const text = `our user may not read ${JSON.stringify(config.checkpointPrefix)} at the source: whether another etcd-syncer goes the other way is known only when we have caught up`;
     logger.warn({ code: unknown.code }, text);

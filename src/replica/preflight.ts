@@ -24,12 +24,17 @@ import {
   requireMajority,
   type StandbyCluster,
 } from './cluster.ts';
+import { readRecordHead } from './record-file.ts';
 import { mayDiffer, refuseVersions } from './versions.ts';
 
 export async function* replicaPreflight(options: LookAtSourceOptions): AsyncGenerator<Finding> {
   yield* hostPreflight(options);
   const identity = yield* raftSource.preflight(options);
-  if (!options.signal.aborted) yield* checkStandby(options, identity);
+  // A start that finishes a promotion finds the virtual members partly removed.
+  const isPromoting =
+    !options.withInbound &&
+    (await readRecordHead(options.config.dataDir.standby))?.hasEnded === true;
+  if (!options.signal.aborted && !isPromoting) yield* checkStandby(options, identity);
 }
 
 async function* checkStandby(
@@ -62,10 +67,10 @@ async function* checkStandby(
     yield* await look('standby releases', async () => {
       const { members } = await askSource(config, source);
       const voters = members.filter(({ isLearner }) => !isLearner);
-      return [
-        await lookAtReleases(config, source, http, met, voters),
-        await lookAtQuota(source, met, voters),
-      ];
+      signal.throwIfAborted();
+      const releases = await lookAtReleases(config, source, http, met, voters);
+      signal.throwIfAborted();
+      return [releases, await lookAtQuota(source, met, voters)];
     });
     if (withInbound) {
       const dialed = met.own.flatMap(({ peerUrls }) => peerUrls).join(', ');

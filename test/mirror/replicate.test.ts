@@ -30,3 +30,26 @@ test('a source error in the first run hands a waiting promotion the cluster ID l
   await expect(replication.run()).rejects.toBe(failure);
   expect(offered).toEqual([7n]);
 });
+
+test('a failure that the source can repair does not turn a stop into an error', async () => {
+  const stop = new AbortController();
+  const context = { config: { dataDir: { clusterId: async () => undefined } } };
+  const recover = async () => stop.signal.throwIfAborted();
+  const options = {
+    stopping: stop.signal,
+    driver: { activate: () => ({ release: async () => undefined, recover }) },
+    source: {},
+    promoter: {
+      refuseEmptyDataDir: () => undefined,
+      limitSeatSearch: async () => {
+        stop.abort('stopped');
+        throw new SyncerError('LOG_LOST', 'lost');
+      },
+    },
+  };
+  const replication = new Replication(
+    context as unknown as RunContext,
+    options as unknown as ReplicationOptions,
+  );
+  await expect(replication.run()).rejects.toBe('stopped');
+});

@@ -79,7 +79,11 @@ export class PromotionQueue {
 
   #isInProgress(request: PromotionRequest): boolean {
     const current = this.#current;
-    if (current === undefined || current.request.dryRun) return false;
+    if (current === undefined) return false;
+    // A dry run blocks nothing, and only the same one joins it.
+    if (current.request.dryRun) {
+      return !current.hasEnded && commandOf(current.request) === commandOf(request);
+    }
     // The remaining steps follow the recorded request, whatever is asked now.
     if (current.isMarked) return true;
     if (current.hasEnded) return false;
