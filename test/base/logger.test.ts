@@ -50,7 +50,7 @@ test('what Node.js and gRPC have to say are lines of the log', () => {
   const script = `
     import { log } from '@grpc/grpc-js/build/src/logging.js';
     import { createLogger } from ${JSON.stringify(LOGGER)};
-    import { logStrayWords } from ${JSON.stringify(LOGGER.replace('logger.ts', 'stray-words.ts'))};
+    import { logStrayWords } from ${JSON.stringify(LOGGER.replace('logger.ts', 'console-capture.ts'))};
     logStrayWords(createLogger({ level: 'info', format: 'json' }));
     process.emitWarning('too many listeners');
     log(2, 'too many pings');
