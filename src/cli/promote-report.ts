@@ -1,6 +1,8 @@
 import { formatEntries } from '../base/util/units.ts';
 import type { PromotionStatus, Remark } from '../server/promotion/types.ts';
 
+type Row = readonly [name: string, value: string | undefined];
+
 const ENDED =
   'replication into the destination has ended; "The way back" in docs/cut-over.md says how it begins again';
 
@@ -26,8 +28,7 @@ export function answerOf(
  */
 export function promotionText(status: PromotionStatus, url?: string): string {
   const { hindrances, warnings, error } = status;
-  const all: readonly (readonly [string, string | undefined])[] = [
-    ['asked', url],
+  const positions: readonly Row[] = [
     ['source', `cluster ${status.cluster_id}, ${sourceText(status)}`],
     ['destination', status.destination],
     ['received', String(status.received)],
@@ -44,6 +45,8 @@ export function promotionText(status: PromotionStatus, url?: string): string {
     ['seat', status.seat],
     ['leases', status.leases && leasesText(status.leases)],
   ];
+  // A promotion that ended before it reached the source or the standby has no positions.
+  const all: readonly Row[] = [['asked', url], ...(status.cluster_id === '0' ? [] : positions)];
   const rows = all.flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }]));
   const width = Math.max(...rows.map(({ name }) => name.length));
   return [

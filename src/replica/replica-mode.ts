@@ -5,7 +5,6 @@ import { retry } from '../base/util/retry.ts';
 import { standbyFilesOf } from '../config/load.ts';
 import { findClusterId } from '../mirror/source/find-cluster-id.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
-import { FINISH } from '../server/promotion/queue.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import type { Phase } from '../server/status/phase.ts';
@@ -25,7 +24,7 @@ import { PeerHttp } from '../transport/peer-http.ts';
 import { PeerServer } from '../transport/server.ts';
 import { meetStandby, type StandbyCluster } from './cluster.ts';
 import { notePromoted, refuseEnded } from './end-notes.ts';
-import { startPromotion } from './promote/promoter.ts';
+import { Promoter } from './promote/promoter.ts';
 import { type RecordHead, readRecordHead } from './record-file.ts';
 import { FedStandby, type FedStandbyOptions } from './session.ts';
 import { replicaStatus } from './status.ts';
@@ -46,12 +45,14 @@ type FedParts = Parts & Pick<FedStandbyOptions, 'seat' | 'isAlone' | 'signal'>;
 export class ReplicaMode implements Mode {
   readonly routes = [];
   readonly #context: ModeContext;
+  readonly #promoter: Promoter;
   readonly #note = (error: SyncerError): void => void this.#context.errors.note(error);
   #phase: Phase = 'starting';
   #fed: FedStandby | undefined;
 
   constructor(context: ModeContext) {
     this.#context = context;
+    this.#promoter = new Promoter(context);
     context.metrics.set('etcd_syncer_check_interval_seconds', context.config.checkInterval);
   }
 
@@ -75,7 +76,7 @@ export class ReplicaMode implements Mode {
   }
 
   startPromotion(request: PromotionRequest): void {
-    startPromotion(this.#context, this.#fed?.promotable, request);
+    this.#promoter.start(request, this.#fed?.promotable);
   }
 
   async run(): Promise<void> {
@@ -196,13 +197,11 @@ export class ReplicaMode implements Mode {
   /** Feeds the standby until the signal or an error, and begins anew whenever its members change. */
   async #feed(parts: FedParts): Promise<void> {
     const { signal } = parts;
-    const { promotions } = this.#context;
     let next: StandbyCluster | undefined = parts.cluster;
     while (next !== undefined && !signal.aborted) {
       const fed: FedStandby = await FedStandby.open(this.#context, { ...parts, cluster: next });
       this.#fed = fed;
-      // An earlier process has passed the point of no return.
-      if (fed.hasEnded && promotions.current === undefined) promotions.begin(FINISH);
+      if (!signal.aborted) this.#promoter.onSession(fed.promotable);
       try {
         await fed.run();
       } finally {

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import type { ClientStreams } from '../../src/mirror/source/database-sizes.ts';
 import type { DirectWrite } from '../../src/replica/promote/direct-writes.ts';
-import { startPromotion } from '../../src/replica/promote/promoter.ts';
+import { Promoter } from '../../src/replica/promote/promoter.ts';
 import { type LedStandby, StandbyCutOver } from '../../src/replica/promote/promotion.ts';
 import { FINISH, PromotionQueue } from '../../src/server/promotion/queue.ts';
 import type { PromotionRequest } from '../../src/server/promotion/types.ts';
@@ -202,16 +202,55 @@ test('members that are never level under steady writes do not block a promotion'
   expect(await promote(standby)).toMatchObject({ step: 'done', complete: true });
 });
 
+/** @param standby undefined = no session is open */
+function promoterOf(standby: LedStandby | undefined) {
+  const queue: PromotionQueue = new PromotionQueue(request => promoter.start(request, standby));
+  const promoter = new Promoter({
+    promotions: queue,
+    logger: pino({ enabled: false }),
+    signal: new AbortController().signal,
+    errors: { recent: [{ at: '', code: 'STANDBY_UNREACHABLE', message: 'refused' }] },
+  });
+  return { queue, promoter };
+}
+
+test('a promotion that is requested before a session is open waits for it', async () => {
+  const { queue, promoter } = promoterOf(undefined);
+  expect(queue.begin({ ...FINISH })).toBeUndefined();
+  await queue.idle();
+  promoter.onSession(new LevelStandby(0));
+  await queue.idle();
+  expect(queue.current?.status).toMatchObject({ step: 'done', complete: false });
+});
+
+test('a waiting promotion that was cancelled does not start with the session', async () => {
+  const { queue, promoter } = promoterOf(undefined);
+  const standby = new LevelStandby(0);
+  queue.begin({ ...FINISH });
+  expect(await queue.callOff(FINISH)).toMatchObject({ error: { code: 'PROMOTE_CALLED_OFF' } });
+  promoter.onSession(standby);
+  await queue.idle();
+  expect(standby.done).toEqual([]);
+});
+
+test('a promotion that waits in vain names the cause, and an interrupted one is still completed', async () => {
+  const { queue, promoter } = promoterOf(undefined);
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  queue.begin({ ...FINISH });
+  vi.runAllTimers();
+  vi.useRealTimers();
+  expect(queue.current?.status?.error).toEqual({
+    code: 'PROMOTE_INCONSISTENT',
+    message: expect.stringMatching(/STANDBY_UNREACHABLE.*Without etcd-syncer/),
+  });
+  promoter.onSession(Object.assign(new LevelStandby(0), { hasEnded: true }));
+  await queue.idle();
+  expect(queue.current?.status).toMatchObject({ step: 'done' });
+});
+
 test('a dry run neither blocks a promotion nor cancels it', async () => {
-  const standby = new LevelStandby(10);
-  const { signal } = new AbortController();
-  const queue: PromotionQueue = new PromotionQueue(request =>
-    startPromotion(
-      { promotions: queue, logger: pino({ enabled: false }), signal },
-      standby,
-      request,
-    ),
-  );
+  const { queue } = promoterOf(new LevelStandby(10));
   const real = { ...FINISH, acceptLoss: false };
   const dryRun = { ...real, dryRun: true };
   queue.begin(dryRun);

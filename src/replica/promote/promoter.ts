@@ -1,23 +1,67 @@
+import type { NotedError } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import { FINISH } from '../../server/promotion/queue.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { type LedStandby, StandbyCutOver } from './promotion.ts';
+import { WaitingPromotion } from './waiting-promotion.ts';
 
-/** @param standby undefined until the learner has joined the source, or the source was found to be unreachable */
-export function startPromotion(
-  { promotions, logger, signal }: Pick<ModeContext, 'promotions' | 'logger' | 'signal'>,
-  standby: LedStandby | undefined,
-  request: PromotionRequest,
-): void {
-  refuseMirrorOptions(request);
-  if (standby === undefined) {
-    throw new SyncerError('PROMOTE_SOURCE_SILENT', 'there is no seat in the source yet');
+/** How long a promotion waits for a session. After a restart, an unreachable source delays the session by some seconds. */
+const SESSION_WAIT_MS = 60_000;
+
+type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
+  readonly errors: Pick<ModeContext['errors'], 'recent'>;
+};
+
+/** Starts the promotions of replica mode. */
+export class Promoter {
+  readonly #context: PromoterContext;
+
+  constructor(context: PromoterContext) {
+    this.#context = context;
   }
-  // Only a dry run can still be running. It changes nothing, so it gives way.
-  promotions.current?.callOff();
-  const previous = promotions.idle();
-  const promotion = new StandbyCutOver({ request, standby, logger });
-  promotions.add(promotion, () => previous.then(() => promotion.run(signal)));
+
+  /**
+   * See Mode.startPromotion.
+   *
+   * @param standby undefined until the learner has joined the source, or the source was found to be unreachable
+   */
+  start(request: PromotionRequest, standby: LedStandby | undefined): void {
+    refuseMirrorOptions(request);
+    // Only a dry run can still be in progress. It changes nothing, so it gives way.
+    this.#context.promotions.current?.callOff();
+    if (standby === undefined) this.#wait(request);
+    else this.#run(request, standby);
+  }
+
+  /** Completes the promotion of an earlier process that had passed the point of no return, or starts the waiting one. */
+  onSession(standby: LedStandby): void {
+    const { current } = this.#context.promotions;
+    if (current !== undefined && !(current instanceof WaitingPromotion)) return;
+    if (standby.hasEnded) this.#run(FINISH, standby);
+    else if (current?.hasEnded === false) this.#run(current.request, standby);
+  }
+
+  #run(request: PromotionRequest, standby: LedStandby): void {
+    const { promotions, logger, signal } = this.#context;
+    const previous = promotions.idle();
+    const promotion = new StandbyCutOver({ request, standby, logger });
+    promotions.add(promotion, () => previous.then(() => promotion.run(signal)));
+  }
+
+  /** The wait must not count as running: the mode waits for the queue to be idle before it opens a session. */
+  #wait(request: PromotionRequest): void {
+    const { promotions, errors } = this.#context;
+    const waiting = new WaitingPromotion(request);
+    promotions.add(waiting);
+    setTimeout(() => waiting.refuse(notConnected(errors.recent.at(-1))), SESSION_WAIT_MS).unref();
+  }
+}
+
+function notConnected(last: NotedError | undefined): SyncerError {
+  const cause = last === undefined ? '' : ` (last error: ${last.code}: ${last.message})`;
+  const text = `no session with the standby could be opened within ${SESSION_WAIT_MS / 1_000} s${cause}. If the standby is down, start it and try again. If the source is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/replica-mode.md`;
+  return new SyncerError('PROMOTE_INCONSISTENT', text);
 }
 
 function refuseMirrorOptions({ check, bumpMargin, leaseGrace }: PromotionRequest): void {

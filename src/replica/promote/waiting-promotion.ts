@@ -1,0 +1,53 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Promotion } from '../../server/promotion/queue.ts';
+import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
+
+/** A promotion that was requested before a session was open. It has no status unless it is refused or cancelled. */
+export class WaitingPromotion implements Promotion {
+  readonly phase = undefined;
+  readonly isMarked = false;
+  readonly request: PromotionRequest;
+  #error: SyncerError | undefined;
+
+  constructor(request: PromotionRequest) {
+    this.request = request;
+  }
+
+  get hasEnded(): boolean {
+    return this.#error !== undefined;
+  }
+
+  get status(): PromotionStatus | undefined {
+    if (this.#error === undefined) return undefined;
+    const { code, message } = this.#error;
+    // The positions are required fields. As in mirror mode, cluster ID 0 marks them as unknown.
+    return {
+      step: 'refused',
+      dry_run: this.request.dryRun,
+      cluster_id: '0',
+      destination: '',
+      ready: false,
+      hindrances: [{ code, text: message }],
+      warnings: [],
+      source_answers: false,
+      received: 0,
+      committed: 0,
+      confirmed: 0,
+      unapplied: 0,
+      revision: 0,
+      highest_revision: 0,
+      destination_revision: 0,
+      error: { code, message },
+    };
+  }
+
+  refuse(error: SyncerError): void {
+    this.#error ??= error;
+  }
+
+  callOff(): boolean {
+    if (this.hasEnded) return false;
+    this.refuse(new SyncerError('PROMOTE_CALLED_OFF', 'cancelled before it had started'));
+    return true;
+  }
+}
