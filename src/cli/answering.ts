@@ -1,8 +1,7 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { createLogger, type Logger } from '../base/logger.ts';
-import type { HttpConfig } from '../config/options/http.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
-import { openRunning, type RunningSyncer } from '../server/admin-client.ts';
+import { type AdminConfig, openRunning, type RunningSyncer } from '../server/admin-client.ts';
 
 const STOPPING = ['SIGTERM', 'SIGINT'] as const;
 
@@ -37,7 +36,7 @@ export function untilInterrupted(text: string): AbortSignal {
 }
 
 /** The running etcd-syncer that the flags name. Standard output stays for the answer. */
-export async function findRunning(config: HttpConfig): Promise<RunningSyncer> {
+export async function findRunning(config: AdminConfig): Promise<RunningSyncer> {
   const destination = { write: (line: string) => process.stderr.write(line) };
   return await openRunning(config, createLogger({ level: 'warn', format: 'console', destination }));
 }

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
@@ -45,9 +46,9 @@ Examples:
   etcd-syncer promote --config=/etc/etcd-syncer/config.yaml                  # the source lives, its clients are stopped
   etcd-syncer promote --accept-loss --config=/etc/etcd-syncer/config.yaml    # the source is dead
 
-Asks the running etcd-syncer (--http-url, --http-token-file); when none runs, it does the work itself with
---data-dir. Ctrl-C calls it off until the destination is marked; what breaks off after that is resumed by the same
-command. Exit code 0: done, or ready; 3: not, and why.`;
+Calls the running etcd-syncer through the admin socket in --data-dir, or at --http-url with a token or certificate.
+In mirror mode, if none is running, this command promotes from --data-dir itself. Ctrl-C cancels the promotion until
+the destination is marked; after that, the same command resumes it. Exit code 0: done, or ready; 3: not, and why.`;
 
 interface PromoteFlags {
   readonly dryRun?: boolean;
@@ -253,9 +254,8 @@ async function byOurselves(
 ): Promise<PromotionStatus> {
   // No scheduled checks run here, so their requirements must not block the promotion.
   const config = { ...given, checkInterval: 0 };
-  if (config.mode === 'replica') {
-    const text =
-      'with --mode=replica it is for `etcd-syncer run` to promote: start that, also when the source is dead';
+  if (config.mode === 'replica' || existsSync(config.dataDir.standby)) {
+    const text = `no etcd-syncer is running in ${config.dataDir}, and replica mode needs one to promote: start \`etcd-syncer run\`, even if the source is dead, and repeat this command. If it does not start, see "Without etcd-syncer" in docs/replica-mode.md`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   await requireRunnable(config, process.env);
@@ -315,7 +315,7 @@ function hasEnded({ step, error }: PromotionStatus): boolean {
 
 function describeWriter({ writer }: NonNullable<Status['ha']>): string {
   const who = writer === undefined ? 'another replica' : `${writer.name} at ${writer.url}`;
-  return `${who} writes: ask that one with --http-url`;
+  return `${who} writes: run this command on its host, or name it with --http-url`;
 }
 
 /** Returns true when the connection was refused, so nobody listens. A hung or unreachable process does not count. */

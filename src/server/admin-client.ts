@@ -1,10 +1,21 @@
 import type { IncomingMessage } from 'node:http';
+import { errorText, SyncerError, systemCode, toSyncerError } from '../base/errors/errors.ts';
 import { type Call, call, openStream } from '../base/http/client.ts';
 import type { Logger } from '../base/logger.ts';
 import { TlsSource } from '../base/tls/tls.ts';
-import type { HttpConfig } from '../config/options/http.ts';
+import { socketPath } from '../base/util/socket-path.ts';
+import { HTTP_OPTIONS, type HttpConfig } from '../config/options/http.ts';
+import { PROGRAM_OPTIONS, type ProgramConfig } from '../config/options/program.ts';
+import { ADMIN_SOCKET, type DataDir } from '../storage/data-dir/data-dir.ts';
+import { HTTP_LISTEN_PATH } from './http/admin-socket.ts';
 import { readToken } from './http/operators.ts';
 import type { HttpOptions } from './http/server.ts';
+
+/** No process serves the socket (it has exited, or is of a release without one), or this user may not connect. */
+const SOCKET_UNAVAILABLE = new Set(['ENOENT', 'ENOTDIR', 'ECONNREFUSED', 'EACCES', 'EPERM']);
+
+/** The options that tell a command which process to call. */
+export type AdminConfig = HttpConfig & Pick<ProgramConfig, 'dataDir'>;
 
 /** The HTTP port as the flags have it. */
 export function httpOptionsOf(config: HttpConfig): HttpOptions {
@@ -15,52 +26,167 @@ export function httpOptionsOf(config: HttpConfig): HttpOptions {
   };
 }
 
-type Question = Omit<Call, 'token' | 'tls'> & {
+type Question = Omit<Call, 'token' | 'tls' | 'socketPath'> & {
   /** Shows the token, where there is one; nobody else gets to see it. */
   readonly asOperator?: boolean;
 };
 
 /** A running etcd-syncer. */
 export interface RunningSyncer extends Disposable {
-  /** http(s)://host:port */
+  /** http(s)://host:port, or unix:PATH once the admin socket has answered. */
   readonly url: string;
-  /** Errors: those of `call`, HTTP_TOKEN. */
   call(question: Question): Promise<unknown>;
   stream(question: Question): Promise<IncomingMessage>;
-  close(): void;
 }
 
-/**
- * The one at `url`, or that the flags name.
- * Errors: TLS_FILES.
- */
-export async function openRunning(
+/** `call` or `openStream`. */
+type Send<T> = (url: string, call: Call) => Promise<T>;
+
+/** Returns the process that a command's options name: at --http-url, or else in --data-dir, or else at --http-listen. */
+export async function openRunning(config: AdminConfig, logger: Logger): Promise<RunningSyncer> {
+  if (config.httpUrl === undefined) return new LocalSyncer(config, logger);
+  return await openRemote(config, logger, urlOf(config, config.httpUrl));
+}
+
+/** Returns the process whose HTTP port is at `url`. */
+export async function openRemote(
   config: HttpConfig,
   logger: Logger,
-  url: string = urlOf(config),
+  url: string,
 ): Promise<RunningSyncer> {
   const { httpServerCaFile: ca, httpClientCertFile: cert, httpClientKeyFile: key } = config;
   const tls = await TlsSource.open({ ca, cert, key }, logger);
-  const { httpTokenFile } = config;
-  const complete = async ({ asOperator, ...question }: Question): Promise<Call> => {
-    if (asOperator !== true || httpTokenFile === undefined) return { ...question, tls };
-    return { ...question, tls, token: await readToken(httpTokenFile) };
-  };
-  const close = (): void => tls.close();
+  const complete = ({ asOperator, ...question }: Question): Call => ({
+    ...question,
+    tls,
+    token: asOperator === true ? tokenFor(config, url) : undefined,
+  });
   return {
     url,
-    call: async question => call(url, await complete(question)),
-    stream: async question => openStream(url, await complete(question)),
-    close,
-    [Symbol.dispose]: close,
+    call: async question => await call(url, complete(question)),
+    stream: async question => await openStream(url, complete(question)),
+    [Symbol.dispose]: () => tls.close(),
   };
 }
 
-function urlOf(config: HttpConfig): string {
-  const scheme = config.httpCertFile === undefined ? 'http' : 'https';
-  const given = config.httpUrl ?? config.httpListen;
-  if (/^https?:\/\//.test(given)) return given;
-  // An address to listen on that means all of them.
-  const host = given.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:');
-  return `${scheme}://${host}`;
+/** Under --ha the URL comes from a key in the destination, so a writer there could otherwise downgrade the connection. */
+function tokenFor(config: HttpConfig, url: string): string | undefined {
+  const { httpTokenFile, httpCertFile, httpServerCaFile, httpClientCertFile } = config;
+  if (httpTokenFile === undefined) return undefined;
+  const usesTls = (httpCertFile ?? httpServerCaFile ?? httpClientCertFile) !== undefined;
+  if (usesTls && !url.startsWith('https://')) {
+    const text = `refusing to send the admin token to ${url} without TLS, because TLS is configured for the HTTP port: use an https URL`;
+    throw new SyncerError('HTTP_FORBIDDEN', text);
+  }
+  return readToken(httpTokenFile);
+}
+
+/**
+ * Calls the admin socket, and falls back to --http-listen while the socket is unavailable. Once the socket has answered
+ * there is no fallback: if that process exits, the port may belong to another.
+ */
+class LocalSyncer implements RunningSyncer {
+  readonly #config: AdminConfig;
+  readonly #logger: Logger;
+  #usesSocket = false;
+  #hasWarned = false;
+  /** Opened on first use, so that unreadable TLS files do not block a promotion through the socket. */
+  #remote: RunningSyncer | undefined;
+
+  constructor(config: AdminConfig, logger: Logger) {
+    this.#config = config;
+    this.#logger = logger;
+  }
+
+  get url(): string {
+    const config = this.#config;
+    return this.#usesSocket ? socketUrl(config.dataDir) : urlOf(config, config.httpListen);
+  }
+
+  async call(question: Question): Promise<unknown> {
+    const remote = await this.#fallback();
+    return await (remote?.call(question) ?? sendToSocket(this.#config.dataDir, call, question));
+  }
+
+  async stream(question: Question): Promise<IncomingMessage> {
+    const remote = await this.#fallback();
+    return await (remote?.stream(question) ??
+      sendToSocket(this.#config.dataDir, openStream, question));
+  }
+
+  [Symbol.dispose](): void {
+    this.#remote?.[Symbol.dispose]();
+  }
+
+  /** Returns the HTTP port; undefined = use the socket. */
+  async #fallback(): Promise<RunningSyncer | undefined> {
+    this.#usesSocket ||= await this.#isSocketUsable();
+    if (this.#usesSocket) return undefined;
+    this.#remote ??= await openRemote(this.#config, this.#logger, this.url);
+    return this.#remote;
+  }
+
+  async #isSocketUsable(): Promise<boolean> {
+    const { dataDir, httpListen } = this.#config;
+    const listen = await httpListenOf(dataDir);
+    if (listen === undefined) return false;
+    if (isIntended(this.#config, listen)) return true;
+    if (!this.#hasWarned) {
+      const text = `not using the admin socket in ${dataDir}: that process has --http-listen=${listen}, not ${httpListen}`;
+      this.#logger.warn(text);
+    }
+    this.#hasWarned = true;
+    return false;
+  }
+}
+
+/**
+ * Decides whether a command is meant for the process in its data directory, which has `--http-listen=listen`. If the
+ * two options name different processes, --http-listen wins, unless it is the default and --data-dir is not.
+ */
+function isIntended({ dataDir, httpListen }: AdminConfig, listen: string): boolean {
+  if (dialAddress(listen) === dialAddress(httpListen)) return true;
+  return (
+    httpListen === HTTP_OPTIONS.httpListen.default &&
+    dataDir.path !== PROGRAM_OPTIONS.dataDir.default
+  );
+}
+
+/** Returns the --http-listen of the process that serves the admin socket; undefined = the socket is unavailable. */
+async function httpListenOf(dataDir: DataDir): Promise<string | undefined> {
+  try {
+    const answer = await sendToSocket(dataDir, call, { path: HTTP_LISTEN_PATH });
+    return (answer as { listen: string }).listen;
+  } catch (error) {
+    const { cause } = toSyncerError(error);
+    if (SOCKET_UNAVAILABLE.has(systemCode(cause) ?? '')) return undefined;
+    throw error;
+  }
+}
+
+async function sendToSocket<T>(dataDir: DataDir, send: Send<T>, question: Question): Promise<T> {
+  const url = socketUrl(dataDir);
+  const socket = await socketPath(dataDir.path, ADMIN_SOCKET).catch((cause: unknown) => {
+    throw new SyncerError('STATUS_UNREACHABLE', `${url}: ${errorText(cause)}`, {}, { cause });
+  });
+  try {
+    return await send(url, { ...question, socketPath: socket.path });
+  } finally {
+    await socket.free();
+  }
+}
+
+function socketUrl(dataDir: DataDir): string {
+  return `unix:${dataDir.adminSocket}`;
+}
+
+/** @param address a URL, or host:port */
+function urlOf({ httpCertFile }: HttpConfig, address: string): string {
+  if (/^https?:\/\//.test(address)) return address;
+  return `${httpCertFile === undefined ? 'http' : 'https'}://${dialAddress(address)}`;
+}
+
+/** Replaces a wildcard listen address with loopback. */
+function dialAddress(listen: string): string {
+  return listen.replace(/^0\.0\.0\.0:/, '127.0.0.1:').replace(/^\[::\]:/, '[::1]:');
 }

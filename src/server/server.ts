@@ -21,7 +21,7 @@ import { VerdictWatch } from './status/verdict.ts';
  * The process shell: everything about a running etcd-syncer that does not depend on its mode. Read this file, then mode.ts.
  */
 
-/** Runs a mode, and owns the data directory's lock, the HTTP port, metrics, status and the promotion queue. */
+/** Runs a mode, and owns the data directory's lock, the HTTP port and admin socket, metrics, status and the promotion queue. */
 export class Server<M extends Mode = Mode> {
   readonly mode: M;
   readonly #context: ModeContext;
@@ -71,6 +71,7 @@ export class Server<M extends Mode = Mode> {
       this.#certificates.start();
       const lock = await config.dataDir.lock();
       try {
+        await using _ = await this.#http.listenLocally(config.dataDir);
         await this.mode.run();
       } finally {
         await lock.release();

@@ -64,6 +64,7 @@ test('status and log-level of a process that serves https, by token and by certi
     `--http-client-key-file=${operator.key}`,
   ];
   expect((await ask('log-level', 'warn', ...certificate)).stdout).toBe('warn\n');
+  expect((await ended('log-level', 'error', `--data-dir=${dataDir}`)).stdout).toBe('error\n');
   const untrusted = await ended('status', url, `--http-server-ca-file=${clientCa}`);
   expect(untrusted.stderr).toMatch(/^TLS_UNTRUSTED/);
 

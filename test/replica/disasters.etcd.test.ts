@@ -27,8 +27,8 @@ async function killSource({ source }: ReplicaPair): Promise<void> {
   for (const member of source.members) await member.stop('SIGKILL');
 }
 
-async function promoted(pair: ReplicaPair): Promise<string> {
-  await using command = new Program([...LOSS, ...pair.operatorArgs]);
+async function promoted(pair: ReplicaPair, args = pair.operatorArgs): Promise<string> {
+  await using command = new Program([...LOSS, ...args]);
   await command.exited();
   return `${command.stdout}${command.stderr}`;
 }
@@ -56,8 +56,11 @@ test.each([1, 3])(
     await pair.syncer.kill();
     await killSource(pair);
     pair.syncer.start();
-    await pair.syncer.until(({ destination }) => destination.cluster_id !== undefined);
-    expect(await promoted(pair)).toContain('may be missing');
+    // At once, through the admin socket: the promotion waits until the source is found to be unreachable.
+    await pair.syncer.until(({ phase }) => phase !== 'starting');
+    const { dataDir, httpAddress } = pair.syncer;
+    const local = [`--data-dir=${dataDir}`, `--http-listen=${httpAddress}`];
+    expect(await promoted(pair, local)).toMatch(/may be missing.*unix:.*admin\.sock/s);
     await expectOwn(pair, revision);
   },
 );

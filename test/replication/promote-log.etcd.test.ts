@@ -46,8 +46,8 @@ test.each([
   destination.members[0]?.start();
   await destination.ready();
   const earlier = `${syncer.dataDir}-earlier`;
-  // The lock is a socket of the process that is gone.
-  const filter = (file: string): boolean => !file.endsWith('lock');
+  // The killed process has left its sockets, which cannot be copied.
+  const filter = (file: string): boolean => !/(lock|\.sock)$/.test(file);
   cpSync(syncer.dataDir, earlier, { recursive: true, filter });
   try {
     if (uncommitted > 0) {

@@ -116,7 +116,7 @@ describe('who may ask', () => {
   test('nobody may change anything where no operators are known: the answer says how to have some', async () => {
     const { url } = await serve();
     const text = await failure(call(url, { ...change, token: TOKEN }));
-    expect(text).toMatch(/^HTTP_FORBIDDEN: .*--http-token-file.*`promote`.*--data-dir/);
+    expect(text).toMatch(/^HTTP_FORBIDDEN: .*--data-dir.*--http-token-file/);
     const response = await fetch(`${url}/change`, { method: 'POST' });
     expect(response.status).toBe(403);
   });

@@ -230,7 +230,15 @@ export class Sample implements AsyncDisposable {
     for (const entry of readdirSync(this.dir, { recursive: true, withFileTypes: true })) {
       if (entry.isFile()) makeSparse(join(entry.parentPath, entry.name));
     }
-    const excluded = ['./token', './source.log', './destination.log', '*.tmp', 'lock', 'lock.mdb'];
+    const excluded = [
+      './token',
+      './source.log',
+      './destination.log',
+      '*.tmp',
+      '*.sock',
+      'lock',
+      'lock.mdb',
+    ];
     await runCommand('tar', [
       ...['--sparse', '--sort=name', '--owner=0', '--group=0', '--numeric-owner'],
       ...excluded.map(pattern => `--exclude=${pattern}`),

@@ -16,6 +16,8 @@ export interface Call {
   readonly token?: string | undefined;
   /** The CA that we trust, and our certificate as an operator; undefined = the system's CAs, and no certificate. */
   readonly tls?: TlsSource | undefined;
+  /** Connects to this Unix socket. The URL then only names the server in errors. */
+  readonly socketPath?: string;
   /** Time limit until the head of the answer, and between two parts of it; default 5 s. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
@@ -49,9 +51,9 @@ export async function openStream(url: string, options: Call): Promise<IncomingMe
 }
 
 function send(url: string, options: Call): Promise<IncomingMessage> {
-  const { method = 'GET', path, token, tls, timeoutMs = TIMEOUT_MS, signal } = options;
+  const { method = 'GET', path, token, tls, socketPath, timeoutMs = TIMEOUT_MS, signal } = options;
   const body = options.body === undefined ? undefined : JSON.stringify(options.body);
-  const target = new URL(path, url);
+  const target = new URL(path, socketPath === undefined ? url : 'http://localhost');
   const headers = {
     Accept: 'application/json',
     ...(token === undefined ? {} : { Authorization: `Bearer ${token}` }),
@@ -64,7 +66,7 @@ function send(url: string, options: Call): Promise<IncomingMessage> {
     const request =
       target.protocol === 'https:'
         ? secureRequest(target, { ...common, ...tls?.material })
-        : plainRequest(target, common);
+        : plainRequest(target, { ...common, socketPath });
     request.setTimeout(timeoutMs, () =>
       request.destroy(new Error(`no answer within ${timeoutMs / 1_000} s`)),
     );

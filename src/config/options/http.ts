@@ -29,7 +29,7 @@ export const HTTP_OPTIONS = {
   },
   httpTokenFile: {
     ...secretFile(
-      'file with the token of operators, 16 bytes or more; without it and --http-client-ca-file nobody may change anything by HTTP',
+      'file with the token for remote admin requests, 16 bytes or more; commands on the same host need only --data-dir',
     ),
     commands: NEEDING.httpServer,
     appliesTo: APPLIES.always,
@@ -37,7 +37,7 @@ export const HTTP_OPTIONS = {
   httpUrl: {
     schema: url.optional(),
     placeholder: '<url>',
-    help: 'where a running etcd-syncer is asked (default: --http-listen, https with --http-cert-file)',
+    help: 'URL of the running etcd-syncer (default: the admin socket in --data-dir, or else --http-listen)',
     commands: NEEDING.httpClient,
     appliesTo: APPLIES.always,
   },

@@ -2,7 +2,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import { replyJson } from '../../base/http/reply.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { HttpConfig } from '../../config/options/http.ts';
-import { openRunning } from '../../server/admin-client.ts';
+import { openRemote } from '../../server/admin-client.ts';
 import type { Route } from '../../server/http/routes.ts';
 
 const STAND_BACK_PATH = '/ha/stand-back';
@@ -61,15 +61,11 @@ export class Challenge {
       return AWAY_RETRY_MS;
     }
     try {
-      const writer = await openRunning(config, logger, url);
-      try {
-        const path = STAND_BACK_PATH;
-        const answer = await writer.call({ method: 'POST', path, asOperator: true, signal });
-        logger.info({ url, answer }, 'asked the writer to stand back');
-        if ((answer as { stands_back?: boolean }).stands_back === false) return this.#nextRetryMs();
-      } finally {
-        writer.close();
-      }
+      using writer = await openRemote(config, logger, url);
+      const path = STAND_BACK_PATH;
+      const answer = await writer.call({ method: 'POST', path, asOperator: true, signal });
+      logger.info({ url, answer }, 'asked the writer to stand back');
+      if ((answer as { stands_back?: boolean }).stands_back === false) return this.#nextRetryMs();
     } catch (error) {
       if (!signal.aborted) {
         logger.info({ url, reason: errorText(error) }, 'could not ask the writer to stand back');

@@ -21,17 +21,13 @@ const BLOCK_BYTES = 8 * 1024;
  */
 const SLOW_MS = 100;
 
-/**
- * Checks that an operator can ask the running etcd-syncer for a cut-over: when the source is dead it is too late to find
- * out.
- */
+/** Notes when a promotion can be requested on this host only. */
 export function lookAtOperators({
   httpTokenFile,
   httpClientCaFile,
 }: HttpConfig): readonly Finding[] {
   if (httpTokenFile !== undefined || httpClientCaFile !== undefined) return [];
-  const text =
-    'without --http-token-file `promote` is refused as long as `run` runs: stop it before a cut-over';
+  const text = 'without --http-token-file, `promote` works on this host only, with --data-dir';
   return [notice('operators', 'HTTP_FORBIDDEN', text)];
 }
 

@@ -1,11 +1,13 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { open } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { TLSSocket } from 'node:tls';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { readSecretFile } from '../../base/secret-file.ts';
 
 const MIN_TOKEN_BYTES = 16;
 const MAX_TOKEN_BYTES = 4_096;
+const USE_SOCKET =
+  'run the command on the host of this etcd-syncer, as root or the user that runs it, with its --data-dir and without --http-url';
 
 /** The ways in which operators authenticate; with neither, nobody is an operator. */
 interface OperatorAccess {
@@ -14,18 +16,16 @@ interface OperatorAccess {
   readonly hasClientCa: boolean;
 }
 
-/**
- * Reads a token from its file, without the line break at its end. Errors: HTTP_TOKEN, never with what is in the file.
- */
-export async function readToken(path: string): Promise<string> {
-  const token = (await readUpTo(path, MAX_TOKEN_BYTES + 1)).replace(/\r?\n$/, '');
+/** Reads a token from its file. A token has no spaces, so any around it are dropped. Errors never quote the file's contents. */
+export function readToken(path: string): string {
+  const token = readSecretFile(path, 'HTTP_TOKEN').trim();
   const bytes = Buffer.byteLength(token);
   if (bytes < MIN_TOKEN_BYTES || bytes > MAX_TOKEN_BYTES) {
     const text = `${path} must hold ${MIN_TOKEN_BYTES} to ${MAX_TOKEN_BYTES} bytes, it has ${bytes}`;
     throw new SyncerError('HTTP_TOKEN', text);
   }
   if (!/^[\x21-\x7e]+$/.test(token)) {
-    throw new SyncerError('HTTP_TOKEN', `${path} must hold one line of printable ASCII`);
+    throw new SyncerError('HTTP_TOKEN', `${path} must hold printable ASCII without spaces`);
   }
   return token;
 }
@@ -37,13 +37,10 @@ export async function readToken(path: string): Promise<string> {
  * Errors: HTTP_FORBIDDEN when no way to be an operator is configured, or a browser comes from another page;
  * HTTP_UNAUTHORISED; HTTP_TOKEN.
  */
-export async function requireOperator(
-  request: IncomingMessage,
-  access: OperatorAccess,
-): Promise<void> {
+export function requireOperator(request: IncomingMessage, access: OperatorAccess): void {
   const { tokenFile, hasClientCa } = access;
   if (tokenFile === undefined && !hasClientCa) {
-    const text = `${request.url?.split('?', 1)[0]} is for operators, and this etcd-syncer knows none: start it with --http-token-file (or --http-client-ca-file). Except with --mode=replica, \`promote\` also works without one: stop this etcd-syncer, and run the command again where its --data-dir is`;
+    const text = `admin requests are disabled on the HTTP port: ${USE_SOCKET}. For remote access, start it with --http-token-file or --http-client-ca-file`;
     throw new SyncerError('HTTP_FORBIDDEN', text);
   }
   const { origin, host, authorization } = request.headers;
@@ -52,9 +49,12 @@ export async function requireOperator(
   }
   if (hasClientCa && hasTrustedCertificate(request)) return;
   if (tokenFile !== undefined && authorization !== undefined) {
-    const token = await readToken(tokenFile);
+    const token = readToken(tokenFile);
     if (isSame(authorization, `Bearer ${token}`)) return;
-    throw new SyncerError('HTTP_UNAUTHORISED', 'the token is not the one of --http-token-file');
+    throw new SyncerError(
+      'HTTP_UNAUTHORISED',
+      `the token does not match --http-token-file; without one, ${USE_SOCKET}`,
+    );
   }
   const ways = [
     ...(tokenFile === undefined
@@ -62,7 +62,7 @@ export async function requireOperator(
       : ['the token of --http-token-file (`Authorization: Bearer <token>`)']),
     ...(hasClientCa ? ['a client certificate of the CA of --http-client-ca-file'] : []),
   ];
-  throw new SyncerError('HTTP_UNAUTHORISED', `this needs ${ways.join(' or ')}`);
+  throw new SyncerError('HTTP_UNAUTHORISED', `this needs ${ways.join(' or ')}; or ${USE_SOCKET}`);
 }
 
 /** `authorized` alone will not do: Node.js sets it for a resumed TLS 1.3 session without any certificate, too. */
@@ -85,14 +85,4 @@ function digest(text: string): Buffer {
 
 function hostOf(origin: string): string | undefined {
   return URL.canParse(origin) ? new URL(origin).host : undefined;
-}
-
-async function readUpTo(path: string, maxBytes: number): Promise<string> {
-  try {
-    await using file = await open(path, 'r');
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(maxBytes), 0, maxBytes, 0);
-    return buffer.toString('utf8', 0, bytesRead);
-  } catch (error) {
-    throw new SyncerError('HTTP_TOKEN', `${path}: ${errorText(error)}`, {}, { cause: error });
-  }
 }

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 
 /**
  * Access level of a route: open = anybody who reaches the port; operator = holders of the token or of a client
- * certificate. Routes that change state, or stream the log, are for operators.
+ * certificate, and callers on the admin socket. Routes that change state, or stream the log, are for operators.
  */
 type Access = 'open' | 'operator';
 

@@ -11,6 +11,8 @@ import type { Logger } from '../../base/logger.ts';
 import { type OnTlsTrouble, TlsSource } from '../../base/tls/tls.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { LOOPBACK } from '../../base/util/loopback.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { openAdminSocket } from './admin-socket.ts';
 import { readToken, requireOperator } from './operators.ts';
 import { type Route, RouteTable } from './routes.ts';
 
@@ -55,7 +57,7 @@ export class HttpServer {
     if (tls.ca !== undefined && tls.cert === undefined) {
       throw new SyncerError('CONFIG_INVALID', '--http-client-ca-file needs --http-cert-file');
     }
-    if (tokenFile !== undefined) await readToken(tokenFile);
+    if (tokenFile !== undefined) readToken(tokenFile);
     this.#tls = await TlsSource.open(tls, this.#logger, this.#onTlsTrouble);
     const at = listen.lastIndexOf(':');
     const host = listen.slice(0, at).replace(/^\[|\]$/g, '');
@@ -67,8 +69,18 @@ export class HttpServer {
     }
     this.#server = tls.cert === undefined ? createServer(SERVER_OPTIONS) : this.#secureServer();
     this.#connections.track(this.#server);
-    serveRequests(this.#server, (request, response) => void this.#handle(request, response));
+    serveRequests(this.#server, (request, response) => void this.#handle(request, response, false));
     await this.#open(this.#server, Number(listen.slice(at + 1)), host);
+  }
+
+  /** Serves the same routes on the admin socket, to callers without credentials. The data directory must be locked. */
+  async listenLocally(dataDir: DataDir): Promise<AsyncDisposable> {
+    return await openAdminSocket({
+      dataDir,
+      listen: this.#options.listen,
+      logger: this.#logger,
+      handler: (request, response) => void this.#handle(request, response, true),
+    });
   }
 
   async close(): Promise<void> {
@@ -112,11 +124,15 @@ export class HttpServer {
     return server;
   }
 
-  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handle(
+    request: IncomingMessage,
+    response: ServerResponse,
+    isLocal: boolean,
+  ): Promise<void> {
     try {
       const route = this.#find(request);
-      if (route.access === 'operator') {
-        await this.#admit(request);
+      if (route.access === 'operator' && !isLocal) {
+        this.#admit(request);
         response.once('close', this.#connections.protect(request.socket));
       }
       await route.handle(request, response);
@@ -138,10 +154,10 @@ export class HttpServer {
     throw new RequestError(405, `${path} takes ${found.join(' and ')}`);
   }
 
-  async #admit(request: IncomingMessage): Promise<void> {
+  #admit(request: IncomingMessage): void {
     const { tls, tokenFile } = this.#options;
     try {
-      await requireOperator(request, { tokenFile, hasClientCa: tls.ca !== undefined });
+      requireOperator(request, { tokenFile, hasClientCa: tls.ca !== undefined });
     } catch (error) {
       this.#refused(request, toSyncerError(error));
       throw error;

@@ -45,6 +45,9 @@ const NAMES = {
   sourceLevel: 'source-level',
 } as const;
 
+/** Not among NAMES: like the lock, it belongs to the running process and must survive when the directory is emptied. */
+export const ADMIN_SOCKET = 'admin.sock';
+
 /** Prefixes of file names that end with the ID of a cluster or a seat. */
 const FORMER_STATE = 'former-state-';
 const SEAT_LEFT = 'seat-left-';
@@ -92,6 +95,11 @@ export class DataDir {
       if (error instanceof SyncerError) throw error;
       throw new SyncerError('DATA_DIR', `${this.path}: ${errorText(error)}`, {}, { cause: error });
     }
+  }
+
+  /** The Unix socket through which local commands administer the process that holds the lock. */
+  get adminSocket(): string {
+    return join(this.path, ADMIN_SOCKET);
   }
 
   /** Entries received, and what raft must not forget. */

@@ -1,22 +1,10 @@
-import { closeSync, openSync } from 'node:fs';
-import { mkdtemp, realpath, rm, stat, symlink, unlink } from 'node:fs/promises';
+import { stat, unlink } from 'node:fs/promises';
 import { connect, createServer, type Server } from 'node:net';
-import { join } from 'node:path';
 import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { giveToOwner } from '../../base/util/files.ts';
+import { type SocketPath, socketPath } from '../../base/util/socket-path.ts';
 
-/** sun_path holds 104 bytes on the smallest platform. */
-const MAX_SOCKET_PATH_BYTES = 100;
 const SETTLE_MS = 50;
-
-/**
- * The path of the socket. The server removes the socket by this path, so it has to stay valid until the server is
- * closed.
- */
-interface SocketName {
-  readonly path: string;
-  free(): Promise<void>;
-}
 
 /** Holds the data directory until released or until the process ends in any way. */
 export interface DirectoryLock extends AsyncDisposable {
@@ -31,7 +19,7 @@ export interface DirectoryLock extends AsyncDisposable {
  * Errors: LOG_LOCKED when another process holds it, DATA_DIR when the socket can't be made.
  */
 export async function lockDirectory(dir: string): Promise<DirectoryLock> {
-  const name = await socketName(await realpath(dir));
+  const name = await socketPath(dir, 'lock');
   try {
     return lockOf(dir, await take(dir, name.path), name);
   } catch (error) {
@@ -51,25 +39,6 @@ async function take(dir: string, path: string): Promise<Server> {
     if (server === undefined) await removeStale(path);
   }
   throw new SyncerError('LOG_LOCKED', `${dir} is being taken by another process`);
-}
-
-/**
- * The socket is in the directory whatever the path is: others may see the directory under another one. A path that is too
- * long for a socket is replaced by a short name of the directory.
- */
-async function socketName(dir: string): Promise<SocketName> {
-  const path = join(dir, 'lock');
-  if (Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES)
-    return { path, free: async () => undefined };
-  if (process.platform === 'linux') {
-    // No FileHandle: one that is collected as garbage closes its file, and the number would name another one.
-    const fd = openSync(dir, 'r');
-    return { path: `/proc/self/fd/${fd}/lock`, free: async () => closeSync(fd) };
-  }
-  // TMPDIR may be long itself.
-  const links = await mkdtemp('/tmp/etcd-syncer-');
-  await symlink(dir, join(links, 'dir'));
-  return { path: join(links, 'dir', 'lock'), free: () => rm(links, { recursive: true }) };
 }
 
 function listen(path: string): Promise<Server | undefined> {
@@ -124,7 +93,7 @@ async function removeStale(path: string): Promise<void> {
   }
 }
 
-function lockOf(dir: string, server: Server, name: SocketName): DirectoryLock {
+function lockOf(dir: string, server: Server, name: SocketPath): DirectoryLock {
   const release = async (): Promise<void> => {
     await giveToOwner(dir);
     await new Promise<void>((resolve, reject) =>

@@ -61,7 +61,7 @@ export const PROMOTION_ERRORS = {
   PROMOTE_STANDBY: {
     what: 'This replica does not write, so it cannot promote.',
     why: 'With --ha the replica that leads does; the message names it.',
-    action: 'Ask that one: `etcd-syncer promote --http-url=...`.',
+    action: 'Run the command on the host of that instance, or name it with --http-url.',
     effect: 'stops',
   },
 } as const satisfies ErrorsOfSubject;

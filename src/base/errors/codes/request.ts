@@ -86,8 +86,8 @@ export const REQUEST_ERRORS = {
   },
   STATUS_UNREACHABLE: {
     what: 'No running etcd-syncer answers.',
-    why: 'It is not running, or serves its HTTP port elsewhere.',
-    action: 'Name its address with --http-listen, or --http-url.',
+    why: 'It is not running, or has another data directory and HTTP port.',
+    action: 'On its host, give the command its --data-dir. From another host, use --http-url.',
     effect: 'stops',
   },
   HTTP_REQUEST: {
@@ -103,17 +103,17 @@ export const REQUEST_ERRORS = {
     effect: 'stops',
   },
   HTTP_FORBIDDEN: {
-    what: 'The HTTP port does what was asked for nobody.',
-    why: 'It is for operators, and the running etcd-syncer knows none; or a web page of another origin asked.',
+    what: 'An admin request over HTTP is not allowed.',
+    why: 'The running etcd-syncer has neither --http-token-file nor --http-client-ca-file, a web page of another origin sent the request, or the token would have been sent over plain HTTP although TLS is configured.',
     action:
-      'Start it with --http-token-file, or with --http-client-ca-file and a certificate. `promote` does without: stop it, and run the command with its --data-dir.',
+      'Run the command on the host of etcd-syncer, as root or the user that runs it, with its --data-dir and without --http-url: that needs no token. For remote access, start it with --http-token-file or --http-client-ca-file. With TLS, use https in --http-url and --replica-url.',
     effect: 'stops',
   },
   HTTP_UNAUTHORISED: {
     what: 'The HTTP port does what was asked for operators only.',
     why: 'No token was shown, or not the one of the running etcd-syncer; or no certificate of its CA for clients.',
     action:
-      'Give the command the same --http-token-file, or --http-client-cert-file and --http-client-key-file.',
+      'Give the command the same --http-token-file, or --http-client-cert-file and --http-client-key-file. On the host of etcd-syncer, use its --data-dir instead of --http-url: that needs neither.',
     effect: 'stops',
   },
   SNAPSHOT_READ: {

@@ -9,7 +9,7 @@ import type { SourceConfig } from '../../../config/options/source.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
 import type { Follower } from '../../../mirror/ha/follower.ts';
 import { HeldAuthFiles } from '../../../mirror/writer/auth/held-auth.ts';
-import { openRunning, type RunningSyncer } from '../../../server/admin-client.ts';
+import { openRemote, type RunningSyncer } from '../../../server/admin-client.ts';
 import type { StandbyStatus } from '../../../server/status/ha-status.ts';
 import type { LastHeard } from '../../../storage/data-dir/last-heard.ts';
 import type { SettledEntries } from '../../../storage/data-dir/resolved-entries.ts';
@@ -196,7 +196,7 @@ export class Standby implements Follower<Storage> {
 
   async #followWriter(url: string, signal: AbortSignal): Promise<void> {
     const { config, logger, storage } = this.#options;
-    using writer = await openRunning(config, logger, url);
+    using writer = await openRemote(config, logger, url);
     const { log, state } = storage;
     if (log.base.index > state.confirmed.index) await this.#copyState(writer, signal);
     try {
