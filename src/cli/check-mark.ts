@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
+import { z } from 'zod';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { readIfThere, replaceFile } from '../base/util/files.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
@@ -10,6 +11,12 @@ import type { CheckFlags } from './check-flags.ts';
 
 const FORMAT_VERSION = 1;
 const SAVE_MS = 5_000;
+
+const STORED = z.object({
+  format: z.literal(FORMAT_VERSION),
+  options: z.string(),
+  mark: z.custom<CheckMark>().optional(),
+});
 
 /** Keeps in a file how far a check has come, so that one that was ended can be resumed. */
 export class MarkFile {
@@ -34,20 +41,15 @@ export class MarkFile {
 
   /** Reads the mark; undefined when there is no file. Errors: CONFIG_FILE when it is unreadable or of other options. */
   async read(): Promise<CheckMark | undefined> {
-    let text: string | undefined;
     try {
-      text = await readIfThere(this.#path);
+      const text = await readIfThere(this.#path);
+      if (text === undefined) return undefined;
+      const stored = STORED.safeParse(JSON.parse(text)).data;
+      if (stored?.options === this.#options) return stored.mark;
+      throw new Error('it is of a check with other options: remove it, or name another');
     } catch (error) {
       throw this.#failed(error);
     }
-    if (text === undefined) return undefined;
-    const { format, options, mark } = this.#parse(text);
-    if (format !== FORMAT_VERSION || options !== this.#options) {
-      throw this.#failed(
-        new Error('it is of a check with other options: remove it, or name another'),
-      );
-    }
-    return mark as CheckMark;
   }
 
   /** Saves the mark periodically until disposed. Errors go to `onFailed`: a check is useful even if it can't be resumed. */
@@ -74,15 +76,6 @@ export class MarkFile {
   /** Removes the file once the check is complete. */
   async remove(): Promise<void> {
     await rm(this.#path, { force: true });
-  }
-
-  #parse(text: string): Readonly<Record<string, unknown>> {
-    try {
-      const parsed: unknown = JSON.parse(text);
-      return typeof parsed === 'object' && parsed !== null ? { ...parsed } : {};
-    } catch (error) {
-      throw this.#failed(error);
-    }
   }
 
   #failed(error: unknown): SyncerError {

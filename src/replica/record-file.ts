@@ -1,6 +1,7 @@
+import { z } from 'zod';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { readIfThere, replaceFile } from '../base/util/files.ts';
-import { parseId } from '../etcd/client/int64.ts';
+import { HEX_ID, NATURAL, validItems } from '../base/util/stored-json.ts';
 import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
 import { RULES } from './core/rewrite.ts';
 import type { LeaderRecord } from './core/types.ts';
@@ -8,6 +9,21 @@ import type { LeaderRecord } from './core/types.ts';
 const FORMAT = 1;
 /** InternalRaftRequest: 1012 authenticate. */
 const LOGIN_TAG = Buffer.of(0xa2, 0x3f);
+
+/** Validates the numbers that are used as positions in the log. Other fields are taken as they are. */
+const RECORD = z.object({
+  term: NATURAL,
+  ended: NATURAL.optional(),
+  owed: NATURAL.optional(),
+  resetIndex: NATURAL.optional(),
+  places: z
+    .object({
+      base: z.object({ index: NATURAL, term: NATURAL }),
+      spans: z.array(z.object({ term: NATURAL, first: NATURAL, source: NATURAL })).min(1),
+    })
+    .optional(),
+});
+const MEMBER_IDS = validItems(HEX_ID).catch([]);
 
 /** The clusters that a record is about. */
 export interface RecordOf {
@@ -36,10 +52,9 @@ export async function readRecordHead(path: string): Promise<RecordHead | undefin
     const text = `${path}: another release of etcd-syncer has begun to promote the standby: start that one to finish it`;
     throw new SyncerError('DATA_DIR', text);
   }
-  const listed = Array.isArray(members) ? members : [];
   return {
-    seat: parseId(seat),
-    members: listed.map(parseId).filter(id => id !== undefined),
+    seat: HEX_ID.safeParse(seat).data,
+    members: MEMBER_IDS.parse(members),
     hasEnded: record.ended !== undefined,
   };
 }
@@ -110,27 +125,8 @@ function keptOf(data: Uint8Array): Buffer {
   return isLogin ? Buffer.alloc(0) : bytes;
 }
 
-/** Checks the numbers of a record: an invalid one would be used as a place in the log. */
 function isRecord(value: unknown): value is LeaderRecord {
-  const {
-    term,
-    places,
-    ended = 0,
-    owed = 0,
-    resetIndex = 0,
-  } = (value ?? {}) as Partial<LeaderRecord>;
-  if (![term, ended, owed, resetIndex].every(isPlace)) return false;
-  if (places === undefined) return true;
-  const { base, spans } = places;
-  const areSpans =
-    Array.isArray(spans) &&
-    spans.length > 0 &&
-    spans.every(span => isPlace(span.term) && isPlace(span.first) && isPlace(span.source));
-  return areSpans && isPlace(base?.index) && isPlace(base?.term);
-}
-
-function isPlace(value: unknown): boolean {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
+  return RECORD.safeParse(value).success;
 }
 
 function unusable(path: string, error: unknown): SyncerError {

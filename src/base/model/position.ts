@@ -1,11 +1,7 @@
 /** How a source is followed. Positions are compared within a kind only. */
 export type SourceKind = (typeof SOURCE_KINDS)[number];
 
-const SOURCE_KINDS = ['raft', 'watch', 'zookeeper'] as const;
-
-export function isSourceKind(value: unknown): value is SourceKind {
-  return SOURCE_KINDS.some(kind => kind === value);
-}
+export const SOURCE_KINDS = ['raft', 'watch', 'zookeeper'] as const;
 
 /** Names a step in the history of a source; in etcd's log, that is an entry. */
 export interface Position {

@@ -24,13 +24,6 @@ export function toId(value: Int64): bigint {
   return BigInt.asUintN(64, toBigInt(value));
 }
 
-/** Parses a member or cluster ID stored in hex: a JSON number can't hold 64 bits. undefined = the text is no ID. */
-export function parseId(text: unknown): bigint | undefined {
-  return typeof text === 'string' && /^[0-9a-f]{1,16}$/.test(text)
-    ? BigInt(`0x${text}`)
-    : undefined;
-}
-
 /** A revision or version; far below 2^53. */
 export function toNumber(value: Int64): number {
   return Number(toBigInt(value));

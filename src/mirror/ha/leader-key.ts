@@ -1,5 +1,7 @@
+import { z } from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { decodeJson } from '../../base/util/stored-json.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
@@ -116,17 +118,10 @@ function encodeReplica({ id, name, url }: ReplicaName): Uint8Array {
   return Buffer.from(JSON.stringify({ id, name, url }));
 }
 
+const REPLICA = z.object({ id: z.string(), name: z.string(), url: z.string() });
+
 function decodeReplica(bytes: Uint8Array): ReplicaName {
-  try {
-    const { id, name, url } = JSON.parse(Buffer.from(bytes).toString('utf8')) as Record<
-      string,
-      unknown
-    >;
-    if (typeof id === 'string' && typeof name === 'string' && typeof url === 'string') {
-      return { id, name, url };
-    }
-  } catch {
-    // Thrown below, with a message about the key rather than about JSON.
-  }
+  const replica = decodeJson(REPLICA, bytes);
+  if (replica !== undefined) return replica;
   throw new SyncerError('DEST_CHECKPOINT_FORMAT', "the leader's key does not name a replica");
 }

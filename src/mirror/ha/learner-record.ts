@@ -1,7 +1,9 @@
+import { z } from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import { decodeJson, HEX_ID, NATURAL, validItems } from '../../base/util/stored-json.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { parseId, toId } from '../../etcd/client/int64.ts';
+import { toId } from '../../etcd/client/int64.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
@@ -99,9 +101,23 @@ export function encodeSeatRecord(record: SeatRecord): Uint8Array {
 
 /** Strips the destination's ID from a record, so that it stays valid when the destination goes on as another cluster. */
 export function withoutDestination(record: Uint8Array): string {
-  const { destination: _, ...kept } = fieldsOf(JSON.parse(Buffer.from(record).toString('utf8')));
-  return JSON.stringify(kept);
+  // Not decoded with the schema, which would drop the fields of a later release.
+  const json: unknown = JSON.parse(Buffer.from(record).toString('utf8'));
+  return JSON.stringify(typeof json === 'object' ? { ...json, destination: undefined } : {});
 }
+
+const STORED = z.object({
+  format: z.literal(FORMAT_VERSION),
+  destination: HEX_ID.optional(),
+  replica_id: z.string(),
+  member_id: HEX_ID,
+  peer_urls: validItems(z.string()),
+  hand_over: z
+    .object({ index: NATURAL, term: NATURAL, hardTerm: NATURAL, vote: HEX_ID })
+    .optional(),
+  fruitless: NATURAL,
+  promoted: HEX_ID.optional(),
+});
 
 /**
  * @param destination the cluster that it was read from; used when the record names none
@@ -109,52 +125,17 @@ export function withoutDestination(record: Uint8Array): string {
  * Errors: DEST_CHECKPOINT_FORMAT.
  */
 export function decodeSeatRecord(bytes: Uint8Array, destination: bigint): SeatRecord {
-  let json: unknown;
-  try {
-    json = JSON.parse(Buffer.from(bytes).toString('utf8'));
-  } catch {
-    throw unusable();
-  }
-  const fields = fieldsOf(json);
-  const { format, replica_id, member_id, peer_urls, hand_over } = fields;
-  if (format !== FORMAT_VERSION || typeof replica_id !== 'string' || !Array.isArray(peer_urls)) {
-    throw unusable();
+  const fields = decodeJson(STORED, bytes);
+  if (fields === undefined) {
+    throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the record of the seat cannot be read');
   }
   return {
-    destination: fields.destination === undefined ? destination : hexId(fields.destination),
-    replicaId: replica_id,
-    memberId: hexId(member_id),
-    peerUrls: peer_urls.filter(url => typeof url === 'string').slice(-MAX_URLS),
-    handOver: hand_over === undefined ? undefined : decodeHandOver(fieldsOf(hand_over)),
-    fruitless: natural(fields.fruitless),
-    ...(fields.promoted === undefined ? {} : { promoted: hexId(fields.promoted) }),
+    destination: fields.destination ?? destination,
+    replicaId: fields.replica_id,
+    memberId: fields.member_id,
+    peerUrls: fields.peer_urls.slice(-MAX_URLS),
+    handOver: fields.hand_over,
+    fruitless: fields.fruitless,
+    ...(fields.promoted === undefined ? {} : { promoted: fields.promoted }),
   };
-}
-
-function decodeHandOver(fields: Record<string, unknown>): HandOver {
-  return {
-    index: natural(fields.index),
-    term: natural(fields.term),
-    hardTerm: natural(fields.hardTerm),
-    vote: hexId(fields.vote),
-  };
-}
-
-function fieldsOf(json: unknown): Record<string, unknown> {
-  return (typeof json === 'object' && json !== null ? json : {}) as Record<string, unknown>;
-}
-
-function hexId(value: unknown): bigint {
-  const id = parseId(value);
-  if (id === undefined) throw unusable();
-  return id;
-}
-
-function natural(value: unknown): number {
-  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) throw unusable();
-  return value;
-}
-
-function unusable(): SyncerError {
-  return new SyncerError('DEST_CHECKPOINT_FORMAT', 'the record of the seat cannot be read');
 }

@@ -1,16 +1,17 @@
 import { createHash } from 'node:crypto';
+import { z } from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { EMPTY_BYTES, toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import type { SourceKind } from '../../base/model/position.ts';
-import { isSourceKind } from '../../base/model/position.ts';
+import { SOURCE_KINDS } from '../../base/model/position.ts';
+import { HEX_ID, lenient, NATURAL, validItems } from '../../base/util/stored-json.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { parseId, toId, toNumber } from '../../etcd/client/int64.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
-import type { Checkpoint, KnownEntry, Promoted, Seeding } from './types.ts';
+import type { Checkpoint, Promoted } from './types.ts';
 
 const FORMAT_VERSION = 1;
 /** Format of a promoted checkpoint, so that releases that know nothing of promotion refuse it. */
@@ -25,12 +26,6 @@ const HISTORIES_FORMAT_VERSION = 3;
  * log entries. A promoted checkpoint has the promoted format instead.
  */
 const KINDS_FORMAT_VERSION = 4;
-const FORMATS: readonly unknown[] = [
-  FORMAT_VERSION,
-  PROMOTED_FORMAT_VERSION,
-  HISTORIES_FORMAT_VERSION,
-  KINDS_FORMAT_VERSION,
-];
 /** Most upstream clusters that a checkpoint names; limited because the checkpoint goes with every transaction. */
 const MAX_UPSTREAM = 16;
 
@@ -109,110 +104,124 @@ function encodePromoted(promoted: Promoted): object {
   };
 }
 
+const FLAG = lenient(z.literal(true));
+const WITH_ID = z.object({ id: HEX_ID });
+
+/** An entry without a valid ID counts as absent, as in checkpoints of older releases. One with an ID needs its index. */
+const KNOWN = z.preprocess(
+  known => (WITH_ID.safeParse(known).success ? known : undefined),
+  z.object({ index: NATURAL, id: HEX_ID }).optional(),
+);
+
+const SEEDING = z.object({
+  index: NATURAL,
+  term: NATURAL,
+  reached: z.string().transform(text => toByteString(Buffer.from(text, 'base64'))),
+  base: z.enum(['state', 'destination']),
+});
+
+const PROMOTED = z
+  .object({
+    at_ms: NATURAL,
+    complete: z.boolean(),
+    highest_revision: NATURAL,
+    open_ms: NATURAL.optional(),
+    witness: lenient(HEX_ID),
+    bump_to: NATURAL.optional(),
+    lease_grace: NATURAL,
+    lease_limit: NATURAL.optional(),
+    leases_settled: z.boolean(),
+  })
+  .transform(
+    (fields): Promoted => ({
+      atMs: fields.at_ms,
+      isComplete: fields.complete,
+      highestRevision: fields.highest_revision,
+      openMs: fields.open_ms,
+      witness: fields.witness,
+      bumpTo: fields.bump_to,
+      leaseGrace: fields.lease_grace,
+      leaseLimit: fields.lease_limit,
+      areLeasesSettled: fields.leases_settled,
+    }),
+  );
+
+const COMMON_FIELDS = z.object({
+  cluster_id: HEX_ID,
+  source: z.enum(SOURCE_KINDS).optional(),
+  index: NATURAL,
+  term: NATURAL,
+  revision: NATURAL,
+  writer: z.string(),
+  parts_done: NATURAL.nullish(),
+  known: KNOWN.optional(),
+  changing_auth: FLAG,
+  seeding: SEEDING.optional(),
+  filter: lenient(z.string()),
+  skips_auth: FLAG,
+  keeps_foreign: FLAG,
+  history: NATURAL.optional(),
+  diverged: lenient(z.string()),
+  successor: lenient(HEX_ID),
+  seat: lenient(HEX_ID),
+  upstream: lenient(
+    z
+      .array(z.unknown())
+      .transform(ids => ids.slice(0, MAX_UPSTREAM))
+      .pipe(validItems(HEX_ID)),
+  ),
+});
+
+const STORED = z.discriminatedUnion('format', [
+  COMMON_FIELDS.extend({
+    format: z.literal([FORMAT_VERSION, HISTORIES_FORMAT_VERSION, KINDS_FORMAT_VERSION]),
+  }),
+  // The promoted format without its `promoted` field is an error: replication must not continue from it.
+  COMMON_FIELDS.extend({ format: z.literal(PROMOTED_FORMAT_VERSION), promoted: PROMOTED }),
+]);
+
 /** Errors: DEST_CHECKPOINT_FORMAT. */
 export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
-  let json: unknown;
+  const fields = parseStored(bytes);
+  return {
+    clusterId: fields.cluster_id,
+    source: fields.source === 'raft' ? undefined : fields.source,
+    index: fields.index,
+    term: fields.term,
+    revision: fields.revision,
+    writer: fields.writer,
+    partsDone: fields.parts_done ?? 0,
+    known: fields.known,
+    isChangingAuth: fields.changing_auth,
+    seeding: fields.seeding,
+    promoted: fields.format === PROMOTED_FORMAT_VERSION ? fields.promoted : undefined,
+    filter: fields.filter,
+    skipsAuth: fields.skips_auth,
+    keepsForeign: fields.keeps_foreign,
+    history: fields.history,
+    diverged: fields.diverged,
+    successor: fields.successor,
+    seat: fields.seat,
+    upstream: fields.upstream,
+  };
+}
+
+function parseStored(bytes: Uint8Array): z.output<typeof STORED> {
+  let json: { readonly format?: unknown; readonly source?: unknown } | null;
   try {
     json = JSON.parse(Buffer.from(bytes).toString('utf8'));
-  } catch (error) {
-    throw new SyncerError(
-      'DEST_CHECKPOINT_FORMAT',
-      'the checkpoint is not JSON',
-      {},
-      { cause: error },
-    );
+  } catch (cause) {
+    throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the checkpoint is not JSON', {}, { cause });
   }
-  const fields = fieldsOf(json);
-  if (!FORMATS.includes(fields.format)) {
-    throw new SyncerError(
-      'DEST_CHECKPOINT_FORMAT',
-      `the checkpoint has format ${String(fields.format)}`,
-    );
-  }
-  const { index, term, revision, writer, parts_done, filter, diverged } = fields;
-  const clusterId = parseId(fields.cluster_id);
-  if (clusterId === undefined || typeof writer !== 'string') {
-    throw new SyncerError(
-      'DEST_CHECKPOINT_FORMAT',
-      'the checkpoint lacks its cluster or its writer',
-    );
-  }
-  return {
-    clusterId,
-    source: decodeSource(fields.source),
-    index: position(index, 'index'),
-    term: position(term, 'term'),
-    revision: position(revision, 'revision'),
-    writer,
-    partsDone: position(parts_done ?? 0, 'parts_done'),
-    known: decodeKnown(fields.known),
-    isChangingAuth: fields.changing_auth === true || undefined,
-    seeding: fields.seeding === undefined ? undefined : decodeSeeding(fields.seeding),
-    // The promoted format without its `promoted` field is an error: replication must not go on from it.
-    promoted:
-      fields.format === PROMOTED_FORMAT_VERSION ? decodePromoted(fields.promoted) : undefined,
-    filter: typeof filter === 'string' ? filter : undefined,
-    skipsAuth: fields.skips_auth === true || undefined,
-    keepsForeign: fields.keeps_foreign === true || undefined,
-    history: fields.history === undefined ? undefined : position(fields.history, 'history'),
-    diverged: typeof diverged === 'string' ? diverged : undefined,
-    successor: parseId(fields.successor),
-    seat: parseId(fields.seat),
-    upstream: Array.isArray(fields.upstream) ? clusterIds(fields.upstream) : undefined,
-  };
-}
-
-/** Errors: DEST_CHECKPOINT_FORMAT for a kind of a later release. */
-function decodeSource(source: unknown): SourceKind | undefined {
-  if (source === undefined || source === 'raft') return undefined;
-  if (isSourceKind(source)) return source;
-  const text = `the checkpoint is of a source of another kind: ${JSON.stringify(source)}`;
-  throw new SyncerError('DEST_CHECKPOINT_FORMAT', text);
-}
-
-/** Returns undefined when the field is missing, as in checkpoints of older releases. */
-function decodeKnown(json: unknown): KnownEntry | undefined {
-  const fields = fieldsOf(json);
-  const id = parseId(fields.id);
-  return id === undefined ? undefined : { index: position(fields.index, 'known.index'), id };
-}
-
-function clusterIds(values: readonly unknown[]): readonly bigint[] {
-  return values.slice(0, MAX_UPSTREAM).flatMap(value => parseId(value) ?? []);
-}
-
-function decodePromoted(json: unknown): Promoted {
-  const fields = fieldsOf(json);
-  const { complete, leases_settled, open_ms, bump_to, lease_limit } = fields;
-  if (typeof complete !== 'boolean' || typeof leases_settled !== 'boolean') {
-    throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the checkpoint has no usable promotion');
-  }
-  return {
-    atMs: position(fields.at_ms, 'promoted.at_ms'),
-    isComplete: complete,
-    highestRevision: position(fields.highest_revision, 'promoted.highest_revision'),
-    openMs: open_ms === undefined ? undefined : position(open_ms, 'promoted.open_ms'),
-    witness: parseId(fields.witness),
-    bumpTo: bump_to === undefined ? undefined : position(bump_to, 'promoted.bump_to'),
-    leaseGrace: position(fields.lease_grace, 'promoted.lease_grace'),
-    leaseLimit:
-      lease_limit === undefined ? undefined : position(lease_limit, 'promoted.lease_limit'),
-    areLeasesSettled: leases_settled,
-  };
-}
-
-function decodeSeeding(json: unknown): Seeding {
-  const fields = fieldsOf(json);
-  const { index, term, reached, base } = fields;
-  if (typeof reached !== 'string' || (base !== 'state' && base !== 'destination')) {
-    throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the checkpoint has no usable seeding');
-  }
-  return {
-    index: position(index, 'seeding.index'),
-    term: position(term, 'seeding.term'),
-    reached: Buffer.from(reached, 'base64').toString('latin1') as ByteString,
-    base,
-  };
+  const result = STORED.safeParse(json);
+  if (result.success) return result.data;
+  const field = result.error.issues[0]?.path.join('.') || 'format';
+  let problem = `has no usable ${field}`;
+  // A later release may have written these two, so the message names their values.
+  if (field === 'format') problem = `has format ${String(json?.format)}`;
+  if (field === 'source')
+    problem = `is of a source of another kind: ${JSON.stringify(json?.source)}`;
+  throw new SyncerError('DEST_CHECKPOINT_FORMAT', `the checkpoint ${problem}`);
 }
 
 /** Reads the checkpoint, linearizably. Errors: those of the client, DEST_CHECKPOINT_FORMAT. */
@@ -289,13 +298,4 @@ export async function replaceCheckpoints(
   }
   const { succeeded } = await client.txn(writer.finish());
   return succeeded === true;
-}
-
-function fieldsOf(json: unknown): Readonly<Record<string, unknown>> {
-  return typeof json === 'object' && json !== null ? { ...json } : {};
-}
-
-function position(value: unknown, name: string): number {
-  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
-  throw new SyncerError('DEST_CHECKPOINT_FORMAT', `the checkpoint has no usable ${name}`);
 }

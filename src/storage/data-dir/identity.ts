@@ -1,4 +1,5 @@
-import { parseId } from '../../etcd/client/int64.ts';
+import { z } from 'zod';
+import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { Format } from './slot.ts';
 
 /** Which seat of which source a data directory belongs to. */
@@ -20,16 +21,23 @@ export function identityOf({ clusterId, memberId, peerUrls, others }: TakenSeat)
   return { clusterId, memberId, peerUrls, sourcePeers };
 }
 
-/** IDs are hex strings: JSON numbers can't hold 64 bits. */
+const STORED = z.object({
+  cluster_id: HEX_ID,
+  member_id: HEX_ID,
+  peer_urls: z.array(z.string()),
+  source_peers: z.array(z.string()).default([]),
+});
+
 export const IDENTITY: Format<Identity> = {
   parse: text => {
-    const { cluster_id, member_id, peer_urls, source_peers = [] } = JSON.parse(text) ?? {};
-    const clusterId = parseId(cluster_id);
-    const memberId = parseId(member_id);
-    const isWhole = clusterId !== undefined && memberId !== undefined;
-    if (isWhole && isTexts(peer_urls) && isTexts(source_peers))
-      return { clusterId, memberId, peerUrls: peer_urls, sourcePeers: source_peers };
-    throw new Error("it is not a seat's identity");
+    const fields = STORED.safeParse(JSON.parse(text)).data;
+    if (fields === undefined) throw new Error("it is not a seat's identity");
+    return {
+      clusterId: fields.cluster_id,
+      memberId: fields.member_id,
+      peerUrls: fields.peer_urls,
+      sourcePeers: fields.source_peers,
+    };
   },
   print: ({ clusterId, memberId, peerUrls, sourcePeers }) => {
     const fields = {
@@ -41,7 +49,3 @@ export const IDENTITY: Format<Identity> = {
     return `${JSON.stringify(fields, null, 2)}\n`;
   },
 };
-
-function isTexts(value: unknown): value is string[] {
-  return Array.isArray(value) && value.every(item => typeof item === 'string');
-}

@@ -130,3 +130,25 @@ test.each([
     expect.objectContaining({ code: 'DEST_CHECKPOINT_FORMAT' }),
   );
 });
+
+function decodeWith(fields: object): Checkpoint {
+  return decodeCheckpoint(Buffer.from(JSON.stringify({ ...jsonOf(WHOLE), ...fields })));
+}
+
+test.each([
+  { later: 'a field of a later release' },
+  { source: 'raft', parts_done: null },
+  { known: { index: -1 }, promoted: 7 },
+  { filter: 7, diverged: 7, skips_auth: 'yes', successor: 7, seat: 'x', upstream: 'a' },
+])('a checkpoint with %j is read as one without', fields => {
+  expect(decodeWith(fields)).toEqual(WHOLE);
+});
+
+test.each([
+  [{ format: 9, index: 'x' }, 'has format 9'],
+  [{ source: 'consul' }, 'is of a source of another kind: "consul"'],
+  [{ known: { id: 'a' } }, 'has no usable known.index'],
+  [{ history: null }, 'has no usable history'],
+])('a checkpoint with %j is refused', (fields, problem) => {
+  expect(() => decodeWith(fields)).toThrow(`the checkpoint ${problem}`);
+});
