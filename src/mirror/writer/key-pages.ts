@@ -1,15 +1,13 @@
 import { type ByteString, EMPTY_BYTES, prefixEnd, toByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { FROM_KEY, successor } from '../../base/model/ranges.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
-import { PageWindow } from './page-window.ts';
+import { Pager } from './pager.ts';
 import type { KeyPage } from './planner/page-cursor.ts';
 
 const MAX_PAGE_KEYS = 2_000;
-/** A page is asked for by count; the count follows the size of the last answer, to about this many bytes unless told. */
-const PAGE_BYTES = 1024 * 1024;
-const FIRST_PAGE_KEYS = 64;
 
 /** A page that is asked for: the keys from `key` to `range_end`, `limit` of them at most. */
 interface PageRequest {
@@ -45,31 +43,25 @@ export async function* keyPages(options: KeyPagesOptions): AsyncGenerator<KeyPag
 }
 
 async function* pagesUnder(prefix: ByteString, options: KeyPagesOptions): AsyncGenerator<KeyPage> {
-  const { after, keysOnly, range, retry, nameOf, pageBytes = PAGE_BYTES } = options;
+  const { after, keysOnly, range, retry, nameOf, pageBytes } = options;
   const end = prefixEnd(prefix);
-  let start = prefix === '' ? '\0' : (prefix as string);
-  if (after >= start) start = `${after}\0`;
+  let start = prefix === '' ? FROM_KEY : prefix;
+  if (after >= start) start = successor(after);
   if (end !== undefined && start >= end) return;
-  const window = new PageWindow(prefix);
-  let limit = FIRST_PAGE_KEYS;
-  for (;;) {
-    const windowEnd = window.endOf(start);
+  const pager = new Pager({ start, end }, { prefix, maxKeys: MAX_PAGE_KEYS, pageBytes });
+  while (pager.next !== undefined) {
     const keys = {
-      key: Buffer.from(start, 'latin1'),
-      range_end: Buffer.from(windowEnd ?? '\0', 'latin1'),
+      key: Buffer.from(pager.next.start, 'latin1'),
+      range_end: Buffer.from(pager.next.end ?? FROM_KEY, 'latin1'),
       keys_only: keysOnly,
     };
-    let asked = limit;
-    let attempts = 0;
     const { kvs, more, count } = await retry(() => {
-      attempts += 1;
-      // Large values may follow small ones: the answer may have been too large for us, or for its deadline.
-      if (attempts > 1) asked = Math.ceil(asked / 2);
-      return range({ ...keys, limit: asked });
+      pager.beginAttempt();
+      return range({ ...keys, limit: pager.limit });
     });
     const page: KeyPage[number][] = [];
     let bytes = 0;
-    let [first, last]: string[] = [];
+    let [first, last]: ByteString[] = [];
     for (const kv of kvs ?? []) {
       const key = toByteString(kv.key ?? EMPTY_BYTES);
       const value = kv.value ?? EMPTY_BYTES;
@@ -80,12 +72,14 @@ async function* pagesUnder(prefix: ByteString, options: KeyPagesOptions): AsyncG
       if (name !== undefined) page.push([name, { value, lease: toBigInt(kv.lease) }]);
     }
     if (page.length > 0) yield page;
-    window.seen(toNumber(count), first, last);
-    if (more === true && last !== undefined) start = `${last}\0`;
-    else if (windowEnd === undefined || windowEnd === end) return;
-    else start = windowEnd;
-    const perKey = Math.max(1, bytes / Math.max(1, kvs?.length ?? 0));
-    limit = Math.min(MAX_PAGE_KEYS, 2 * asked, Math.max(1, Math.floor(pageBytes / perKey)));
+    pager.advance({
+      count: toNumber(count),
+      isMore: more === true,
+      keys: kvs?.length ?? 0,
+      bytes,
+      first,
+      last,
+    });
   }
 }
 

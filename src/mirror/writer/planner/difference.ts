@@ -1,6 +1,6 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import { deleteOf, type KeyOp } from './key-op.ts';
-import { type HeldKey, type KeyPage, PageCursor } from './page-cursor.ts';
+import { type HeldKey, type KeyPage, mergePages, PageCursor } from './page-cursor.ts';
 
 /** A piece of the difference: `ops` make the destination right up to `reached`, that key included. */
 export interface DifferencePiece {
@@ -26,38 +26,23 @@ export async function* difference(
 ): AsyncGenerator<DifferencePiece> {
   const before = new PageCursor(held);
   const after = new PageCursor(wanted);
-  await before.fill();
-  await after.fill();
-  while (!before.done || !after.done) {
-    const ops: (readonly [ByteString, KeyOp])[] = [];
-    let reached = '' as ByteString;
-    let compared = 0;
-    // Up to the end of the page that ends first: what comes behind it is not known yet.
-    while (before.isFilled && after.isFilled) {
-      const left = before.current;
-      const right = after.current;
-      if (left === undefined && right === undefined) break;
-      if (right === undefined || (left !== undefined && left[0] < right[0])) {
-        const [key, { lease }] = left as KeyPage[number];
-        if (mayDelete(key, lease)) ops.push([key, deleteOf(sharesKeys ? lease : undefined)]);
-        reached = key;
-        before.advance();
-        continue;
-      }
-      const [key, { value, lease }] = right;
-      const isHeld = left !== undefined && left[0] === key;
-      if (!isHeld || !isSame(left[1], right[1])) {
-        const put = { kind: 'put', value, lease } as const;
-        ops.push([key, sharesKeys ? { ...put, was: isHeld ? left[1].lease : 0n } : put]);
-      }
-      if (isHeld) before.advance();
-      after.advance();
-      reached = key;
-      compared += 1;
-    }
-    if (reached !== '') yield { ops, reached, compared };
+  for (;;) {
     await before.fill();
     await after.fill();
+    const ops: (readonly [ByteString, KeyOp])[] = [];
+    let compared = 0;
+    const reached = mergePages(before, after, (key, current, target) => {
+      if (target !== undefined) {
+        compared += 1;
+        if (current !== undefined && isSame(current, target)) return;
+        const put = { kind: 'put', value: target.value, lease: target.lease } as const;
+        ops.push([key, sharesKeys ? { ...put, was: current?.lease ?? 0n } : put]);
+      } else if (current !== undefined && mayDelete(key, current.lease)) {
+        ops.push([key, deleteOf(sharesKeys ? current.lease : undefined)]);
+      }
+    });
+    if (reached === undefined) return;
+    yield { ops, reached, compared };
   }
 }
 

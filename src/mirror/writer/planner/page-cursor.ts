@@ -32,10 +32,6 @@ export class PageCursor {
     return this.#ended || this.#at < this.#page.length;
   }
 
-  get done(): boolean {
-    return this.#ended && this.#at >= this.#page.length;
-  }
-
   advance(): void {
     this.#at += 1;
   }
@@ -59,4 +55,30 @@ export class PageCursor {
       this.#last = key;
     }
   }
+}
+
+/**
+ * Merge join of two cursors: calls `visit` for each key in ascending order, with undefined for a side that lacks it. Stops
+ * when either cursor needs `fill`, because that side's following keys are not known yet. Returns the last key visited;
+ * undefined = none, which for filled cursors means that both have ended.
+ */
+export function mergePages(
+  left: PageCursor,
+  right: PageCursor,
+  visit: (key: ByteString, left: HeldKey | undefined, right: HeldKey | undefined) => void,
+): ByteString | undefined {
+  let reached: ByteString | undefined;
+  while (left.isFilled && right.isFilled) {
+    const a = left.current;
+    const b = right.current;
+    const lower = a === undefined || (b !== undefined && b[0] < a[0]) ? b : a;
+    if (lower === undefined) break;
+    reached = lower[0];
+    const inLeft = a?.[0] === reached ? a[1] : undefined;
+    const inRight = b?.[0] === reached ? b[1] : undefined;
+    visit(reached, inLeft, inRight);
+    if (inLeft !== undefined) left.advance();
+    if (inRight !== undefined) right.advance();
+  }
+  return reached;
 }
