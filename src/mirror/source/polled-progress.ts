@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ProgressTracker } from './progress-tracker.ts';
 
 /** How often the leader is asked. Entries committed at one question count as missing if they have not come by the next. */
 const ASK_MS = 5_000;
@@ -19,37 +20,12 @@ export interface AskedStandOptions {
  * How far the leader has committed, by its own word. Its heartbeats name only what we have acknowledged, so they say
  * nothing of entries that it no longer holds, and that its snapshot would have to bring (raft sendHeartbeat).
  */
-export class AskedStand {
+export class AskedStand extends ProgressTracker {
   readonly #options: AskedStandOptions;
-  #index = 0;
-  #isMissing = false;
-  #askedMs: number | undefined;
-  #levelMs: number | undefined;
-  #rate = 0;
 
   constructor(options: AskedStandOptions) {
+    super(options.commit, KEPT_SHARE);
     this.#options = options;
-  }
-
-  /** The highest answer; 0 = none yet. */
-  get index(): number {
-    return this.#index;
-  }
-
-  /** The recent peak of entries a second that the leader has committed. */
-  get rate(): number {
-    return this.#rate;
-  }
-
-  /** True when entries that were committed at the previous question have still not come. */
-  get isMissing(): boolean {
-    return this.#isMissing;
-  }
-
-  /** Milliseconds since all that the source had committed was known to be here; undefined = never. */
-  get sinceLevelMs(): number | undefined {
-    this.#look();
-    return this.#levelMs === undefined ? undefined : performance.now() - this.#levelMs;
   }
 
   /** `sinceLevelMs` in seconds, in steps of ten: it does not change while nothing is missing. */
@@ -72,19 +48,8 @@ export class AskedStand {
 
   /** Notes the leader's answer `index` to a question asked at `askedMs`, by performance.now(). */
   answered(index: number, askedMs: number): void {
-    const { commit, onAnswer } = this.#options;
-    this.#look();
-    this.#isMissing = commit() < this.#index;
-    if (this.#askedMs !== undefined && askedMs > this.#askedMs) {
-      const rate = (1_000 * Math.max(0, index - this.#index)) / (askedMs - this.#askedMs);
-      this.#rate = Math.max(rate, KEPT_SHARE * this.#rate);
-    }
-    this.#index = Math.max(this.#index, index);
-    this.#askedMs = askedMs;
-    onAnswer();
-  }
-
-  #look(): void {
-    if (this.#options.commit() >= this.#index) this.#levelMs = this.#askedMs;
+    this.measureRate(index, askedMs);
+    this.record(Math.max(this.index, index), askedMs);
+    this.#options.onAnswer();
   }
 }

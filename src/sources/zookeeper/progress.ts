@@ -1,4 +1,4 @@
-import type { SourceStand } from '../../mirror/source/stream.ts';
+import { ProgressTracker } from '../../mirror/source/progress-tracker.ts';
 
 /** Decay factor of the peak rate per ping, so that it halves in an hour. */
 const KEPT_SHARE = 0.9998;
@@ -19,51 +19,26 @@ export interface StandOptions {
 }
 
 /** How far the ensemble is by the word of its leader, whose pings name the last transaction that it has proposed. */
-export class Stand implements SourceStand {
+export class Stand extends ProgressTracker {
   readonly #options: StandOptions;
-  #index = 0;
-  #isMissing = false;
-  #levelMs: number | undefined;
-  #toldMs: number | undefined;
-  #rate = 0;
   #pings = 0;
   readonly #waiting = new Set<() => void>();
 
   constructor(options: StandOptions) {
+    super(options.received, KEPT_SHARE);
     this.#options = options;
-  }
-
-  get index(): number {
-    return this.#index;
-  }
-
-  get isMissing(): boolean {
-    return this.#isMissing;
-  }
-
-  get sinceLevelMs(): number | undefined {
-    this.#look();
-    return this.#levelMs === undefined ? undefined : performance.now() - this.#levelMs;
-  }
-
-  get rate(): number {
-    return this.#rate;
   }
 
   /** The leader has said how far it is. A new one names the beginning of its epoch, which is no transaction. */
   told(zxid: number): void {
     const { received, onTold } = this.#options;
-    this.#look();
     const nowMs = performance.now();
-    const index = zxid % 2 ** 32 === 0 ? received() : zxid;
-    this.#isMissing = received() < this.#index;
-    if (this.#toldMs !== undefined && index - this.#index < 2 ** 32) {
-      const rate = (1_000 * Math.max(0, index - this.#index)) / (nowMs - this.#toldMs);
-      this.#rate = Math.max(rate, KEPT_SHARE * this.#rate);
-    }
+    const isEpochStart = zxid % 2 ** 32 === 0;
+    const index = isEpochStart ? received() : zxid;
+    // The distance between zxids of different epochs is not a number of transactions.
+    if (index - this.index < 2 ** 32) this.measureRate(index, nowMs);
     // A ping names a proposal, which is lost if its leader fails before committing it.
-    this.#index = zxid % 2 ** 32 === 0 ? index : Math.max(this.#index, index);
-    this.#toldMs = nowMs;
+    this.record(isEpochStart ? index : Math.max(this.index, index), nowMs);
     this.#pings += 1;
     onTold();
     for (const wake of this.#waiting) wake();
@@ -71,8 +46,7 @@ export class Stand implements SourceStand {
 
   /** The ensemble has a transaction that cannot be applied until a snapshot has arrived. */
   ahead(zxid: number): void {
-    this.#index = Math.max(this.#index, zxid);
-    this.#isMissing = true;
+    this.recordMissing(zxid);
     this.#options.onTold();
   }
 
@@ -93,7 +67,7 @@ export class Stand implements SourceStand {
       };
       const give = (): void => end(undefined);
       const look = (): void => {
-        if (this.#pings >= enough || performance.now() - askedMs >= IN_FLIGHT_MS) end(this.#index);
+        if (this.#pings >= enough || performance.now() - askedMs >= IN_FLIGHT_MS) end(this.index);
       };
       const timer = setInterval(() => {
         if (!this.#options.isResponsive()) leftMs -= POLL_MS;
@@ -103,9 +77,5 @@ export class Stand implements SourceStand {
       this.#waiting.add(look);
       if (signal.aborted) give();
     });
-  }
-
-  #look(): void {
-    if (this.#options.received() >= this.#index) this.#levelMs = this.#toldMs;
   }
 }
