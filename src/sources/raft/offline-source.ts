@@ -4,7 +4,12 @@ import { readSeatRecord } from '../../mirror/ha/learner-record.ts';
 import type { LeftOver, LeftOverOptions } from '../../mirror/source/source.ts';
 import type { End, GivenUp, Steps } from '../../mirror/source/stream.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
-import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
+import {
+  closeStorage,
+  keptIndex,
+  openStorage,
+  type Storage,
+} from '../../storage/data-dir/storage.ts';
 import { RaftSteps } from './entries/raft-entries.ts';
 import { Settler } from './entries/settler.ts';
 import { giveUpSeat } from './retire-learner.ts';
@@ -39,10 +44,9 @@ export class RaftLeftOver implements LeftOver {
         this.#versions.profileAt(state.resolved.index + 1, state.membership.clusterVersion),
       settler: new Settler({ reference: undefined, settled, logger }),
     });
-    const snapshot = storage.snapshots.find()?.position.index ?? 0;
     // A log that was begun anew may know of a later commit than it holds.
     const commit = Math.min(log.hardState.commit, log.lastIndex);
-    this.#committed = Math.max(commit, state.confirmed.index, snapshot);
+    this.#committed = Math.max(commit, keptIndex(storage));
   }
 
   /** Errors: those of openStorage. */

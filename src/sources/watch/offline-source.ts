@@ -4,7 +4,7 @@ import { openSourceClient } from '../../config/source-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import type { LeftOverOptions, OpenLeftOver } from '../../mirror/source/source.ts';
 import type { End, GivenUp } from '../../mirror/source/stream.ts';
-import { closeKeptState, openKeptState } from '../../storage/data-dir/storage.ts';
+import { closeKeptState, keptIndex, openKeptState } from '../../storage/data-dir/storage.ts';
 import { decide } from './entry-codec.ts';
 import { type RevisionStep, StepLog } from './entry-log.ts';
 import { readStanding } from './state-file.ts';
@@ -26,10 +26,10 @@ export const openLeftOver: OpenLeftOver = async options => {
   const { config, clusterId } = options;
   const { dataDir, logMaxSize } = config;
   const kept = await openKeptState(dataDir, clusterId, 'watch');
-  const { state, snapshots } = kept;
+  const { state } = kept;
   const log = await StepLog.open(dataDir.watch, clusterId, logMaxSize);
   const standing = await readStanding(dataDir.watch);
-  const reached = Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
+  const reached = keptIndex(kept);
   // The log is useless after a hole: keys would come that had gone before.
   const isUsable = standing?.isBroken !== true && log.base <= reached;
   const committed = isUsable ? Math.max(log.last, reached) : reached;

@@ -13,7 +13,7 @@ import type { Connection } from '../../mirror/source/kept-source.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import type { MeetSource } from '../../mirror/source/source.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import type { KeptState } from '../../storage/data-dir/storage.ts';
+import { type KeptState, keptIndex } from '../../storage/data-dir/storage.ts';
 import { StepLog } from './entry-log.ts';
 import { areSameRanges, readStanding } from './state-file.ts';
 import { type OpenWatch, WatchSource } from './watch-source.ts';
@@ -57,11 +57,10 @@ export async function openWatch(
       metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
     );
     const ranges = rangesOf(config);
-    const { state, snapshots } = kept;
-    const position = Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
+    const position = keptIndex(kept);
     const worth = await Worth.open({ dir, ranges, log, position });
     const sizes = await DatabaseSizes.open(parts);
-    const save = { client, sizes, dir: snapshots.dir };
+    const save = { client, sizes, dir: kept.snapshots.dir };
     const options: OpenWatch = {
       ...kept,
       client,

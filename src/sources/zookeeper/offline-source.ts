@@ -1,5 +1,5 @@
 import type { OpenLeftOver } from '../../mirror/source/source.ts';
-import { closeKeptState, openKeptState } from '../../storage/data-dir/storage.ts';
+import { closeKeptState, keptIndex, openKeptState } from '../../storage/data-dir/storage.ts';
 
 /**
  * Opens the data that an ensemble has left: its state as the destination has it, and any snapshot on its way there.
@@ -7,8 +7,7 @@ import { closeKeptState, openKeptState } from '../../storage/data-dir/storage.ts
  */
 export const openLeftOver: OpenLeftOver = async ({ config, clusterId }) => {
   const kept = await openKeptState(config.dataDir, clusterId, 'zookeeper');
-  const pending = kept.snapshots.find()?.position.index ?? 0;
-  const index = Math.max(kept.state.confirmed.index, pending);
+  const index = keptIndex(kept);
   return {
     kept,
     steps: {

@@ -70,6 +70,11 @@ export async function openKeptState(
   return { state, snapshots, history, former: new FormerState(dataDir) };
 }
 
+/** The last index that needs no log: that of the confirmed state, or of a pending snapshot that is ahead of it. */
+export function keptIndex({ state, snapshots }: KeptState): number {
+  return Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
+}
+
 export async function closeKeptState({ state, former }: KeptState): Promise<void> {
   await former.close();
   await state.close();
