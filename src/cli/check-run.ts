@@ -8,7 +8,7 @@ import type { Login } from '../mirror/check/logins.ts';
 import type { CheckReport } from '../mirror/check/report.ts';
 import { hasV2Keys, v2KeysLeftOut } from '../mirror/source/v2-keys.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
-import { checkWithEnsemble } from '../sources/zookeeper/check/check-ensemble.ts';
+import { checkWithEnsemble } from '../sources/zookeeper/check/ensemble-check.ts';
 import type { CheckFlags } from './check-flags.ts';
 import { authenticateAt } from './check-logins.ts';
 import type { MarkFile } from './check-mark.ts';

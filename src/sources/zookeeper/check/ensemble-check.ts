@@ -2,6 +2,8 @@ import { SyncerError } from '../../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { pause } from '../../../base/util/pause.ts';
+import { contextOf } from '../../../config/context.ts';
+import type { Config } from '../../../config/options.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { toBigInt, toId, toNumber } from '../../../etcd/client/int64.ts';
 import {
@@ -22,13 +24,16 @@ import { keepsForeign } from '../../../mirror/writer/on-nonempty.ts';
 import type { HeldKey } from '../../../mirror/writer/planner/page-cursor.ts';
 import type { ClientNode, ZooKeeperClient } from '../client.ts';
 import { isBelow, isEmptyRoot, leaseOf, pathOf } from '../keys.ts';
+import { nameEnsemble } from '../open-zookeeper.ts';
 import { readNodes } from '../read-nodes.ts';
-import type { Scope } from '../scope.ts';
+import { type Scope, scopeOf } from '../scope.ts';
 import { isTtl } from '../transaction.ts';
+import { openEnsembleAccess } from './ensemble-access.ts';
 
 /** How often a differing key is looked at again while it keeps changing. */
 const LOOKS = 5;
 const LOOK_MS = 200;
+const LOG_EVERY_MS = 10_000;
 const WIDTH = 16;
 const NO_VALUE = '' as ByteString;
 
@@ -384,4 +389,29 @@ function isSame(before: ClientNode | undefined, after: ClientNode | undefined): 
   return (
     before !== undefined && before.created === after?.created && before.modified === after.modified
   );
+}
+
+/** Compares the destination with a ZooKeeper ensemble. Errors: those of EnsembleCheck and openEnsembleAccess. */
+export async function checkWithEnsemble(
+  config: Config,
+  options: Omit<CheckOptions, 'source'>,
+): Promise<CheckReport> {
+  const { logger, signal } = options;
+  const { clusterId } = await nameEnsemble(contextOf(config, logger));
+  using access = await openEnsembleAccess(config, logger, signal);
+  const check = new EnsembleCheck({
+    ...options,
+    clusterId,
+    scope: scopeOf(config),
+    connect: access.connect,
+  });
+  const lines = setInterval(() => {
+    const { done, seconds } = check.progress;
+    logger.info({ done, seconds: Math.round(seconds) }, 'checking');
+  }, LOG_EVERY_MS);
+  try {
+    return await check.run();
+  } finally {
+    clearInterval(lines);
+  }
 }
