@@ -7,10 +7,10 @@ import { decodePayload } from '../src/etcd/wire/internal-raft-request.ts';
 import { EntryType, MessageType } from '../src/etcd/wire/types.ts';
 import { CaptureLoad } from '../test/etcd/wire/capture-load.ts';
 import { CaptureSeat } from '../test/etcd/wire/capture-seat.ts';
-import { type HttpMessage, httpMessages } from '../test/etcd/wire/http-record.ts';
 import { availableReleases } from '../test/kit/binaries.ts';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { EtcdCluster, type EtcdMember } from '../test/kit/cluster.ts';
+import { header, type RawMessage, readExchanges, readMessages } from '../test/kit/http-record.ts';
 import { until } from '../test/kit/until.ts';
 import { addSeat } from '../test/transport/follower.ts';
 
@@ -42,9 +42,9 @@ class Recording {
     mkdirSync(this.#dir, { recursive: true });
   }
 
-  add(file: string, kind: string, from: bigint, { start, headers }: HttpMessage, body: Buffer) {
+  add(file: string, kind: string, from: bigint, { start, headers }: RawMessage, body: Buffer) {
     writeFileSync(join(this.#dir, file), body);
-    const kept = [...headers].filter(([name]) => !UNWANTED_HEADERS.has(name));
+    const kept = headers.filter(([name]) => !UNWANTED_HEADERS.has(name));
     this.#index.push({
       file,
       kind,
@@ -97,10 +97,8 @@ function saveDialed(recording: Recording, member: EtcdMember, id: bigint, seat: 
   const counts = new Map<string, number>();
   const seen = new Set<string>();
   for (const { sent, answered } of seat.outbound.get(member)?.recorded ?? []) {
-    const requests = httpMessages(Buffer.concat(sent));
-    const answers = httpMessages(Buffer.concat(answered));
-    for (const [i, answer] of answers.entries()) {
-      const path = requests[i]?.start.split(' ')[1] ?? '';
+    for (const { path, answer } of readExchanges(Buffer.concat(sent), Buffer.concat(answered))) {
+      if (answer === undefined) continue;
       const stream = /^\/raft\/stream\/(msgapp|message)\//.exec(path)?.[1];
       if (stream !== undefined && answer.body.length > 1) {
         const count = (counts.get(stream) ?? 0) + 1;
@@ -118,9 +116,9 @@ function saveDialed(recording: Recording, member: EtcdMember, id: bigint, seat: 
 /** Bare messages, each behind its length like on a message stream. */
 function savePosts(recording: Recording, seat: CaptureSeat): void {
   const parts: Buffer[] = [];
-  let first: HttpMessage | undefined;
+  let first: RawMessage | undefined;
   for (const { sent } of seat.inbound.recorded) {
-    for (const request of httpMessages(Buffer.concat(sent))) {
+    for (const request of readMessages(Buffer.concat(sent))) {
       if (request.start !== 'POST /raft HTTP/1.1') continue;
       first ??= request;
       const length = Buffer.alloc(8);
@@ -129,7 +127,7 @@ function savePosts(recording: Recording, seat: CaptureSeat): void {
     }
   }
   if (first === undefined) throw new Error('no member sent a POST');
-  const from = BigInt(`0x${first.headers.get('x-server-from')}`);
+  const from = BigInt(`0x${header(first, 'x-server-from')}`);
   recording.add('raft-posts.bin', 'posts', from, first, Buffer.concat(parts));
 }
 
@@ -212,12 +210,12 @@ async function captureSnapshot({ line, ...programs }: EtcdBinaries, recording: R
   await using seat = await CaptureSeat.take(cluster);
   await until(() => seat.inbound.hasSent('POST /raft/snapshot HTTP/1.1'), 'a snapshot');
   await sleep(1_000);
-  const requests = seat.inbound.recorded.flatMap(({ sent }) => httpMessages(Buffer.concat(sent)));
+  const requests = seat.inbound.recorded.flatMap(({ sent }) => readMessages(Buffer.concat(sent)));
   const request = requests.find(({ start }) => start === 'POST /raft/snapshot HTTP/1.1');
   if (request === undefined) throw new Error('the snapshot was not recorded');
   const messageEnd = 8 + Number(request.body.readBigUInt64BE(0));
   const front = request.body.subarray(0, messageEnd + DATABASE_FRONT_BYTES);
-  const from = BigInt(`0x${request.headers.get('x-server-from')}`);
+  const from = BigInt(`0x${header(request, 'x-server-from')}`);
   recording.add('snapshot-front.bin', 'snapshot', from, request, front);
 }
 

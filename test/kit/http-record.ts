@@ -26,7 +26,7 @@ export function header(message: RawMessage | undefined, name: string): string | 
 
 /** Pairs the requests of one connection with their answers. Throws when the bytes are not HTTP/1.1. */
 export function readExchanges(sent: Buffer, answered: Buffer): Exchange[] {
-  const requests = readMessages(sent, () => true);
+  const requests = readMessages(sent);
   const methods = requests.map(({ start }) => start.split(' ')[0] ?? '');
   const answers = readMessages(answered, index => methods[index] !== 'HEAD');
   return requests.map((request, i) => {
@@ -36,7 +36,11 @@ export function readExchanges(sent: Buffer, answered: Buffer): Exchange[] {
   });
 }
 
-function readMessages(bytes: Buffer, mayHaveBody: (index: number) => boolean): RawMessage[] {
+/** The messages that one side of a connection sent. Throws when the bytes are not HTTP/1.1. */
+export function readMessages(
+  bytes: Buffer,
+  mayHaveBody: (index: number) => boolean = () => true,
+): RawMessage[] {
   const found: RawMessage[] = [];
   for (let at = 0; at < bytes.length; ) {
     const end = bytes.indexOf('\r\n\r\n', at);
