@@ -1,5 +1,5 @@
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
-import { pause } from '../base/util/pause.ts';
+import { Condition } from '../base/util/condition.ts';
 import { type Entry, EntryType, type Message } from '../etcd/wire/types.ts';
 import { Leader } from './core/leader.ts';
 import { HandOver, removalOf } from './core/leadership-transfer.ts';
@@ -13,7 +13,6 @@ import { DatabaseSupply, type DatabaseSupplyOptions, READ_MS } from './seeding/s
 
 const TICK_MS = 50;
 const TIDY_MS = 5_000;
-const LOOK_MS = 5;
 /** ReadIndex requests in flight at the source. Further ones wait, and share the next request. */
 const MAX_READS_IN_FLIGHT = 8;
 /** Writes wait this long for the source to elect a leader: etcd's request timeout, after which no client waits for them. */
@@ -61,6 +60,8 @@ export interface StandbyNodeOptions
  */
 export class StandbyNode {
   readonly leader: Leader;
+  /** Notified after each step of the leader, and so at least with every tick. */
+  readonly stepped = new Condition();
   readonly #options: StandbyNodeOptions;
   readonly #runs: RunReader;
   readonly #databases: DatabaseSupply;
@@ -163,7 +164,7 @@ export class StandbyNode {
    */
   async end(owed: number, signal: AbortSignal): Promise<void> {
     this.#take(this.leader.close(owed));
-    while (!this.leader.hasEnded) await pause(LOOK_MS, signal);
+    await this.stepped.until(() => this.leader.hasEnded, { signal });
   }
 
   /** Leaves out the revisions that are owed. Clients' writes wait for it. */
@@ -190,7 +191,8 @@ export class StandbyNode {
     if (this.#handOver !== undefined) return;
     const hasSnapshot = await this.#options.watchReset.prepare(this.leader.end, signal);
     this.#take(this.leader.settleReset(hasSnapshot));
-    while (this.leader.isResetDue && this.#handOver === undefined) await pause(LOOK_MS, signal);
+    const isSettled = (): boolean => !this.leader.isResetDue || this.#handOver !== undefined;
+    await this.stepped.until(isSettled, { signal });
   }
 
   /**
@@ -229,7 +231,7 @@ export class StandbyNode {
       const nowMs = performance.now();
       safeMs = this.leader.isSafe ? (safeMs ?? nowMs) : undefined;
       if (safeMs !== undefined && nowMs - safeMs >= STRAGGLER_MS) return;
-      await pause(LOOK_MS, signal);
+      await this.stepped.next(signal);
     }
   }
 
@@ -267,6 +269,7 @@ export class StandbyNode {
     const nowMs = performance.now();
     if (this.#handOver !== undefined) {
       this.#send(this.#handOver.tick(nowMs));
+      this.stepped.notify();
       return;
     }
     this.#take(this.leader.tick(nowMs, this.isCutOff));
@@ -295,6 +298,7 @@ export class StandbyNode {
     if (record !== undefined) void this.#record(record);
     this.#send(messages);
     for (const event of events) this.#handle(event);
+    this.stepped.notify();
     if (this.leader.needsFloor) void this.#learnFloor();
     if (!this.leader.isLeading) return;
     for (const { id, state } of this.leader.members) {

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
@@ -53,6 +54,7 @@ class LevelStandby implements LedStandby {
   lastDirectWrite = async () => this.directWrite;
   clientStreams = async () => this.streams;
   hasCorruptAlarm = async () => this.isCorrupt;
+  nextStep = () => sleep(1);
   sourceRevision = async () => 20;
   standbyRevision = async () => this.revision;
 

@@ -13,6 +13,12 @@ export class Condition {
     if (this.#waiters.size > 0) for (const check of [...this.#waiters]) check();
   }
 
+  /** Resolves at the next `notify`, or at the timeout. */
+  async next(signal: AbortSignal, timeoutMs = Number.POSITIVE_INFINITY): Promise<void> {
+    let checks = 0;
+    await this.until(() => ++checks > 1, { signal, timeoutMs });
+  }
+
   /** Resolves with true once `holds` is true, or with false at the timeout. The timer does not keep the process alive. */
   until(holds: () => boolean, options: WaitOptions = {}): Promise<boolean> {
     const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Waits `delayMs`, or not at all if negative. Errors: the signal's reason, in place of the timer's own AbortError. */
@@ -27,4 +28,9 @@ export function withTimeout(signal: AbortSignal, timeoutMs: number): AbortSignal
   const timer = setTimeout(() => late.abort(), timeoutMs).unref();
   both.addEventListener('abort', () => clearTimeout(timer), { once: true });
   return both;
+}
+
+/** Resolves when the signal is aborted. */
+export async function untilAborted(signal: AbortSignal): Promise<void> {
+  if (!signal.aborted) await once(signal, 'abort');
 }

@@ -1,5 +1,6 @@
 import { ERROR_CODES, type ErrorCode, isOfSource } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { untilAborted } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { FINISH, type Promotion } from '../../server/promotion/queue.ts';
@@ -215,8 +216,7 @@ export class Promoter {
     // A standalone `promote` exits now, and a dry run has promoted nothing.
     if (!this.#isPromoteCommand)
       logger.info('the promotion is done: stop this process when you like');
-    if (signal.aborted) return;
-    await new Promise<void>(resolve => signal.addEventListener('abort', () => resolve()));
+    await untilAborted(signal);
   }
 
   /** Waits for the running promotion to end; none may be running when the parts are closed. */

@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
-import { pause } from '../../base/util/pause.ts';
+import { untilAborted } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -27,8 +27,6 @@ import {
   skipRevisions,
 } from './raise-revision.ts';
 import type { WatchReset } from './watch-reset.ts';
-
-const POLL_MS = 5;
 
 /** The parts of a replica session that a promotion uses. */
 interface SessionParts {
@@ -168,6 +166,10 @@ export class PromotableStandby implements LedStandby {
     return await hasCorruptAlarm((await ports.find()).flat());
   }
 
+  async nextStep(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    await this.#parts.node.stepped.next(signal, timeoutMs);
+  }
+
   holdWrites(): void {
     this.#parts.node.holdWrites();
   }
@@ -196,7 +198,8 @@ export class PromotableStandby implements LedStandby {
       await node.leaveOut(skip, until);
       await node.resetWatches(until);
       await node.giveAway(() => clearNoSpace(this.#alarms), until);
-      while (!removed.aborted) await pause(POLL_MS, running);
+      await untilAborted(until);
+      if (!removed.aborted) running.throwIfAborted();
     } catch (error) {
       // An earlier process has removed the virtual members, and the members that were asked did not know it yet.
       if (!removed.aborted || signal.aborted) throw error;

@@ -18,7 +18,6 @@ import type { LostRevisions } from './raise-revision.ts';
 
 const ASK_MS = 5_000;
 const ALARM_MS = 2_000;
-const LOOK_MS = 5;
 /** The source has to be without writes of its own clients for this long. */
 const QUIET_MS = 1_000;
 /** A direct write this recent counts as a client that still uses the source. An idle kube-apiserver writes every 10 s. */
@@ -75,6 +74,8 @@ export interface LedStandby {
   standbyRevision(): Promise<number>;
   /** Rejects when the standby's client ports are unreachable. */
   hasCorruptAlarm(): Promise<boolean>;
+  /** Resolves when the positions and the members' progress may have changed, or at the timeout. */
+  nextStep(timeoutMs: number, signal: AbortSignal): Promise<void>;
   holdWrites(): void;
   releaseWrites(): void;
   /** @param isSourceLost true = the source may have given out revisions that never came: they are skipped, and returned */
@@ -440,7 +441,7 @@ export class StandbyCutOver implements Promotion {
         const text = `members of the standby lack entries that the source had at ${index}`;
         throw this.#refused(new SyncerError('PROMOTE_INCONSISTENT', text));
       }
-      await pause(LOOK_MS, signal);
+      await standby.nextStep(LEVEL_MS - waitedMs, signal);
     }
   }
 
