@@ -1,4 +1,4 @@
-// Writes the pages of docs/ that come from tables in the code; `--check` only says whether they are up to date.
+// Writes the pages of docs/ and the part of the chart's schema that come from tables in the code; `--check` only says whether they are up to date.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,8 +8,9 @@ import { METRICS } from '../src/base/metric-names.ts';
 import { CONFIGURATIONS } from '../src/config/configurations.ts';
 import { describeNeed, type Option } from '../src/config/option.ts';
 import { environmentName, optionsByHeading } from '../src/config/options.ts';
+import { CHART_SCHEMA, withConfigSchema } from './chart-schema.ts';
 
-const docs = join(dirname(dirname(fileURLToPath(import.meta.url))), 'docs');
+const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 export function generatedPages(): ReadonlyMap<string, string> {
   return new Map([
@@ -88,11 +89,13 @@ function metrics(): string {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  for (const [name, text] of generatedPages()) {
-    const path = join(docs, name);
+  const files = new Map([...generatedPages()].map(([name, text]) => [`docs/${name}`, text]));
+  files.set(CHART_SCHEMA, withConfigSchema(readFileSync(join(root, CHART_SCHEMA), 'utf8')));
+  for (const [name, text] of files) {
+    const path = join(root, name);
     if (process.argv.includes('--check')) {
       if (readFileSync(path, 'utf8') !== text) {
-        console.error(`docs/${name} is out of date: run npm run docs`);
+        console.error(`${name} is out of date: run npm run docs`);
         process.exitCode = 1;
       }
     } else writeFileSync(path, text);

@@ -7,6 +7,8 @@ export interface ClusterKind {
 }
 
 const HTTPS = { source: ['https://a:2379', 'https://b:2379'], destination: 'https://c:2379' };
+const MEMBERS = [{ ipBlock: { cidr: '10.0.0.0/24' } }];
+export const STANDBY_MEMBERS = [{ ipBlock: { cidr: '10.1.0.0/24' } }];
 
 /** The kinds of clusters that the chart is rendered for. */
 export const CLUSTERS = {
@@ -48,7 +50,7 @@ export const CLUSTERS = {
         peer: { issuer: { name: 'etcd-peers' }, addresses: ['10.0.0.7'] },
       },
       loadBalancer: { enabled: true, annotations: { 'dns.example/name': '$(POD_NAME).standby' } },
-      networkPolicy: { members: [{ ipBlock: { cidr: '10.0.0.0/24' } }] },
+      networkPolicy: { members: MEMBERS },
       monitoring: {
         enabled: true,
         labels: { release: 'prometheus' },
@@ -56,5 +58,60 @@ export const CLUSTERS = {
       },
     },
     secrets: [],
+  },
+  watch: {
+    values: {
+      ...HTTPS,
+      sourceKind: 'watch',
+      replicas: 2,
+      tls: { source: { secret: 'source-tls' }, peer: { issuer: { name: 'http' } } },
+      networkPolicy: { enabled: true },
+    },
+    secrets: ['source-tls'],
+  },
+  zookeeperQuorum: {
+    values: {
+      sourceKind: 'zookeeper',
+      source: ['zk1', 'zk2:2889:3888'],
+      zookeeper: { clientEndpoints: 'zk1,zk2' },
+      destination: 'http://c:2379',
+      replicas: 2,
+      networkPolicy: { enabled: true },
+    },
+    secrets: [],
+  },
+  zookeeperClient: {
+    values: {
+      sourceKind: 'zookeeper',
+      zookeeper: { clientEndpoints: ['zk1:2181', 'zk2:2181'] },
+      destination: 'http://c:2379',
+      networkPolicy: { enabled: true },
+    },
+    secrets: [],
+  },
+  replica: {
+    values: { mode: 'replica', source: 'http://a:2379', standby: { peers: ['http://s0:2380'] } },
+    secrets: [],
+  },
+  replicaTls: {
+    values: {
+      mode: 'replica',
+      source: HTTPS.source,
+      passwordsSecret: 'passwords',
+      config: { 'source-user': 'root', 'forward-writes': true },
+      standby: {
+        peers: ['https://s0:2380', 'https://s1:2380', 'https://s2:12380'],
+        advertise: 'syncer.standby.example',
+        loadBalancer: { enabled: true },
+      },
+      tls: {
+        source: { secret: 'source-tls' },
+        peer: { secret: 'peer-tls' },
+        standbyPeer: { issuer: { name: 'standby-peers' } },
+      },
+      networkPolicy: { members: MEMBERS, standbyMembers: STANDBY_MEMBERS },
+      monitoring: { enabled: true },
+    },
+    secrets: ['source-tls', 'peer-tls'],
   },
 } as const satisfies Readonly<Record<string, ClusterKind>>;

@@ -1,25 +1,23 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { describe, expect, onTestFinished, test } from 'vitest';
-import { parseAllDocuments, stringify } from 'yaml';
-import { loadConfig, unknownVariables } from '../../src/config/load.ts';
+import { describe, expect, test } from 'vitest';
+import { CHART_SCHEMA, withConfigSchema } from '../../scripts/chart-schema.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
-import { findProgram } from '../kit/find-program.ts';
-import { CHART, CLUSTERS, type ClusterKind } from './chart-values.ts';
+import { CHART, CLUSTERS, type ClusterKind, STANDBY_MEMBERS } from './chart-values.ts';
 import { ROOT, readText, readYaml } from './files.ts';
+import {
+  type Container,
+  containerOf,
+  find,
+  HELM,
+  lint,
+  notesOf,
+  type Resource,
+  render,
+} from './helm.ts';
+import { loadPod, podOf } from './helm-pod.ts';
 
-const HELM = findProgram('HELM_BIN', ['helm']);
 const SECRET_KEYS = ['ca.crt', 'tls.crt', 'tls.key', 'token'];
-
-type Labels = Readonly<Record<string, string>>;
-
-interface Container {
-  readonly env: readonly { readonly name: string; readonly value?: string }[];
-  readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
-  readonly ports: readonly { readonly name: string }[];
-}
 
 interface Volume {
   readonly name: string;
@@ -27,12 +25,9 @@ interface Volume {
   readonly configMap?: { readonly name: string };
 }
 
-interface Resource {
-  readonly kind: string;
-  readonly metadata: { readonly name: string; readonly labels: Labels };
-  readonly data?: Labels;
-  // biome-ignore lint/suspicious/noExplicitAny: of a dozen kinds; what is read of them is compared with what it has to be.
-  readonly spec?: any;
+interface PolicyRule {
+  readonly ports: readonly { readonly port: string | number }[];
+  readonly from?: readonly unknown[];
 }
 
 describe('the chart', () => {
@@ -49,58 +44,36 @@ describe('the chart', () => {
     expect(read.toSorted()).toEqual(['monitoring/alerts.yaml', 'monitoring/dashboard.json']);
     for (const path of read) expect(existsSync(join(ROOT, CHART, path)), path).toBe(true);
   });
+
+  test('the schema of `config` matches the option table (npm run docs)', () => {
+    const schema = readText(CHART_SCHEMA);
+    expect(schema).toBe(withConfigSchema(schema));
+  });
+
+  test('every object in the schema that lists its keys refuses others', () => {
+    const open: string[] = [];
+    JSON.parse(readText(CHART_SCHEMA), (key, value) => {
+      if (value?.properties !== undefined && value.additionalProperties !== false) open.push(key);
+      return value;
+    });
+    // The items of imagePullSecrets are passed on to Kubernetes.
+    expect(open).toEqual(['items']);
+  });
 });
 
-/** Runs helm on the chart with values; what it prints, or throws with what it says. */
-function helm(command: readonly string[], values: unknown): string {
-  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-chart-'));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
-  const path = join(dir, 'values.yaml');
-  writeFileSync(path, stringify(values));
-  const args = [...command, join(ROOT, CHART), '--namespace=standby', `--values=${path}`];
-  return execFileSync(HELM ?? '', args, { encoding: 'utf8', stdio: 'pipe' });
-}
+const configOf = (values: unknown) => loadPod(podOf(render(values))).config;
+const portOf = (url: string): number => Number(url.split(':').at(-1));
 
-function render(values: unknown): Resource[] {
-  return parseAllDocuments(helm(['template', 'east'], values)).map(document => {
-    expect(document.errors).toEqual([]);
-    return document.toJS() as Resource;
-  });
-}
-
-function find(all: readonly Resource[], kind: string, name = 'east-etcd-syncer'): Resource {
-  const found = all.find(each => each.kind === kind && each.metadata.name === name);
-  if (found === undefined) throw new Error(`no ${kind} ${name}`);
-  return found;
-}
-
-/** The configuration of the first pod, as the program reads it there. */
-function configure(all: readonly Resource[]): {
-  readonly config: ReturnType<typeof loadConfig>;
-  readonly text: string;
-} {
-  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-chart-'));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
-  const text = find(all, 'ConfigMap').data?.['config.yaml'] ?? '';
-  writeFileSync(join(dir, 'config.yaml'), text);
-  const [container] = find(all, 'StatefulSet').spec.template.spec.containers as [Container];
-  const variables: Record<string, string> = { POD_NAME: 'east-etcd-syncer-0' };
-  for (const { name, value } of container.env) {
-    // The kubelet knows those before it.
-    const expanded = value?.replaceAll(/\$\((\w+)\)/g, (_, used) => variables[used] ?? 'unknown');
-    if (expanded !== undefined) variables[name] = expanded;
-  }
-  expect(unknownVariables(variables)).toEqual([]);
-  expect(variables.ETCD_SYNCER_CONFIG).toBe('/config/config.yaml');
-  variables.ETCD_SYNCER_CONFIG = join(dir, 'config.yaml');
-  return { config: loadConfig({}, variables), text };
+function egressPorts(all: readonly Resource[]): unknown[] {
+  const [, toClusters] = find(all, 'NetworkPolicy').spec.egress as [PolicyRule, PolicyRule];
+  return toClusters.ports.map(({ port }) => port);
 }
 
 const kinds = Object.entries(CLUSTERS) as [string, ClusterKind][];
 
 describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
   test.each(kinds)('%s: Helm has nothing against it', (_, { values }) => {
-    expect(helm(['lint', '--strict'], values)).toContain('0 chart(s) failed');
+    expect(lint(values)).toContain('0 chart(s) failed');
   });
 
   test.each(kinds)(
@@ -126,8 +99,9 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
         ['data', ...volumes.map(({ name }) => name)].toSorted(),
       );
       const folders = volumeMounts.map(({ mountPath }) => mountPath);
-      const { text } = configure(all);
-      for (const [, path = ''] of text.matchAll(/: (\/\S+)$/gm)) {
+      for (const [, path = ''] of podOf(all)
+        .file.join('\n')
+        .matchAll(/: (\/\S+)$/gm)) {
         expect(folders).toContain(dirname(path));
         expect(SECRET_KEYS).toContain(path.slice(dirname(path).length + 1));
       }
@@ -155,12 +129,212 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
       );
     }
     const ports = (spec.containers as [Container])[0].ports.map(({ name }) => name);
-    const used = [...JSON.stringify(all).matchAll(/"(?:targetPort|port)":"(\w+)"/g)];
+    const used = [...JSON.stringify(all).matchAll(/"(?:targetPort|port)":"([\w-]+)"/g)];
     for (const [, name] of used) expect(ports).toContain(name);
   });
 
+  test.each(kinds)(
+    '%s: exactly the ports that the program listens on are exposed',
+    (_, { values }) => {
+      const all = render(values);
+      const { config } = loadPod(podOf(all));
+      const { ports, livenessProbe, readinessProbe } = containerOf(all);
+      const learner = config.source === 'raft' ? config.listenPeerUrls : [];
+      expect(ports.map(({ containerPort }) => containerPort)).toEqual(
+        [...learner, ...config.standbyListenPeerUrls, config.httpListen].map(portOf),
+      );
+
+      const services = all.filter(({ kind }) => kind === 'Service').map(({ spec }) => spec);
+      for (const { name, containerPort } of ports) {
+        const served = services.flatMap(service => service.ports);
+        expect(served).toContainEqual({ name, port: containerPort, targetPort: name });
+      }
+      // Members connect, and operators promote, while the pod is not ready.
+      for (const service of services) expect(service.publishNotReadyAddresses).toBe(true);
+
+      const scheme = config.httpCertFile === undefined ? 'HTTP' : 'HTTPS';
+      expect(livenessProbe.httpGet).toEqual({ path: '/livez', port: 'http', scheme });
+      expect(readinessProbe.httpGet).toEqual({ path: '/readyz', port: 'http', scheme });
+    },
+  );
+
+  test.each(kinds.filter(([, { values }]) => 'networkPolicy' in values))(
+    '%s: the network policy opens every port, none of them to everyone, and the way out',
+    (_, { values }) => {
+      const all = render(values);
+      const ingress: PolicyRule[] = find(all, 'NetworkPolicy').spec.ingress;
+      expect(ingress.flatMap(({ ports }) => ports.map(({ port }) => port))).toEqual(
+        containerOf(all).ports.map(({ name }) => name),
+      );
+      for (const { from } of ingress) expect(from?.length).toBeGreaterThan(0);
+      const { config } = loadPod(podOf(all));
+      const dialed = [
+        config.sourceEndpoints,
+        config.ensemble,
+        config.sourceClientEndpoints,
+        config.destEndpoints,
+        config.standbyPeers,
+      ].flat();
+      expect(new Set(egressPorts(all))).toEqual(new Set([2379, 2380, ...dialed.map(portOf)]));
+    },
+  );
+
+  test('the network policy reads ZooKeeper addresses as the program does', () => {
+    const all = render({
+      ...CLUSTERS.zookeeperQuorum.values,
+      source: '[2001:db8::1], [2001:db8::2]:1001,server.3=zk3:1002:3888:participant;0.0.0.0:2181',
+      zookeeper: {
+        clientEndpoints: [
+          'zookeeper://zk1:1003?timeout=3000&backup=zk2:1004,zk3',
+          'https://gateway',
+          'zookeeper://zk4:1005',
+        ],
+      },
+      networkPolicy: { enabled: true, etcdPorts: [] },
+    });
+    const { ensemble, sourceClientEndpoints } = loadPod(podOf(all)).config;
+    expect(egressPorts(all)).toEqual([...ensemble, ...sourceClientEndpoints].map(portOf));
+  });
+
+  test('replica mode: the notes list n + 1 virtual members at their Service', () => {
+    const host = 'east-etcd-syncer-standby-peer.standby.svc';
+    const { values } = CLUSTERS.replica;
+    expect(notesOf(values)).toContain(
+      `  syncer0=http://${host}:2480,syncer1=http://${host}:2481\n`,
+    );
+    expect(find(render(values), 'Service', 'east-etcd-syncer-standby-peer').spec).toMatchObject({
+      type: 'ClusterIP',
+      ports: [{ port: 2480 }, { port: 2481 }],
+    });
+    const members = [0, 1, 2, 3].map(i => `syncer${i}=https://syncer.standby.example:${2480 + i}`);
+    expect(notesOf(CLUSTERS.replicaTls.values)).toContain(`  ${members.join()}\n`);
+    const unknown = { ...values, standby: { ...values.standby, loadBalancer: { enabled: true } } };
+    expect(notesOf(unknown)).toMatch(
+      /syncer0=http:\/\/ADDRESS:2480.*get service \S+-standby-peer/s,
+    );
+  });
+
+  test('replica mode: the standby has its own certificate and ingress rule', () => {
+    const all = render(CLUSTERS.replicaTls.values);
+    expect(podOf(all).file).toEqual(
+      expect.arrayContaining([
+        'peer-cert-file: /tls/peer/tls.crt',
+        'standby-peer-cert-file: /tls/standby-peer/tls.crt',
+      ]),
+    );
+    expect(find(all, 'Certificate', 'east-etcd-syncer-standby-peer').spec).toMatchObject({
+      dnsNames: [
+        '*.east-etcd-syncer-peer.standby.svc.cluster.local',
+        'east-etcd-syncer-0.east-etcd-syncer-peer.standby.svc',
+        'syncer.standby.example',
+      ],
+      usages: expect.arrayContaining(['server auth', 'client auth']),
+    });
+    expect(find(all, 'NetworkPolicy').spec.ingress[1].from).toEqual(STANDBY_MEMBERS);
+  });
+
+  test('replica mode: a peer certificate for both clusters names the virtual members', () => {
+    const all = render({
+      ...CLUSTERS.replica.values,
+      standby: { peers: 'https://s0:2380', advertise: '10.1.0.9' },
+      tls: { peer: { issuer: { name: 'peers' } } },
+    });
+    expect(find(all, 'Certificate', 'east-etcd-syncer-peer').spec.ipAddresses).toEqual([
+      '10.1.0.9',
+    ]);
+  });
+
+  test.each([
+    ['plain', /joins http:\S+ as a learner.* check\n.*port 2390.*member remove/s, /virtual/],
+    ['watch', /watches https:.* check\n/s, /learner|2390|WARNING/],
+    ['zookeeperQuorum', /observes the ZooKeeper ensemble at zk1/, /learner|2390|WARNING/],
+    ['zookeeperClient', /as a client of zk1:2181, zk2:2181/, /learner|2390|WARNING/],
+    ['replica', /leads the standby.*WARNING.*virtual members.*member remove/s, /writes to/],
+  ] as const)('%s: the notes describe this source and mode', (kind, present, absent) => {
+    const notes = notesOf(CLUSTERS[kind].values);
+    expect(notes).toMatch(present);
+    expect(notes).not.toMatch(absent);
+  });
+
+  test('released values that do not apply still render, and the notes name them', () => {
+    const values = {
+      ...CLUSTERS.plain.values,
+      config: { source: 'watch' },
+      loadBalancer: { enabled: true },
+    };
+    expect(notesOf(values)).toContain(
+      'do not apply to this source and mode: advertise, loadBalancer.',
+    );
+  });
+
+  // Before sourceKind and mode existed, `config` chose them, and had to undo what the chart required or set.
+  test.each([
+    ['watch', { sourceKind: null, config: { source: 'WATCH' } }],
+    [
+      'zookeeperQuorum',
+      {
+        sourceKind: null,
+        zookeeper: null,
+        config: { source: 'zookeeper', 'source-client-endpoints': 'zk1,zk2' },
+      },
+    ],
+    [
+      'zookeeperClient',
+      {
+        sourceKind: null,
+        zookeeper: null,
+        source: 'unused:1',
+        config: {
+          source: 'zookeeper',
+          'source-endpoints': [],
+          'source-client-endpoints': 'zk1:2181,zk2:2181',
+          ha: 'false',
+        },
+      },
+    ],
+    [
+      'replica',
+      {
+        mode: null,
+        standby: null,
+        destination: 'unused:1',
+        config: {
+          mode: 'replica',
+          ha: false,
+          'dest-endpoints': '',
+          'standby-peers': 'http://s0:2380',
+          'standby-listen-peer-urls': 'http://0.0.0.0:2480,http://0.0.0.0:2481',
+        },
+      },
+    ],
+  ] as const)('%s: choosing it under `config` gives the same deployment', (kind, released) => {
+    const summarize = (values: unknown): unknown => {
+      const all = render(values);
+      const specs = all.map(({ spec }) =>
+        JSON.stringify(spec ?? null).replace(/\w{64}/, 'checksum'),
+      );
+      return { specs, config: { ...loadPod(podOf(all)).config, config: undefined } };
+    };
+    const { values } = CLUSTERS[kind];
+    expect(summarize({ ...values, ...released })).toEqual(summarize(values));
+  });
+
+  test('it renders without the newer defaults, as `helm upgrade --reuse-values` does', () => {
+    const { values } = CLUSTERS.certManager;
+    const all = render({
+      ...values,
+      sourceKind: null,
+      mode: null,
+      zookeeper: null,
+      standby: null,
+      tls: { ...values.tls, standbyPeer: null },
+      networkPolicy: { ...values.networkPolicy, enabled: null, standbyMembers: null },
+    });
+    expect(all.map(({ spec }) => spec)).toEqual(render(values).map(({ spec }) => spec));
+  });
+
   test('three values do for a cluster without TLS', () => {
-    const { config } = configure(render(CLUSTERS.plain.values));
+    const config = configOf(CLUSTERS.plain.values);
     expect(config).toMatchObject({
       sourceEndpoints: ['http://10.0.0.1:2379'],
       destEndpoints: ['http://standby-etcd:2379'],
@@ -178,7 +352,7 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
 
   test('options go before what the chart sets', () => {
     const values = { ...CLUSTERS.plain.values, config: { ha: false, 'dest-prefix': 'copy/' } };
-    expect(configure(render(values)).config).toMatchObject({ ha: false, destPrefix: 'copy/' });
+    expect(configOf(values)).toMatchObject({ ha: false, destPrefix: 'copy/' });
   });
 
   test('the certificate for members has the names that etcd compares', () => {
@@ -230,8 +404,36 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
     ['a value that is not there', { sorce: 'http://a:2379' }, /sorce/],
     ['no source', { source: '' }, /source: name the client URLs/],
     ['an option by the name of a variable', { config: { destPrefix: 'a' } }, /destPrefix/],
+    ['a mistyped option', { config: { 'dest-prefx': 'a' } }, /dest-prefx/],
+    ['a mistyped choice of an option', { config: { 'on-nonempty': 'purge' } }, /on-nonempty/],
+    ['a mistyped source kind', { sourceKind: 'wach' }, /sourceKind/],
+    ['no destination', { destination: '' }, /destination: name the client URLs/],
+    ['a contradiction', { mode: 'mirror', config: { mode: 'replica' } }, /remove config.mode/],
+    [
+      'a standby in mirror mode',
+      { standby: { peers: 'http://s:2380' } },
+      /peers needs mode: replica/,
+    ],
+    ['ZooKeeper ports for etcd', { zookeeper: { clientEndpoints: 'zk' } }, /needs sourceKind/],
+    ['a policy without members', { networkPolicy: { enabled: true } }, /networkPolicy.members/],
   ])('%s is refused with its name', (_, more, reason) => {
     expect(() => render({ ...CLUSTERS.plain.values, ...more })).toThrow(reason);
+  });
+
+  test.each([
+    ['replica', { replicas: 2 }, /replica mode runs one pod/],
+    ['replica', { config: { ha: true } }, /replica mode runs one pod/],
+    ['replica', { sourceKind: 'watch' }, /needs sourceKind: raft/],
+    ['replica', { destination: 'http://c:2379' }, /destination does not apply/],
+    ['replica', { standby: { peers: [] } }, /standby.peers: replica mode needs/],
+    ['replica', { standby: { peers: ['s0:2380'] } }, /standby.peers/],
+    ['replica', { standby: { peers: ['https://s0:2380'] } }, /set tls.standbyPeer/],
+    ['replica', { tls: { standbyPeer: { secret: 'a' } } }, /would not be used/],
+    ['replica', { config: { 'standby-listen-peer-urls': 'http://0.0.0.0:1' } }, /one URL more/],
+    ['zookeeperClient', { replicas: 2 }, /need ZooKeeper's quorum ports/],
+    ['zookeeperClient', { zookeeper: {} }, /source: name the quorum ports/],
+  ] as const)('%s with %j is refused', (kind, more, reason) => {
+    expect(() => render({ ...CLUSTERS[kind].values, ...more })).toThrow(reason);
   });
 });
 

@@ -1,14 +1,37 @@
-# Without TLS the first three do: helm install etcd-syncer deploy/helm/etcd-syncer \
+# Without TLS, three values are enough: helm install etcd-syncer deploy/helm/etcd-syncer \
 #   --set source=http://10.0.0.1:2379 --set destination=http://standby-etcd:2379 --set advertise=10.0.9.9
+# docs/kubernetes.md has the values for the other sources and for replica mode.
 
-# Client URLs of the cluster that is followed, and of the one that is written; several as a list.
+# How the source is read: raft, watch or zookeeper. Empty: `config.source`, or else raft.
+sourceKind: ''
+# How the standby is written: mirror or replica. Empty: `config.mode`, or else mirror.
+mode: ''
+
+# Client URLs of the source; several as a list. For ZooKeeper, the quorum ports of all servers: [zk1:2888, zk2:2888, zk3:2888].
 source: ''
+# Mirror mode: client URLs of the destination.
 destination: ''
-# Name or address by which the members of the source reach a replica on port 2390, where they dial it. $(POD_NAME) stands for
-# the pod's name, which several replicas need. Empty: the pods' own names, for a source in this Kubernetes cluster.
+# Raft source: the name or address at which the source's members reach a pod on port 2390. $(POD_NAME) stands for the pod's name,
+# which several pods need. Empty: the pods' own names, for a source in this Kubernetes cluster.
 advertise: ''
 
-# Any other option, by its flag (docs/options.md): `dest-prefix: copy/`. It goes before what the chart sets.
+zookeeper:
+  # Client ports, [zk1:2181], for `check` and `probe`. If `source` is empty, replication uses them too, with one pod only.
+  clientEndpoints: []
+
+# Replica mode.
+standby:
+  # Peer URLs of the standby's n real members. The pod serves n + 1 virtual members, on ports 2480 and up.
+  peers: []
+  # The name or address at which the real members reach those ports. It becomes part of their --initial-cluster and cannot be changed
+  # later. Empty: the Service NAME-standby-peer, for a standby in this Kubernetes cluster.
+  advertise: ''
+  # Makes that Service a load balancer, for a standby outside this Kubernetes cluster.
+  loadBalancer:
+    enabled: false
+    annotations: {}
+
+# Any other option, by its flag (docs/options.md): `dest-prefix: copy/`. It overrides what the chart sets.
 config: {}
 
 # Build it from deploy/Dockerfile, and push it to a registry that your nodes reach.
@@ -19,7 +42,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# One writes; with more, the others follow it, and one of them takes over when it is gone.
+# The number of pods. One is active, and another takes over if it fails. At most 1 in replica mode, and with ZooKeeper's client ports only.
 replicas: 1
 
 # Memory limit; Node.js gets five eighths of it for its heap. The mapped state file need not fit: see docs/performance.md.
@@ -54,7 +77,7 @@ tls:
     issuer: {}
     commonName: etcd-syncer
     clientCertificate: true
-  # For the members of the source, in both directions, and for our HTTP port. Its CA has to be that of the members.
+  # For the HTTP port. With the raft source also for the source's members, in both directions, so it must be signed by their peer CA.
   peer:
     secret: ''
     issuer: {}
@@ -63,25 +86,36 @@ tls:
     # a gateway makes of them, as the addresses of the nodes for a source outside of this Kubernetes cluster.
     names: []
     addresses: []
+  # Replica mode: the same for the standby's members, if `standby.peers` are https URLs. Without it, `peer` serves both clusters.
+  standbyPeer:
+    secret: ''
+    issuer: {}
+    commonName: etcd-syncer
+    names: []
+    addresses: []
 # As members look up the name of a pod's address.
 clusterDomain: cluster.local
 
-# A service of type LoadBalancer for each replica, for a source that does not reach the pods; `advertise` is its address.
+# Raft source: a Service of type LoadBalancer for each pod, for a source that cannot reach the pods. `advertise` is its address.
 loadBalancer:
   enabled: false
   # $(POD_NAME) works here, too: `external-dns.alpha.kubernetes.io/hostname: $(POD_NAME).standby.example`.
   annotations: {}
 
-# Whoever reaches port 2390 speaks as a member of the source, unless `tls.peer` is there.
+# Without TLS, the peer ports do not authenticate their clients.
 networkPolicy:
-  # Who may, as `from` of a NetworkPolicy: [{ipBlock: {cidr: 10.0.0.0/24}}]. Empty: no policy is made.
+  # Creates the policy. Setting `members` does so too.
+  enabled: false
+  # Raft source: the source's members, which may reach port 2390, as `from` of a NetworkPolicy: [{ipBlock: {cidr: 10.0.0.0/24}}].
   members: []
-  # Who may reach the HTTP port, beside the replicas.
+  # Replica mode: the standby's members, which may reach the virtual members. Empty: the same as `members`.
+  standbyMembers: []
+  # Clients that may reach the HTTP port, besides the pods themselves.
   clients:
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: monitoring
-  # Client and peer ports of both clusters.
+  # Outgoing ports: the client and peer ports of both clusters. The ports of ZooKeeper and of `standby.peers` are added to them.
   etcdPorts: [2379, 2380]
 
 monitoring:

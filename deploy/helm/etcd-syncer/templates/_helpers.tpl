@@ -15,19 +15,20 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
-{{/* The secret of a side (source, destination, peer); empty without one. */}}
+{{/* The secret for one key of `tls` (source, destination, peer, standbyPeer); empty without one. */}}
 {{- define "secretOf" -}}
-{{- $side := index .root.Values.tls .side }}
+{{- $side := index .root.Values.tls .side | default dict }}
 {{- if $side.secret }}{{ $side.secret }}
-{{- else if $side.issuer }}{{ include "name" .root }}-{{ .side }}-tls
+{{- else if $side.issuer }}{{ include "name" .root }}-{{ kebabcase .side }}-tls
 {{- end }}
 {{- end }}
 
+{{/* The scheme of the learner's peer port and of the HTTP port. */}}
 {{- define "scheme" -}}
 {{ if include "secretOf" (dict "root" . "side" "peer") }}https{{ else }}http{{ end }}
 {{- end }}
 
-{{/* How a replica is called inside of this Kubernetes cluster; the kubelet puts in the name of the pod. */}}
+{{/* A pod's name inside this Kubernetes cluster. The kubelet expands $(POD_NAME). */}}
 {{- define "podHost" -}}
 $(POD_NAME).{{ include "name" . }}-peer.{{ .Release.Namespace }}.svc
 {{- end }}
@@ -36,39 +37,32 @@ $(POD_NAME).{{ include "name" . }}-peer.{{ .Release.Namespace }}.svc
 {{ .Values.advertise | default (include "podHost" .) }}
 {{- end }}
 
-{{/* The options of the chart, by their flags. */}}
-{{- define "options" -}}
-{{- $scheme := include "scheme" . -}}
-source-endpoints: {{ required "source: name the client URLs of the cluster to follow" .Values.source | toJson }}
-dest-endpoints: {{ required "destination: name the client URLs of the cluster to write" .Values.destination | toJson }}
-{{- range $side, $flag := dict "source" "source" "destination" "dest" }}
-{{- if include "secretOf" (dict "root" $ "side" $side) }}
-{{ $flag }}-cacert: /tls/{{ $side }}/ca.crt
-{{- if (index $.Values.tls $side).clientCertificate }}
-{{ $flag }}-cert: /tls/{{ $side }}/tls.crt
-{{ $flag }}-key: /tls/{{ $side }}/tls.key
+{{/* The host in the virtual members' peer URLs. Empty for a load balancer whose address is not known yet. */}}
+{{- define "standbyHost" -}}
+{{- $standby := .Values.standby | default dict }}
+{{- if $standby.advertise }}{{ $standby.advertise }}
+{{- else if not ($standby.loadBalancer).enabled }}{{ include "name" . }}-standby-peer.{{ .Release.Namespace }}.svc
 {{- end }}
-{{- end }}
-{{- end }}
-listen-peer-urls: [{{ $scheme }}://0.0.0.0:2390]
-http-listen: 0.0.0.0:9380
-http-token-file: /operator/token
-{{- if eq $scheme "https" }}
-peer-trusted-ca-file: /tls/peer/ca.crt
-peer-cert-file: /tls/peer/tls.crt
-peer-key-file: /tls/peer/tls.key
-http-cert-file: /tls/peer/tls.crt
-http-key-file: /tls/peer/tls.key
-http-server-ca-file: /tls/peer/ca.crt
-{{- end }}
-# Also for one replica, so that others can be added at any time.
-ha: true
-join: true
-# Pods are started again whatever they ended with: after a cut-over they finish what it left to do, and wait.
-after-promote: true
-log-max-size: {{ div (mul .Values.storageGiB 1024 2) 5 }}MiB
 {{- end }}
 
-{{- define "config" -}}
-{{ mergeOverwrite (include "options" . | fromYaml) .Values.config | toYaml }}
+{{/* Converts a list option, which may also be text with commas, to a JSON array. */}}
+{{- define "items" -}}
+{{ regexSplit `\s*,\s*` (join "," (. | default list)) -1 | compact | toJson }}
+{{- end }}
+
+{{/*
+The ports of a list of addresses, as a JSON array. Takes `addresses`, and `default` for those without a port. It reads URLs and the
+ZooKeeper forms of docs/zookeeper.md; `isClient` selects the client port of a server line from zoo.cfg.
+*/}}
+{{- define "portsOf" -}}
+{{- $text := regexReplaceAll `\[[^\]]*\]` (join "," (.addresses | default list)) "ipv6" }}
+{{- $text = regexReplaceAll `[?&]backup=` $text "," }}
+{{- $text = regexReplaceAll `[?&][^,]*` $text "" }}
+{{- $ports := list }}
+{{- range regexSplit `[\s,]+` $text -1 | compact }}
+{{- $port := regexFind `:\d+` . | trimPrefix ":" }}
+{{- if and $.isClient (contains ";" .) }}{{ $port = regexFind `\d+$` . }}{{ end }}
+{{- $ports = append $ports ($port | default (ternary 443 $.default (hasPrefix "https://" (lower .))) | int) }}
+{{- end }}
+{{- uniq $ports | toJson }}
 {{- end }}

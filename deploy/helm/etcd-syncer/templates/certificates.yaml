@@ -1,30 +1,36 @@
 {{- $name := include "name" . }}
 {{- $service := printf "%s-peer.%s.svc" $name .Release.Namespace }}
+{{- $standbyHost := ternary (include "standbyHost" .) "" (eq (include "mode" .) "replica") }}
+{{- /* Without a certificate of their own, the virtual members present the learner's. */}}
+{{- $standbySide := ternary "peer" "standbyPeer" (empty (include "secretOf" (dict "root" . "side" "standbyPeer"))) }}
 {{- range $side, $tls := .Values.tls }}
 {{- if and $tls.issuer (not $tls.secret) }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ $name }}-{{ $side }}
+  name: {{ $name }}-{{ kebabcase $side }}
   labels: {{- include "labels" $ | nindent 4 }}
 spec:
   secretName: {{ include "secretOf" (dict "root" $ "side" $side) }}
   issuerRef: {{- toYaml $tls.issuer | nindent 4 }}
-  commonName: {{ $tls.commonName }}
+  commonName: {{ $tls.commonName | default "etcd-syncer" }}
   privateKey:
     rotationPolicy: Always
-  {{- if eq $side "peer" }}
+  {{- if has $side (list "peer" "standbyPeer") }}
   {{- /* Members dial the pods by these names, and look them up when a pod dials them. */}}
-  {{- $hosts := $tls.names }}
+  {{- $hosts := $tls.names | default list }}
   {{- range $i := until (int $.Values.replicas) }}
   {{- $pod := printf "%s-%d" $name $i }}
   {{- $hosts = append $hosts (printf "%s.%s" $pod $service) }}
-  {{- with $.Values.advertise }}
+  {{- with and (eq $side "peer") $.Values.advertise }}
   {{- $hosts = append $hosts (. | replace "$(POD_NAME)" $pod | trimAll "[]") }}
   {{- end }}
   {{- end }}
-  {{- $addresses := $tls.addresses }}
+  {{- if and $standbyHost (eq $side $standbySide) }}
+  {{- $hosts = append $hosts (trimAll "[]" $standbyHost) }}
+  {{- end }}
+  {{- $addresses := $tls.addresses | default list }}
   usages: [digital signature, key encipherment, server auth, client auth]
   dnsNames:
     # etcd compares a wildcard only with the name that a pod's address leads back to, which ends in the cluster's domain.

@@ -1,5 +1,13 @@
 {{- with .Values.networkPolicy }}
-{{- if .members }}
+{{- if or .enabled .members }}
+{{- $deployment := include "deployment" $ | fromYaml }}
+{{- $ports := .etcdPorts | default list }}
+{{- if eq $deployment.sourceKind "zookeeper" }}
+{{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.sourceEndpoints "default" 2888) | fromJsonArray) }}
+{{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.clientEndpoints "default" 2181 "isClient" true) | fromJsonArray) }}
+{{- else if $deployment.isReplicaMode }}
+{{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.standbyPeers "default" 2380) | fromJsonArray) }}
+{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -10,13 +18,22 @@ spec:
     matchLabels: {{- include "selector" $ | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
+    {{- if $deployment.hasLearner }}
     - ports:
         - port: peer
       from: {{- toYaml .members | nindent 8 }}
+    {{- end }}
+    {{- if $deployment.isReplicaMode }}
+    - ports:
+        {{- range $i, $_ := $deployment.virtualMembers }}
+        - port: standby-{{ $i }}
+        {{- end }}
+      from: {{- toYaml (.standbyMembers | default .members) | nindent 8 }}
+    {{- end }}
     - ports:
         - port: http
       from:
-        # The other replicas.
+        # The other pods, and commands run in a pod.
         - podSelector:
             matchLabels: {{- include "selector" $ | nindent 14 }}
         {{- with .clients }}
@@ -30,7 +47,7 @@ spec:
         - port: 53
           protocol: TCP
     - ports:
-        {{- range .etcdPorts }}
+        {{- range toStrings $ports | uniq }}
         - port: {{ . }}
         {{- end }}
     - ports:

@@ -1,4 +1,5 @@
 {{- $name := include "name" . }}
+{{- $deployment := include "deployment" . | fromYaml }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -19,9 +20,15 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "selector" . | nindent 4 }}
   ports:
+    {{- if $deployment.hasLearner }}
     - name: peer
       port: 2390
       targetPort: peer
+    {{- else }}
+    - name: http
+      port: 9380
+      targetPort: http
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -37,7 +44,31 @@ spec:
     - name: http
       port: 9380
       targetPort: http
-{{- if .Values.loadBalancer.enabled }}
+{{- if $deployment.isReplicaMode }}
+{{- $loadBalancer := (.Values.standby).loadBalancer | default dict }}
+---
+# The virtual members. Their peer URLs are stored in the standby, so they need an address that outlives the pod.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-standby-peer
+  labels: {{- include "labels" . | nindent 4 }}
+  {{- with $loadBalancer.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ if $loadBalancer.enabled }}LoadBalancer{{ else }}ClusterIP{{ end }}
+  # The pod becomes ready only after the standby's members have connected and installed a snapshot.
+  publishNotReadyAddresses: true
+  selector: {{- include "selector" . | nindent 4 }}
+  ports:
+    {{- range $i, $member := $deployment.virtualMembers }}
+    - name: standby-{{ $i }}
+      port: {{ $member.port }}
+      targetPort: standby-{{ $i }}
+    {{- end }}
+{{- end }}
+{{- if and .Values.loadBalancer.enabled $deployment.hasLearner }}
 {{- range $i := until (int .Values.replicas) }}
 {{- $pod := printf "%s-%d" $name $i }}
 ---

@@ -1,4 +1,6 @@
 {{- $name := include "name" . }}
+{{- $deployment := include "deployment" . | fromYaml }}
+{{- $sides := list "source" "peer" "destination" "standbyPeer" }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -70,18 +72,25 @@ spec:
               value: /config/config.yaml
             - name: ETCD_SYNCER_DATA_DIR
               value: /data/etcd-syncer
+            {{- if $deployment.hasLearner }}
             - name: ETCD_SYNCER_INITIAL_ADVERTISE_PEER_URLS
               value: {{ include "scheme" . }}://{{ include "advertised" . }}:2390
+            {{- end }}
+            {{- if $deployment.isHa }}
             - name: ETCD_SYNCER_REPLICA_NAME
               value: $(POD_NAME)
             - name: ETCD_SYNCER_REPLICA_URL
               value: {{ include "scheme" . }}://{{ include "podHost" . }}:9380
             - name: ETCD_SYNCER_HTTP_URL
               value: $(ETCD_SYNCER_REPLICA_URL)
+            {{- else }}
+            - name: ETCD_SYNCER_HTTP_URL
+              value: {{ include "scheme" . }}://{{ include "podHost" . }}:9380
+            {{- end }}
             - name: NODE_OPTIONS
               value: --max-old-space-size={{ div (mul .Values.memoryMiB 5) 8 }}
             {{- range $variable, $key := dict "SOURCE" "source" "DEST" "destination" }}
-            {{- if $.Values.passwordsSecret }}
+            {{- if and $.Values.passwordsSecret (or (eq $key "source") (not $deployment.isReplicaMode)) }}
             - name: ETCD_SYNCER_{{ $variable }}_PASSWORD
               valueFrom:
                 secretKeyRef:
@@ -92,8 +101,14 @@ spec:
             {{- end }}
             {{- end }}
           ports:
+            {{- if $deployment.hasLearner }}
             - name: peer
               containerPort: 2390
+            {{- end }}
+            {{- range $i, $member := $deployment.virtualMembers }}
+            - name: standby-{{ $i }}
+              containerPort: {{ $member.port }}
+            {{- end }}
             - name: http
               containerPort: 9380
           livenessProbe:
@@ -104,7 +119,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # Ready = caught up and the destination takes writes, or following who does. No traffic depends on it.
+          # Ready means caught up and replicating, or following the active instance. No Service waits for it.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -132,10 +147,10 @@ spec:
             - name: operator
               mountPath: /operator
               readOnly: true
-            {{- range $side := list "source" "peer" "destination" }}
+            {{- range $side := $sides }}
             {{- if include "secretOf" (dict "root" $ "side" $side) }}
-            - name: tls-{{ $side }}
-              mountPath: /tls/{{ $side }}
+            - name: tls-{{ kebabcase $side }}
+              mountPath: /tls/{{ kebabcase $side }}
               readOnly: true
             {{- end }}
             {{- end }}
@@ -152,10 +167,10 @@ spec:
           secret:
             secretName: {{ .Values.tokenSecret | default (printf "%s-operator" $name) }}
             defaultMode: 0440
-        {{- range $side := list "source" "peer" "destination" }}
+        {{- range $side := $sides }}
         {{- with include "secretOf" (dict "root" $ "side" $side) }}
         # Renewals are taken without a restart.
-        - name: tls-{{ $side }}
+        - name: tls-{{ kebabcase $side }}
           secret:
             secretName: {{ . }}
             defaultMode: 0440

@@ -1,0 +1,64 @@
+{{- /* Renders nothing. It refuses values that cannot work together; values.schema.json checks each value by itself. */}}
+{{- $deployment := include "deployment" . | fromYaml }}
+{{- $config := include "config" . | fromYaml }}
+{{- $standby := .Values.standby | default dict }}
+{{- $policy := .Values.networkPolicy | default dict }}
+{{- $standbySecret := include "secretOf" (dict "root" . "side" "standbyPeer") }}
+
+{{- range $value, $flag := dict "sourceKind" "source" "mode" "mode" }}
+{{- $given := get ($.Values.config | default dict) $flag }}
+{{- if and $given (ne (lower $given) (include $value $)) }}
+{{- fail (printf "%s is %s, but config.%s is %s: remove config.%s" $value (include $value $) $flag $given $flag) }}
+{{- end }}
+{{- end }}
+
+{{- if eq $deployment.sourceKind "zookeeper" }}
+{{- if not (or $deployment.sourceEndpoints $deployment.clientEndpoints) }}
+{{- fail "source: name the quorum ports of all ZooKeeper servers, or set zookeeper.clientEndpoints if only the client ports are open" }}
+{{- end }}
+{{- if and (not $deployment.sourceEndpoints) (or $deployment.isHa (gt (int .Values.replicas) 1)) }}
+{{- fail "replicas: several pods (ha) need ZooKeeper's quorum ports in `source`. With client ports only, run one pod without config.ha" }}
+{{- end }}
+{{- else if (.Values.zookeeper).clientEndpoints }}
+{{- fail "zookeeper.clientEndpoints needs sourceKind: zookeeper" }}
+{{- else if not (or .Values.source $deployment.sourceEndpoints) }}
+{{- fail "source: name the client URLs of the cluster to follow" }}
+{{- end }}
+
+{{- if $deployment.isReplicaMode }}
+{{- if not $deployment.hasLearner }}
+{{- fail (printf "replica mode needs sourceKind: raft, not %s" $deployment.sourceKind) }}
+{{- end }}
+{{- if or $deployment.isHa (gt (int .Values.replicas) 1) }}
+{{- fail "replicas: replica mode runs one pod, because only one process can lead the standby. Set replicas to 1 and leave out config.ha" }}
+{{- end }}
+{{- if $deployment.destEndpoints }}
+{{- fail "destination does not apply in replica mode: remove it, and name the peer URLs of the standby's members in standby.peers" }}
+{{- end }}
+{{- if not $deployment.standbyPeers }}
+{{- fail "standby.peers: replica mode needs the peer URLs of the standby's real members" }}
+{{- end }}
+{{- if le (len $deployment.virtualMembers) (len $deployment.standbyPeers) }}
+{{- fail "config.standby-listen-peer-urls: replica mode needs one URL more than the standby has real members. Remove it to let the chart choose them" }}
+{{- end }}
+{{- $isTls := eq (first $deployment.virtualMembers).scheme "https" }}
+{{- if and $isTls (not (or (get $config "standby-peer-cert-file") (get $config "peer-cert-file"))) }}
+{{- fail "standby.peers are https URLs, so the virtual members need a certificate: set tls.standbyPeer" }}
+{{- end }}
+{{- if and $standbySecret (not $isTls) }}
+{{- fail "tls.standbyPeer is set, but standby.peers are http URLs, so the certificate would not be used" }}
+{{- end }}
+{{- else }}
+{{- $replicaOnly := dict "standby.peers" $standby.peers "standby.advertise" $standby.advertise "standby.loadBalancer" ($standby.loadBalancer).enabled }}
+{{- range $value, $isSet := merge $replicaOnly (dict "tls.standbyPeer" $standbySecret "networkPolicy.standbyMembers" $policy.standbyMembers) }}
+{{- if $isSet }}{{ fail (printf "%s needs mode: replica" $value) }}{{ end }}
+{{- end }}
+{{- if not $deployment.destEndpoints }}
+{{- fail "destination: name the client URLs of the cluster to write" }}
+{{- end }}
+{{- end }}
+
+{{- /* An ingress rule with an empty `from` would admit everyone. */}}
+{{- if and $deployment.hasLearner (or $policy.enabled $policy.standbyMembers) (not $policy.members) }}
+{{- fail "networkPolicy.members: name the source's members, which have to reach the learner on port 2390" }}
+{{- end }}

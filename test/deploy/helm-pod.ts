@@ -1,0 +1,39 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { loadConfig } from '../../src/config/load.ts';
+import type { Config } from '../../src/config/options.ts';
+import { containerOf, find, type Resource, temporaryFolder } from './helm.ts';
+
+/** What the program is given in the first pod of a release. */
+export interface Pod {
+  /** The lines of the configuration file. */
+  readonly file: readonly string[];
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+export function podOf(all: readonly Resource[]): Pod {
+  const variables: Record<string, string> = {};
+  for (const { name, value } of containerOf(all).env) {
+    const resolved = name === 'POD_NAME' ? 'east-etcd-syncer-0' : (value ?? 'from-a-secret');
+    // The kubelet expands only variables that are defined earlier.
+    variables[name] = resolved.replaceAll(
+      /\$\((\w+)\)/g,
+      (whole, used) => variables[used] ?? whole,
+    );
+  }
+  const text = find(all, 'ConfigMap').data?.['config.yaml'] ?? '';
+  return { file: text.trimEnd().split('\n'), variables };
+}
+
+/** Loads the configuration as the program does in the pod. */
+export function loadPod({ file, variables }: Pod): {
+  readonly config: Config;
+  readonly environment: NodeJS.ProcessEnv;
+} {
+  expect(variables.ETCD_SYNCER_CONFIG).toBe('/config/config.yaml');
+  const path = join(temporaryFolder(), 'config.yaml');
+  writeFileSync(path, file.join('\n'));
+  const environment = { ...variables, ETCD_SYNCER_CONFIG: path };
+  return { config: loadConfig({}, environment), environment };
+}

@@ -1,0 +1,61 @@
+import { expect, test } from 'vitest';
+import { modeOf } from '../../src/cli/modes.ts';
+import { unknownVariables } from '../../src/config/load.ts';
+import { Authority, CertificateFolder } from '../kit/certs.ts';
+import { CLUSTERS } from './chart-values.ts';
+import { readText } from './files.ts';
+import { HELM, render } from './helm.ts';
+import { loadPod, type Pod, podOf } from './helm-pod.ts';
+
+/*
+ * The program validates a stored copy of each rendered configuration, so this check also runs where helm is missing. With helm, the
+ * copy is compared with the chart. Update it with `npx vitest run test/deploy/helm-validation.test.ts --update`.
+ */
+const STORED = 'helm-pods.golden.json';
+
+const EXPECTED = {
+  plain: { source: 'raft', mode: 'mirror', ha: true },
+  secrets: { source: 'raft', mode: 'mirror', ha: true },
+  certManager: { source: 'raft', mode: 'mirror', ha: true },
+  watch: { source: 'watch', mode: 'mirror', ha: true },
+  zookeeperQuorum: { source: 'zookeeper', ensemble: ['zk1:2888', 'zk2:2889'], ha: true },
+  zookeeperClient: { source: 'zookeeper', ensemble: [], ha: false },
+  replica: { source: 'raft', mode: 'replica', ha: false },
+  replicaTls: { source: 'raft', mode: 'replica', ha: false, forwardWrites: true },
+} satisfies Record<keyof typeof CLUSTERS, unknown>;
+
+test.each(Object.entries(EXPECTED))('%s: the program accepts it', async (kind, expected) => {
+  const pod: Pod = JSON.parse(readText(`test/deploy/${STORED}`))[kind];
+  // Validation reads certificates, so real files replace the mounted secrets.
+  using folder = new CertificateFolder();
+  const authority = await Authority.create('chart');
+  const ca = folder.write('ca.crt', authority.pem);
+  const { cert, key } = await folder.issue(authority, 'tls', { name: 'etcd-syncer' });
+  const file = pod.file.map(line =>
+    line
+      .replace(/\S+\/ca\.crt$/, ca)
+      .replace(/\S+\/tls\.crt$/, cert)
+      .replace(/\S+\/tls\.key$/, key),
+  );
+  const { config, environment } = loadPod({ ...pod, file });
+
+  expect(config).toMatchObject(expected);
+  expect(unknownVariables(environment)).toEqual([]);
+  await expect(modeOf(config).validate(config, environment)).resolves.toBeUndefined();
+});
+
+if (HELM === undefined) {
+  test('not run: comparison of the stored configurations with the chart, no helm on the PATH', () => {
+    expect(HELM).toBeUndefined();
+  });
+} else {
+  test('the stored configurations are those that the chart renders', async () => {
+    const pods = Object.entries(CLUSTERS).map(([kind, { values }]) => [
+      kind,
+      podOf(render(values)),
+    ]);
+    await expect(`${JSON.stringify(Object.fromEntries(pods), null, 2)}\n`).toMatchFileSnapshot(
+      STORED,
+    );
+  });
+}
