@@ -96,7 +96,7 @@ export const CLUSTERS = {
   replicaTls: {
     values: {
       mode: 'replica',
-      source: HTTPS.source,
+      ...HTTPS,
       passwordsSecret: 'passwords',
       config: { 'source-user': 'root', 'forward-writes': true },
       standby: {
@@ -106,12 +106,13 @@ export const CLUSTERS = {
       },
       tls: {
         source: { secret: 'source-tls' },
+        destination: { secret: 'standby-tls' },
         peer: { secret: 'peer-tls' },
         standbyPeer: { issuer: { name: 'standby-peers' } },
       },
       networkPolicy: { members: MEMBERS, standbyMembers: STANDBY_MEMBERS },
       monitoring: { enabled: true },
     },
-    secrets: ['source-tls', 'peer-tls'],
+    secrets: ['source-tls', 'standby-tls', 'peer-tls'],
   },
 } as const satisfies Readonly<Record<string, ClusterKind>>;

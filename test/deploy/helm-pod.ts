@@ -1,8 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { loadConfig } from '../../src/config/load.ts';
-import type { Config } from '../../src/config/options.ts';
+import { type LoadedConfig, loadSettings } from '../../src/config/load.ts';
 import { containerOf, find, type Resource, temporaryFolder } from './helm.ts';
 
 /** What the program is given in the first pod of a release. */
@@ -13,8 +12,12 @@ export interface Pod {
 }
 
 export function podOf(all: readonly Resource[]): Pod {
+  const text = find(all, 'ConfigMap').data?.['config.yaml'] ?? '';
   const variables: Record<string, string> = {};
   for (const { name, value } of containerOf(all).env) {
+    // The keys of passwordsSecret are optional, and a correct secret has one for each side with a user.
+    const side = /_(SOURCE|DEST)_PASSWORD$/.exec(name)?.[1];
+    if (side !== undefined && !text.includes(`${side.toLowerCase()}-user:`)) continue;
     const resolved = name === 'POD_NAME' ? 'east-etcd-syncer-0' : (value ?? 'from-a-secret');
     // The kubelet expands only variables that are defined earlier.
     variables[name] = resolved.replaceAll(
@@ -22,18 +25,16 @@ export function podOf(all: readonly Resource[]): Pod {
       (whole, used) => variables[used] ?? whole,
     );
   }
-  const text = find(all, 'ConfigMap').data?.['config.yaml'] ?? '';
   return { file: text.trimEnd().split('\n'), variables };
 }
 
 /** Loads the configuration as the program does in the pod. */
-export function loadPod({ file, variables }: Pod): {
-  readonly config: Config;
+export function loadPod({ file, variables }: Pod): LoadedConfig & {
   readonly environment: NodeJS.ProcessEnv;
 } {
   expect(variables.ETCD_SYNCER_CONFIG).toBe('/config/config.yaml');
   const path = join(temporaryFolder(), 'config.yaml');
   writeFileSync(path, file.join('\n'));
   const environment = { ...variables, ETCD_SYNCER_CONFIG: path };
-  return { config: loadConfig({}, environment), environment };
+  return { ...loadSettings({}, environment), environment };
 }

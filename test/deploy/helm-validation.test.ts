@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { modeOf } from '../../src/cli/modes.ts';
-import { unknownVariables } from '../../src/config/load.ts';
+import { refuseUnsafeOptions } from '../../src/config/applicability.ts';
+import { optionWarnings } from '../../src/config/warnings.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { CLUSTERS } from './chart-values.ts';
 import { readText } from './files.ts';
@@ -24,25 +25,32 @@ const EXPECTED = {
   replicaTls: { source: 'raft', mode: 'replica', ha: false, forwardWrites: true },
 } satisfies Record<keyof typeof CLUSTERS, unknown>;
 
-test.each(Object.entries(EXPECTED))('%s: the program accepts it', async (kind, expected) => {
-  const pod: Pod = JSON.parse(readText(`test/deploy/${STORED}`))[kind];
-  // Validation reads certificates, so real files replace the mounted secrets.
-  using folder = new CertificateFolder();
-  const authority = await Authority.create('chart');
-  const ca = folder.write('ca.crt', authority.pem);
-  const { cert, key } = await folder.issue(authority, 'tls', { name: 'etcd-syncer' });
-  const file = pod.file.map(line =>
-    line
-      .replace(/\S+\/ca\.crt$/, ca)
-      .replace(/\S+\/tls\.crt$/, cert)
-      .replace(/\S+\/tls\.key$/, key),
-  );
-  const { config, environment } = loadPod({ ...pod, file });
+test.each(Object.entries(EXPECTED))(
+  '%s: the program accepts it without a warning',
+  async (kind, expected) => {
+    const pod: Pod = JSON.parse(readText(`test/deploy/${STORED}`))[kind];
+    // Validation reads certificates, so real files replace the mounted secrets.
+    using folder = new CertificateFolder();
+    const authority = await Authority.create('chart');
+    const ca = folder.write('ca.crt', authority.pem);
+    const { cert, key } = await folder.issue(authority, 'tls', { name: 'etcd-syncer' });
+    const file = pod.file.map(line =>
+      line
+        .replace(/\S+\/ca\.crt$/, ca)
+        .replace(/\S+\/tls\.crt$/, cert)
+        .replace(/\S+\/tls\.key$/, key),
+    );
+    const loaded = loadPod({ ...pod, file });
+    const { config, environment } = loaded;
 
-  expect(config).toMatchObject(expected);
-  expect(unknownVariables(environment)).toEqual([]);
-  await expect(modeOf(config).validate(config, environment)).resolves.toBeUndefined();
-});
+    expect(config).toMatchObject(expected);
+    // The same steps as `run`. The first three throw when they refuse.
+    refuseUnsafeOptions(loaded);
+    modeOf(config).validateOptions(config);
+    await modeOf(config).validateFiles(config, environment);
+    expect(optionWarnings(loaded, environment)).toEqual([]);
+  },
+);
 
 if (HELM === undefined) {
   test('not run: comparison of the stored configurations with the chart, no helm on the PATH', () => {

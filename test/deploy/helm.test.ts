@@ -424,7 +424,6 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
     ['replica', { replicas: 2 }, /replica mode runs one pod/],
     ['replica', { config: { ha: true } }, /replica mode runs one pod/],
     ['replica', { sourceKind: 'watch' }, /needs sourceKind: raft/],
-    ['replica', { destination: 'http://c:2379' }, /destination does not apply/],
     ['replica', { standby: { peers: [] } }, /standby.peers: replica mode needs/],
     ['replica', { standby: { peers: ['s0:2380'] } }, /standby.peers/],
     ['replica', { standby: { peers: ['https://s0:2380'] } }, /set tls.standbyPeer/],

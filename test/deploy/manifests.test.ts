@@ -2,9 +2,12 @@ import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { loadConfig } from '../../src/config/load.ts';
+import { modeOf } from '../../src/cli/modes.ts';
+import { refuseUnsafeOptions } from '../../src/config/applicability.ts';
+import { loadConfig, loadSettings } from '../../src/config/load.ts';
 import type { Option } from '../../src/config/option.ts';
 import { environmentName, OPTIONS } from '../../src/config/options.ts';
+import { optionWarnings } from '../../src/config/warnings.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { DEPLOY_FILES, ROOT, readText, readYaml } from './files.ts';
 
@@ -228,6 +231,18 @@ describe('kubernetes', () => {
       listenPeerUrls: ['https://0.0.0.0:2390'],
       dataDir: new DataDir('/data/etcd-syncer'),
     });
+  });
+
+  test('the program accepts the options of a pod without a warning', () => {
+    const variables: Record<string, string> = { POD_NAME: 'etcd-syncer-0' };
+    for (const { name, value } of container.env) {
+      const expanded = value?.replaceAll(/\$\((\w+)\)/g, (_, used) => variables[used] ?? 'field');
+      if (expanded !== undefined) variables[name] = expanded;
+    }
+    const loaded = loadSettings({ config: join(ROOT, folder, 'config.yaml') }, variables);
+    refuseUnsafeOptions(loaded);
+    modeOf(loaded.config).validateOptions(loaded.config);
+    expect(optionWarnings(loaded, variables)).toEqual([]);
   });
 
   test('the overlay in the docs changes the variable that it means', () => {

@@ -9,7 +9,7 @@ mode: ''
 
 # Client URLs of the source; several as a list. For ZooKeeper, the quorum ports of all servers: [zk1:2888, zk2:2888, zk3:2888].
 source: ''
-# Mirror mode: client URLs of the destination.
+# Client URLs of the destination. Optional in replica mode, where only `check` and `probe` use them.
 destination: ''
 # Raft source: the name or address at which the source's members reach a pod on port 2390. $(POD_NAME) stands for the pod's name,
 # which several pods need. Empty: the pods' own names, for a source in this Kubernetes cluster.

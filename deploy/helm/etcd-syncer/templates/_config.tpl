@@ -32,7 +32,7 @@ source-client-endpoints: {{ toJson . }}
 dest-endpoints: {{ toJson . }}
 {{- end }}
 {{- range $side, $flag := dict "source" "source" "destination" "dest" }}
-{{- if and (include "secretOf" (dict "root" $ "side" $side)) (or $isMirror (eq $side "source")) }}
+{{- if include "secretOf" (dict "root" $ "side" $side) }}
 {{ $flag }}-cacert: /tls/{{ $side }}/ca.crt
 {{- if (index $.Values.tls $side).clientCertificate }}
 {{ $flag }}-cert: /tls/{{ $side }}/tls.crt

@@ -90,7 +90,7 @@ spec:
             - name: NODE_OPTIONS
               value: --max-old-space-size={{ div (mul .Values.memoryMiB 5) 8 }}
             {{- range $variable, $key := dict "SOURCE" "source" "DEST" "destination" }}
-            {{- if and $.Values.passwordsSecret (or (eq $key "source") (not $deployment.isReplicaMode)) }}
+            {{- if $.Values.passwordsSecret }}
             - name: ETCD_SYNCER_{{ $variable }}_PASSWORD
               valueFrom:
                 secretKeyRef:

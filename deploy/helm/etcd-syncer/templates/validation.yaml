@@ -32,9 +32,6 @@
 {{- if or $deployment.isHa (gt (int .Values.replicas) 1) }}
 {{- fail "replicas: replica mode runs one pod, because only one process can lead the standby. Set replicas to 1 and leave out config.ha" }}
 {{- end }}
-{{- if $deployment.destEndpoints }}
-{{- fail "destination does not apply in replica mode: remove it, and name the peer URLs of the standby's members in standby.peers" }}
-{{- end }}
 {{- if not $deployment.standbyPeers }}
 {{- fail "standby.peers: replica mode needs the peer URLs of the standby's real members" }}
 {{- end }}
