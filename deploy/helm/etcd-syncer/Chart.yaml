@@ -1,6 +1,6 @@
 apiVersion: v2
 name: etcd-syncer
-description: A standby for etcd, which joins the primary as a raft learner and replays its log on another cluster
+description: Replicates an etcd cluster or a ZooKeeper ensemble to a standby etcd cluster
 type: application
 # Both are the version in package.json.
 version: 0.1.0
