@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ErrorDescription, ErrorSubject } from '../src/base/errors/codes/description.ts';
-import { ERROR_CODES } from '../src/base/errors/error-codes.ts';
+import { ERROR_CODES, otherActionsOf } from '../src/base/errors/error-codes.ts';
 import { METRICS } from '../src/base/metric-names.ts';
-import { CONFIGURATIONS } from '../src/config/configurations.ts';
+import { CONFIGURATIONS } from '../src/base/model/configuration.ts';
 import { describeNeed, type Option } from '../src/config/option.ts';
 import { environmentName, optionsByHeading } from '../src/config/options.ts';
 import { CHART_SCHEMA, withConfigSchema } from './chart-schema.ts';
@@ -40,16 +40,15 @@ function errors(): string {
   return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same.\n\n${groups.join('\n')}`;
 }
 
-function errorEntry(
-  code: string,
-  { what, why, action, effect, isUsage }: ErrorDescription,
-): string {
+function errorEntry(code: string, description: ErrorDescription): string {
+  const { what, why, action, effect, isUsage } = description;
+  const actions = [action, ...otherActionsOf(description)].join('\n  - ');
   const effects = {
     retried: 'goes on trying',
     stops: `stops, exit ${isUsage === true ? 2 : 3}`,
     reported: 'goes on, and says so',
   };
-  return `### ${code}\n\n${what}\n\n- Why: ${why}\n- What to do: ${action}\n- etcd-syncer ${effects[effect]}.\n`;
+  return `### ${code}\n\n${what}\n\n- Why: ${why}\n- What to do: ${actions}\n- etcd-syncer ${effects[effect]}.\n`;
 }
 
 function options(): string {
@@ -83,9 +82,11 @@ function applicability({ appliesTo, needs, refusedIn = {} }: Option): string {
 
 function metrics(): string {
   const rows = Object.entries(METRICS).map(([name, metric]) => {
-    return `| \`${name}\` | ${metric.kind} | ${metric.labels.join(', ')} | ${metric.help} |`;
+    const { appliesTo } = metric;
+    const where = appliesTo.length === CONFIGURATIONS.length ? 'all' : appliesTo.join(', ');
+    return `| \`${name}\` | ${metric.kind} | ${metric.labels.join(', ')} | ${where} | ${metric.help} |`;
   });
-  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. Beside these, the process metrics of prom-client are exported.\n\n| Name | Kind | Labels | Meaning |\n|---|---|---|---|\n${rows.join('\n')}\n`;
+  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. Beside these, the process metrics of prom-client are exported.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -1,6 +1,7 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
 import { METRICS, type MetricName } from './metric-names.ts';
+import type { Configuration } from './model/configuration.ts';
 
 type NameOf<Kind> = {
   [Name in MetricName]: (typeof METRICS)[Name]['kind'] extends Kind ? Name : never;
@@ -24,9 +25,11 @@ export class Metrics {
   readonly #collectors: (() => void)[] = [];
   readonly #loop = monitorEventLoopDelay({ resolution: 10 });
 
-  constructor() {
-    for (const [name, { kind, help, labels }] of Object.entries(METRICS)) {
-      const common = { name, help, labelNames: labels, registers: [this.#registry] };
+  /** @param configuration metrics that do not apply to it can be set, but are not exported; undefined = all are */
+  constructor(configuration?: Configuration) {
+    for (const [name, { kind, help, labels, appliesTo }] of Object.entries(METRICS)) {
+      const applies = configuration === undefined || appliesTo.includes(configuration);
+      const common = { name, help, labelNames: labels, registers: applies ? [this.#registry] : [] };
       if (kind === 'counter') this.#metrics.set(name, new Counter(common));
       else if (kind === 'gauge') this.#metrics.set(name, new Gauge(common));
       else this.#metrics.set(name, new Histogram({ ...common, buckets: SECONDS }));
@@ -39,8 +42,11 @@ export class Metrics {
     (this.#metrics.get(name) as Counter).inc(labels, amount);
   }
 
-  set(name: NameOf<'gauge'>, value: number, labels: Labels = {}): void {
-    (this.#metrics.get(name) as Gauge).set(labels, value);
+  /** @param value undefined removes the series, until it is set again */
+  set(name: NameOf<'gauge'>, value: number | undefined, labels: Labels = {}): void {
+    const gauge = this.#metrics.get(name) as Gauge;
+    if (value === undefined) gauge.remove(labels);
+    else gauge.set(labels, value);
   }
 
   /** Sets all values of a gauge: labels that are not among them are gone. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { ERROR_CODES, type ErrorCode } from '../base/errors/error-codes.ts';
+import { ERROR_CODES, type ErrorCode, otherActionsOf } from '../base/errors/error-codes.ts';
 import { SyncerError } from '../base/errors/errors.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
 
@@ -34,7 +34,8 @@ export function explain(name: string): string {
   const code = codes.find(isMeant);
   if (code !== undefined) {
     const { what, why, action, effect } = ERROR_CODES[code];
-    return `${code} (${effect})\n\nWhat happened: ${what}\nWhy: ${why}\nWhat to do: ${action}\n`;
+    const actions = [action, ...otherActionsOf(ERROR_CODES[code])];
+    return `${code} (${effect})\n\nWhat happened: ${what}\nWhy: ${why}\nWhat to do: ${actions.join('\n  ')}\n`;
   }
   const runbooks = readRunbooks();
   const alert = [...runbooks.keys()].find(isMeant);

@@ -1,6 +1,6 @@
 import { type Command as Commander, type Option as CommanderOption, Help } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
-import { type Configuration, configurationOf, flagsOf } from '../config/configurations.ts';
+import { type Configuration, configurationOf, flagsOf } from '../base/model/configuration.ts';
 import { loadSettings } from '../config/load.ts';
 import type { Command, Option } from '../config/option.ts';
 import { environmentName, OPTIONS } from '../config/options.ts';

@@ -28,19 +28,24 @@ export function answerOf(
  */
 export function promotionText(status: PromotionStatus, url?: string): string {
   const { hindrances, warnings, error } = status;
+  // A revision of 0 means that it is not known.
+  const revision = status.revision === 0 ? '' : ` (source revision ${status.revision})`;
+  const hasRevisions = status.revision > 0 && status.destination_revision > 0;
   const positions: readonly Row[] = [
     ['source', `cluster ${status.cluster_id}, ${sourceText(status)}`],
     ['destination', status.destination],
     ['received', String(status.received)],
     ['committed', `${status.committed}, known from the source`],
-    ['confirmed', `${status.confirmed}, at the destination (source revision ${status.revision})`],
+    ['confirmed', `${status.confirmed}, at the destination${revision}`],
     [
       'not applied',
       status.unapplied === 0 ? 'nothing' : `${formatEntries(status.unapplied)} not known committed`,
     ],
     [
       'revisions',
-      `the source gave out up to ${status.highest_revision}, the destination is at ${status.destination_revision}`,
+      hasRevisions
+        ? `the source gave out up to ${status.highest_revision}, the destination is at ${status.destination_revision}`
+        : undefined,
     ],
     ['seat', status.seat],
     ['leases', status.leases && leasesText(status.leases)],

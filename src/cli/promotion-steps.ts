@@ -44,7 +44,8 @@ export class PromotionSteps implements Disposable {
     if (this.#screen.isTTY === true) this.#draw(promotion);
     else if (isNew || (promotion.progress !== undefined && nowMs - this.#toldMs > PROGRESS_MS)) {
       const { confirmed, committed, progress } = promotion;
-      this.#logger.info({ step, confirmed, committed, ...progress }, 'promoting');
+      const text = promotion.dry_run ? 'dry run of the promotion' : 'promoting';
+      this.#logger.info({ step, confirmed, committed, ...progress }, text);
       this.#toldMs = nowMs;
     }
     const isLong = step === 'settling leases' && nowMs - this.#sinceMs > SETTLING_MS;

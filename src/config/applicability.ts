@@ -1,5 +1,5 @@
 import { SyncerError } from '../base/errors/errors.ts';
-import { configurationOf, flagsOf } from './configurations.ts';
+import { configurationOf, flagsOf } from '../base/model/configuration.ts';
 import type { LoadedConfig, Setting } from './load.ts';
 import { describeNeed } from './option.ts';
 import { type Config, OPTIONS, type OptionName } from './options.ts';

@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import type { Configuration } from './configurations.ts';
+import type { Configuration } from '../base/model/configuration.ts';
 import { path } from './values.ts';
 
 /** An option as its table has it. */

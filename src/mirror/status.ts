@@ -8,7 +8,8 @@ import type { Pipeline } from './pipeline/pipeline.ts';
 export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
   const { source, destination, lag, progress, stall, confirmed } = pipeline;
   const { committed } = source;
-  const { backlog, received, status, sections } = source.stats();
+  const { backlog, isBacklogFull, received, status, sections } = source.stats();
+  const entries = stepsBetween(confirmed, pipeline.sourceCommitted);
   const { client, leases, writer, auth } = destination;
   const { state } = pipeline.storage;
   return {
@@ -25,7 +26,7 @@ export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
       source_revision: state.revision,
     },
     lag: {
-      entries: stepsBetween(confirmed, pipeline.sourceCommitted),
+      entries,
       bytes: committed > confirmed ? backlog.bytesAfter(confirmed) : 0,
       seconds: lag.lagMs(performance.now()) / 1000,
     },
@@ -43,6 +44,8 @@ export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
       blocked: pipeline.isBlocked,
     },
     log_bytes: backlog.sizeBytes,
+    // A log of confirmed entries is trimmed when the next entry arrives.
+    log_full: isBacklogFull && entries > 0,
     ...sections,
     auth_held: auth?.held ?? [],
   };
@@ -64,7 +67,6 @@ export function exportCounters(metrics: Metrics, pipeline: Pipeline): void {
   metrics.total('etcd_syncer_guard_failures_total', writer.stats.guardFailures);
   metrics.total('etcd_syncer_destination_retries_total', writer.stats.retries);
   metrics.total('etcd_syncer_split_entries_total', writer.stats.splitEntries);
-  metrics.set('etcd_syncer_leases', leases.size);
   metrics.total('etcd_syncer_lease_keepalives_total', leases.stats.keepalives);
   metrics.total('etcd_syncer_leases_lost_total', leases.stats.lost);
   metrics.set('etcd_syncer_overlay_bytes', storage.state.overlayBytes);

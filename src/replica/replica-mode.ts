@@ -13,7 +13,6 @@ import { takeSeat } from '../sources/raft/acquire-learner.ts';
 import { openLearnerStorage } from '../sources/raft/driver.ts';
 import { expectFormerSeat } from '../sources/raft/former-learner.ts';
 import type { Seat } from '../sources/raft/learner-member.ts';
-import { learnerStats } from '../sources/raft/learner-stats.ts';
 import { leaveSeat } from '../sources/raft/remove-learner.ts';
 import { meetSource, openSource } from '../sources/raft/source-access.ts';
 import type { Identity } from '../storage/data-dir/identity.ts';
@@ -27,7 +26,7 @@ import { notePromoted, refuseEnded } from './end-notes.ts';
 import { Promoter } from './promote/promoter.ts';
 import { type RecordHead, readRecordHead } from './record-file.ts';
 import { FedStandby, type FedStandbyOptions } from './session.ts';
-import { replicaStatus } from './status.ts';
+import { exportCounters, replicaStatus } from './status.ts';
 
 const MAX_DELAY_MS = 2_000;
 /** Time that a source is given to answer: its members may just be electing a leader. */
@@ -57,12 +56,13 @@ export class ReplicaMode implements Mode {
   }
 
   get isReady(): boolean {
-    const phase = this.#context.promotions.current?.phase ?? this.status().phase;
-    return phase === 'replicating' && this.#fed?.isSourceLost === false;
+    const { phase, destination } = this.status();
+    const isReplicating = (this.#context.promotions.current?.phase ?? phase) === 'replicating';
+    return isReplicating && destination?.blocked === false && this.#fed?.isSourceLost === false;
   }
 
   get traffic(): Traffic {
-    return NO_TRAFFIC;
+    return this.#fed?.monitor.traffic ?? NO_TRAFFIC;
   }
 
   status(): ModeStatus {
@@ -70,9 +70,7 @@ export class ReplicaMode implements Mode {
   }
 
   collectMetrics(): void {
-    if (this.#fed === undefined) return;
-    const { totals } = learnerStats(this.#fed.link, this.#fed.seat);
-    for (const [name, total] of totals) this.#context.metrics.total(name, total);
+    if (this.#fed !== undefined) exportCounters(this.#context.metrics, this.#fed);
   }
 
   startPromotion(request: PromotionRequest): void {

@@ -17,6 +17,7 @@ import type { LeaderRecord } from './core/types.ts';
 import { noteDiverged } from './end-notes.ts';
 import { HashWatch } from './hash-watch.ts';
 import { MembersWatch } from './members-watch.ts';
+import { ReplicaMonitor } from './monitor.ts';
 import type { LeaseResponse } from './peer/routes.ts';
 import { StandbyLink } from './peer/standby-link.ts';
 import type { ClientPortsOptions } from './promote/client-ports.ts';
@@ -63,6 +64,7 @@ export class FedStandby {
   readonly sender: SnapshotSender;
   readonly directWrites: DirectWrites;
   readonly promotable: PromotableStandby;
+  readonly monitor: ReplicaMonitor;
   readonly #options: RunContext & FedStandbyOptions;
   readonly #lag = new LagClock();
   readonly #catchUp: CatchUp;
@@ -106,7 +108,7 @@ export class FedStandby {
       checkpoint: () => undefined,
       onSnapshot: () => undefined,
       onV2Keys: () => undefined,
-      onLogFull: () => undefined,
+      onLogFull: () => this.monitor.appendDropped(),
       onFailed: fail,
     });
     this.directWrites = new DirectWrites(storage.log, this.#forwarders);
@@ -220,6 +222,15 @@ export class FedStandby {
       onFailed: fail,
       signal: until,
     });
+    this.monitor = new ReplicaMonitor(options, {
+      client,
+      log: storage.log,
+      link: this.link,
+      node: this.node,
+      seeder,
+      sender,
+      signal: until,
+    });
     this.promotable = new PromotableStandby(options, {
       source,
       seat,
@@ -311,7 +322,10 @@ export class FedStandby {
     try {
       const what = 'learn what the standby runs';
       await retry(() => this.standby.start(), { logger, signal, what });
-      if (!isAlone) await this.link.start(signal);
+      if (!isAlone) {
+        await this.link.start(signal);
+        this.monitor.start();
+      }
       this.#releases.compare();
       this.#pass();
       if (!signal.aborted && this.#failure === undefined) this.node.start();

@@ -78,6 +78,7 @@ export class StandbyNode {
   #timer: NodeJS.Timeout | undefined;
   #tidying: NodeJS.Timeout | undefined;
   #hasFailed = false;
+  #sentBytes = 0;
   /** Members that are above their quotas. */
   readonly #full = new Set<bigint>();
   /** When a change of members was made last. */
@@ -125,6 +126,11 @@ export class StandbyNode {
 
   disconnected(id: bigint): void {
     this.leader.disconnected(id);
+  }
+
+  /** Bytes of the entries that were sent, summed over all members. */
+  get sentBytes(): number {
+    return this.#sentBytes;
   }
 
   /** True while a change of members may be under way. */
@@ -457,7 +463,9 @@ export class StandbyNode {
         const head = this.leader.sending(id, batch, data.length, bytes);
         const { run } = batch;
         const type = run.kind === 'own' ? run.type : undefined;
-        if (head !== undefined) this.#options.paths.get(id)?.append(head, run.term, data, type);
+        if (head === undefined) continue;
+        this.#options.paths.get(id)?.append(head, run.term, data, type);
+        this.#sentBytes += bytes;
       }
     } catch (error) {
       this.#fail(error);

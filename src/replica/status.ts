@@ -1,21 +1,23 @@
+import type { Metrics } from '../base/metrics.ts';
 import { EMPTY_STATUS, type ModeStatus } from '../server/status/status-of.ts';
 import { learnerStats } from '../sources/raft/learner-stats.ts';
 import type { Transfer } from './seeding/snapshot-sender.ts';
 import type { FedStandby } from './session.ts';
 
 export function replicaStatus(fed: FedStandby): ModeStatus {
-  const { link, node } = fed;
+  const { link, node, monitor } = fed;
   const { leader } = node;
   const { commit: committed, received } = link.node;
   const { confirmed } = leader;
   const { count, at } = fed.hashes.done;
   const directWrite = fed.directWrites.last;
-  const isFed = leader.isLeading && confirmed > 0;
-  const there = leader.members.filter(({ state }) => state !== 'away');
-  // Without writes at the source no lag shows that the members have gone.
-  const lacksMajority = 2 * there.length <= leader.members.length && !fed.hasEnded;
+  const { stall } = monitor;
+  const { revision = 0, leases } = monitor.figures;
+  const isReplicating = leader.isLeading && confirmed > 0 && fed.isCaughtUp;
+  const entries = Math.max(0, monitor.sourceCommitted - confirmed);
   return {
-    phase: isFed && fed.isCaughtUp ? 'replicating' : 'catching-up',
+    phase: isReplicating ? 'replicating' : 'catching-up',
+    ...(stall && { phase: 'stalled', stall }),
     source: learnerStats(link, fed.seat).status,
     positions: {
       ...EMPTY_STATUS.positions,
@@ -24,9 +26,10 @@ export function replicaStatus(fed: FedStandby): ModeStatus {
       durable: fed.log.durableIndex,
       resolved: committed,
       confirmed,
+      source_revision: revision,
     },
     lag: {
-      entries: Math.max(0, Math.max(committed, link.leaderCommit.index) - confirmed),
+      entries,
       bytes: committed > confirmed ? fed.log.bytesAfter(confirmed) : 0,
       seconds: fed.lagSeconds,
     },
@@ -34,9 +37,12 @@ export function replicaStatus(fed: FedStandby): ModeStatus {
       ...EMPTY_STATUS.destination,
       cluster_id: fed.cluster.clusterId.toString(16),
       endpoint: fed.cluster.real[0]?.peerUrls[0] ?? '',
-      blocked: !leader.isLeading || lacksMajority,
+      revision,
+      leases: leases ?? 0,
+      blocked: monitor.isBlocked,
     },
     log_bytes: fed.log.sizeBytes,
+    log_full: monitor.isLogFull && entries > 0,
     replica: {
       term: leader.term,
       leading: leader.isLeading,
@@ -45,6 +51,7 @@ export function replicaStatus(fed: FedStandby): ModeStatus {
       compared: count,
       ...(at === undefined ? {} : { compared_at: at.toISOString() }),
       ...(directWrite === undefined ? {} : { last_direct_write_at: directWrite.at.toISOString() }),
+      ...(leases === undefined ? {} : { leases }),
       members: leader.members.map(({ id, state, match }) => ({
         id: id.toString(16),
         state,
@@ -53,6 +60,16 @@ export function replicaStatus(fed: FedStandby): ModeStatus {
       })),
     },
   };
+}
+
+/** Sets the metrics that the status does not contain. */
+export function exportCounters(metrics: Metrics, { link, seat, monitor }: FedStandby): void {
+  for (const [name, total] of learnerStats(link, seat).totals) metrics.total(name, total);
+  const { traffic, confirmedAt } = monitor;
+  metrics.total('etcd_syncer_replica_entries_total', traffic.entries);
+  metrics.total('etcd_syncer_replica_sent_bytes_total', traffic.bytes);
+  if (confirmedAt === undefined) return;
+  metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', confirmedAt.getTime() / 1_000);
 }
 
 function progressOf(transfer: Transfer | undefined): object {

@@ -1,6 +1,7 @@
 import { ErrorLog } from '../base/errors/error-log.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
 import { Metrics } from '../base/metrics.ts';
+import { configurationOf } from '../base/model/configuration.ts';
 import type { Context } from '../config/context.ts';
 import { httpOptionsOf } from './admin-client.ts';
 import { healthRoutes } from './http/health-routes.ts';
@@ -14,7 +15,7 @@ import { CertificateWatch } from './status/certificate-watch.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { Recorder } from './status/recorder.ts';
 import type { Status } from './status/status.ts';
-import { statusOf } from './status/status-of.ts';
+import { statusOf, withConfiguration } from './status/status-of.ts';
 import { VerdictWatch } from './status/verdict.ts';
 
 /*
@@ -34,7 +35,7 @@ export class Server<M extends Mode = Mode> {
   #hasStopped = false;
 
   constructor({ config, environment, logger }: Context, createMode: (context: ModeContext) => M) {
-    const metrics = new Metrics();
+    const metrics = new Metrics(configurationOf(config));
     const errors = new ErrorLog(logger, metrics);
     const promotions = new PromotionQueue(request => this.mode.startPromotion(request));
     const { signal } = this.#abort;
@@ -94,15 +95,13 @@ export class Server<M extends Mode = Mode> {
   }
 
   status(): Status {
-    const { errors, promotions } = this.#context;
+    const { config, errors, promotions } = this.#context;
     const ofMode = this.mode.status();
     const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : ofMode.phase);
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
     const promotion = promotions.current?.status;
-    const status = {
-      ...statusOf(phase, uptimeSeconds, errors.recent, ofMode, this.#recorder.throughput),
-      ...(promotion && { promotion }),
-    };
+    const common = statusOf(phase, uptimeSeconds, errors.recent, ofMode, this.#recorder.throughput);
+    const status = { ...withConfiguration(common, config), ...(promotion && { promotion }) };
     return { verdict: this.#verdicts.verdictOf(status, Date.now()), ...status };
   }
 }

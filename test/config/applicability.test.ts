@@ -1,8 +1,8 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import type { Configuration } from '../../src/base/model/configuration.ts';
 import { refuseUnsafeOptions } from '../../src/config/applicability.ts';
-import type { Configuration } from '../../src/config/configurations.ts';
 import { type GivenFlags, loadConfig, loadSettings } from '../../src/config/load.ts';
 import { OPTIONS } from '../../src/config/options.ts';
 import { reportSettings } from '../../src/config/report.ts';

@@ -25,7 +25,7 @@ function startsEach(minutes: number): string {
 export const HEALTHY: Series = {
   [series('up')]: '1x180',
   [series('process_start_time_seconds')]: '1x180',
-  [series('etcd_syncer_peer_streams', 'stream="msgapp"')]: '3x180',
+  [series('etcd_syncer_source_connected')]: '1x180',
   [series('etcd_syncer_source_silent_seconds')]: '0.1x180',
   [series('etcd_syncer_lag_seconds')]: '0.01x180',
   [series('etcd_syncer_lag_entries')]: '0x180',
@@ -67,12 +67,17 @@ export const HEALTHY: Series = {
 const PROMOTED: Series = {
   [series('etcd_syncer_phase', 'phase="replicating"')]: '0x180',
   [series('etcd_syncer_phase', 'phase="promoted"')]: '1x180',
-  [series('etcd_syncer_peer_streams', 'stream="msgapp"')]: '0x180',
+  [series('etcd_syncer_source_connected')]: '0x180',
   [series('etcd_syncer_source_silent_seconds')]: '0+60x180',
 };
 
 /** What is no trouble though it looks like it: nothing fires. */
 export const QUIET: Readonly<Record<string, Series>> = {
+  'a standby of replica mode that receives its first snapshot': {
+    [series('etcd_syncer_lag_entries')]: '9x180',
+    [series('etcd_syncer_last_confirmed_timestamp_seconds')]: '0x180',
+    [series('etcd_syncer_replica_member_state', 'member="a",state="installing"')]: '1x180',
+  },
   'all is well': {},
   'promoted, and not stopped yet': PROMOTED,
   'no checks are made': {
@@ -81,7 +86,7 @@ export const QUIET: Readonly<Record<string, Series>> = {
   },
   'a replica that can not ask who writes, since the destination is away': {
     [series('etcd_syncer_role', 'role="candidate"')]: '1x180',
-    [series('etcd_syncer_peer_streams', 'stream="msgapp"')]: '0x180',
+    [series('etcd_syncer_source_connected')]: '0x180',
   },
   'a standby that found differences when it wrote': {
     [series('etcd_syncer_role', 'role="standby"')]: '1x180',
@@ -104,13 +109,13 @@ export const ALERT_CASES: readonly AlertCase[] = [
   },
   {
     alert: 'EtcdSyncerNoSourceStream',
-    change: { [series('etcd_syncer_peer_streams', 'stream="msgapp"')]: '0x180' },
+    change: { [series('etcd_syncer_source_connected')]: '0x180' },
   },
   {
     // Two members that do not lead are reached.
     alert: 'EtcdSyncerSourceSilent',
     change: {
-      [series('etcd_syncer_peer_streams', 'stream="msgapp"')]: '2x180',
+      [series('etcd_syncer_source_connected')]: '1x180',
       [series('etcd_syncer_source_silent_seconds')]: '0+60x180',
     },
   },

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { METRICS } from '../../src/base/metric-names.ts';
 import { availableReleases } from '../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { longTest } from '../kit/long.ts';
@@ -21,8 +22,12 @@ const programs = release;
 const expressions = readDashboard().panels.flatMap(({ title, targets }) =>
   targets.map(({ expr }) => ({ title, expr: fillIn(expr) })),
 );
-/** Of what is not there: a snapshot under way, an error, other replicas, TLS. */
+/** Of what is not there: a snapshot under way, an error, other instances, TLS. */
 const QUIET = ['Bootstrap', 'Errors by code', 'Replicas', 'First certificate ends in'];
+/** Metrics that the pair of this test does not export. */
+const OF_OTHERS = Object.entries(METRICS).flatMap(([name, { appliesTo }]) =>
+  appliesTo.includes('raft') ? [] : [name],
+);
 /** What the state shows in the place of a phase. */
 const DEAD = /^(up|etcd_syncer_source_silent_seconds)\{.*\} (== 0|> 60)/;
 
@@ -96,7 +101,8 @@ if (isThere) {
       });
       try {
         for (const { title, expr } of expressions) {
-          if (QUIET.includes(title) || DEAD.test(expr)) await prometheus.query(expr);
+          const isOfOthers = OF_OTHERS.some(name => expr.includes(name));
+          if (QUIET.includes(title) || DEAD.test(expr) || isOfOthers) await prometheus.query(expr);
           else await until(async () => (await prometheus.query(expr)) > 0, `${title}: ${expr}`);
         }
         await until(

@@ -7,7 +7,7 @@ import { pageRoutes } from '../../src/server/http/page-routes.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
 import type { HistoryAnswer } from '../../src/server/status/history.ts';
 import type { Status } from '../../src/server/status/status.ts';
-import { statusOf } from '../../src/server/status/status-of.ts';
+import { statusOf, withConfiguration } from '../../src/server/status/status-of.ts';
 import { VerdictWatch } from '../../src/server/status/verdict.ts';
 import { Browser, findChromium } from '../kit/browser.ts';
 import { Pair } from '../kit/pair.ts';
@@ -109,17 +109,21 @@ if (chromium === undefined) {
       snapshots: 1,
     };
     const members = [{ id: 'abc', state: 'away', index: 0 }];
-    for (const [sections, panel, text] of [
-      [{ watch: { comparisons: 0, all_leases: true, auth: false } }, 'source', 'not readable'],
-      [{ zookeeper: { way: 'client', ...counts } }, 'source', "ZooKeeper's client"],
+    for (const [sections, panel, text, positions] of [
+      [{ watch: { comparisons: 0, all_leases: true, auth: false } }, 'source', 'not readable', 6],
+      [{ zookeeper: { way: 'client', ...counts } }, 'source', "ZooKeeper's client", 5],
       [
         { replica: { leading: true, term: 1, index: 1, committed: 1, compared: 0, members } },
         'destination',
         'abcaway',
+        4,
       ],
     ] as const) {
       await browser.open(await serveExample(1, sections));
       await expect.poll(() => shown(browser, panel), PATIENCE).toContain(text);
+      expect(await browser.evaluate(`document.querySelectorAll('#positions li').length`)).toBe(
+        positions,
+      );
     }
   });
 
@@ -142,7 +146,11 @@ async function serveExample(factor: number, sections: Partial<Status> = {}): Pro
     { listen: '127.0.0.1:0', tls: {}, tokenFile: undefined },
     createLogger({ level: 'error', format: 'json' }),
   );
-  const status = { ...exampleStatus(factor), ...sections };
+  const example = { ...exampleStatus(factor), ...sections };
+  const status = withConfiguration(example, {
+    mode: example.replica ? 'replica' : 'mirror',
+    source: example.zookeeper ? 'zookeeper' : example.watch ? 'watch' : 'raft',
+  });
   const history = exampleHistory(factor);
   server.add(
     ...pageRoutes(),
@@ -183,6 +191,7 @@ function exampleStatus(factor: number): Status {
       leader: '8e9e05c521646941',
       term: 4,
       silent_seconds: 0.1,
+      connected: true,
       peers: [peer(1, true), peer(2, true), peer(3, false)],
     },
     positions: {

@@ -1,3 +1,4 @@
+import { CONFIGURATIONS, type Configuration, flagsOf } from '../model/configuration.ts';
 import { CONNECTION_ERRORS } from './codes/connection.ts';
 import type { ErrorDescription, ErrorSubject, ErrorsOfSubject } from './codes/description.ts';
 import { DESTINATION_ERRORS } from './codes/destination.ts';
@@ -30,6 +31,19 @@ export type ErrorCode = keyof typeof ERROR_CODES;
 /** True when a text from elsewhere, such as an answer of another release, is an error code of this release. */
 export function isErrorCode(code: unknown): code is ErrorCode {
   return typeof code === 'string' && Object.hasOwn(ERROR_CODES, code);
+}
+
+export function actionOf(code: ErrorCode, configuration: Configuration): string {
+  const { action, actionIn } = ERROR_CODES[code];
+  return actionIn?.[configuration] ?? action;
+}
+
+/** The advice that differs by configuration, a line for each text: "With --source=watch: ...". */
+export function otherActionsOf({ actionIn = {} }: ErrorDescription): readonly string[] {
+  return [...new Set(Object.values(actionIn))].map(action => {
+    const flags = CONFIGURATIONS.filter(each => actionIn[each] === action).map(flagsOf);
+    return `With ${flags.join(' or ')}: ${action}`;
+  });
 }
 
 /** True when an operation that failed with this code may succeed later by itself. */

@@ -1,4 +1,4 @@
-import { APPLIES } from '../configurations.ts';
+import { APPLIES } from '../../base/model/configuration.ts';
 import type { OptionTable, ValuesOf } from '../option.ts';
 import { count, duration, percent, timer } from '../values.ts';
 

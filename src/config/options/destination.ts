@@ -1,4 +1,4 @@
-import { APPLIES } from '../configurations.ts';
+import { APPLIES } from '../../base/model/configuration.ts';
 import { file, NEEDING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { count, endpoint, flag, list, size, text, word } from '../values.ts';
 

@@ -1,5 +1,5 @@
+import { APPLIES } from '../../base/model/configuration.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { APPLIES } from '../configurations.ts';
 import { file, NEEDING, type OptionTable, type ValuesOf } from '../option.ts';
 import { flag, logLevel, logSize, path, word } from '../values.ts';
 

@@ -1,4 +1,4 @@
-import { APPLIES } from '../configurations.ts';
+import { APPLIES } from '../../base/model/configuration.ts';
 import { NEEDING, type OptionTable, type ValuesOf } from '../option.ts';
 import { duration, flag, list, text, wholeSeconds, word } from '../values.ts';
 

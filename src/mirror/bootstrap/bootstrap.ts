@@ -2,6 +2,7 @@ import { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { Metrics } from '../../base/metrics.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { configurationOf } from '../../base/model/configuration.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
@@ -12,7 +13,7 @@ import { HttpServer } from '../../server/http/server.ts';
 import { exportMetrics } from '../../server/status/export-metrics.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import type { Status } from '../../server/status/status.ts';
-import { statusOf } from '../../server/status/status-of.ts';
+import { statusOf, withConfiguration } from '../../server/status/status-of.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { lookAtCheckpoint } from '../guards/read-checkpoint.ts';
@@ -67,7 +68,7 @@ type Outcome = Pick<BootstrapReport, 'preview' | 'checkpoint' | 'operations' | '
 export class Bootstrap {
   readonly #options: BootstrapOptions;
   readonly #abort = new AbortController();
-  readonly #metrics = new Metrics();
+  readonly #metrics: Metrics;
   readonly #errors: ErrorLog;
   readonly #startedMs = performance.now();
   #install: SnapshotInstall | undefined;
@@ -76,6 +77,7 @@ export class Bootstrap {
 
   constructor(options: BootstrapOptions) {
     this.#options = options;
+    this.#metrics = new Metrics(configurationOf(options.config));
     this.#errors = new ErrorLog(options.logger, this.#metrics);
     exportMetrics(this.#metrics, () => this.status());
   }
@@ -86,7 +88,8 @@ export class Bootstrap {
 
   status(): Status {
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1000);
-    const status = statusOf('bootstrapping', uptimeSeconds, this.#errors.recent, undefined);
+    const common = statusOf('bootstrapping', uptimeSeconds, this.#errors.recent, undefined);
+    const status = withConfiguration(common, this.#options.config);
     return this.progress === undefined ? status : { ...status, bootstrap: this.progress };
   }
 

@@ -19,7 +19,7 @@ const SEAT_MS = { withLoss: 5_000, withoutLoss: 10_000 };
 type PromoterContext = Omit<ModeContext, 'signal' | 'metrics'>;
 
 interface PromoterOptions {
-  readonly source: Pick<Source, 'openOffline' | 'isAnswering'>;
+  readonly source: Pick<Source, 'openOffline' | 'isAnswering' | 'check'>;
   /** The replication that writes at the moment. */
   readonly pipeline: () => Pipeline | undefined;
   /** undefined without --ha. */
@@ -284,7 +284,7 @@ export class Promoter {
       clusterId,
       logger,
       errors,
-      compare: signal => compareAll(this.#context, confirmedIndex, signal),
+      compare: signal => compareAll(this.#context, this.#options.source, confirmedIndex, signal),
     });
     promotions.add(promotion);
     // Replication may go on after it, and need another seat some day.

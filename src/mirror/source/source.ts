@@ -3,6 +3,8 @@ import type { Context, RunContext } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { KeptState } from '../../storage/data-dir/storage.ts';
+import type { CheckOptions } from '../check/check.ts';
+import type { CheckReport } from '../check/report.ts';
 import type { SourceIdentity } from '../writer/refuse-source.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import type { SourceDriver } from './driver.ts';
@@ -21,6 +23,8 @@ export interface Source {
   readonly isAnswering: IsAnswering;
   readonly createDriver: (context: RunContext, options: DriverOptions) => SourceDriver;
   readonly openOffline: OpenLeftOver;
+  /** Compares a source that is not etcd with the destination. */
+  readonly check?: (config: Config, options: Omit<CheckOptions, 'source'>) => Promise<CheckReport>;
   /** Fills in the parts of the configuration that have to be asked of the source. */
   readonly complete?: (context: Context) => Promise<Config>;
   /** Returns false when the data directory is unusable for this source. It is then emptied, and the destination compared. */

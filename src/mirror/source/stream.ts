@@ -127,6 +127,8 @@ export interface SourceStats {
   readonly received: number;
   readonly receivedBytes: number;
   readonly backlog: Backlog;
+  /** True while the source is not read because the backlog has reached its size limit. */
+  readonly isBacklogFull: boolean;
   readonly status: SourceStatus;
   readonly sections: SourceSections;
   /** Counters of this kind of source, as totals since the start. */

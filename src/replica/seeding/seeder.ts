@@ -28,9 +28,15 @@ export interface SeederOptions {
 /** Databases for members of the standby: what the source holds, as a member of the standby would have it. */
 export class Seeder {
   readonly #options: SeederOptions;
+  #savedBytes = 0;
 
   constructor(options: SeederOptions) {
     this.#options = options;
+  }
+
+  /** Bytes received so far by the current or last `save`. */
+  get savedBytes(): number {
+    return this.#savedBytes;
   }
 
   /** The source's index of the newest snapshot that we hold. */
@@ -52,7 +58,10 @@ export class Seeder {
     const { dir } = snapshots;
     // Check the room first, so that the source is not asked in vain.
     await requireRoom(dir, 2 * Number((await client.status()).dbSize ?? 0));
-    const file = await saveSnapshot({ client, sizes, dir, onProgress: () => undefined, signal });
+    const onProgress = (bytes: number): void => {
+      this.#savedBytes = bytes;
+    };
+    const file = await saveSnapshot({ client, sizes, dir, onProgress, signal });
     await leaveForRun(snapshots, await checkSnapshot(file, logger, true));
   }
 

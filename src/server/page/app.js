@@ -1,14 +1,5 @@
 import { Chart } from './chart.js';
-import {
-  ago,
-  bytes,
-  bytesParts,
-  count,
-  entriesWord,
-  exact,
-  seconds,
-  secondsParts,
-} from './format.js';
+import { ago, bytes, count, entriesWord, exact, seconds, secondsParts } from './format.js';
 
 const STATUS_MS = 2_000;
 /** While nobody looks at the page its title is still seen. */
@@ -19,6 +10,7 @@ const HOUR = 3_600;
 const SHOWN_ERRORS = 10;
 
 /** @typedef {import('../status/status.ts').Status} Status */
+/** @typedef {import('../status/status.ts').Figure} Figure */
 /** @typedef {import('../status/history.ts').HistoryAnswer} HistoryAnswer */
 
 const perSecond =
@@ -121,17 +113,44 @@ async function ask(path) {
 
 /** @param {Status} status */
 function render(status) {
-  const { source, destination, lag, positions, throughput } = status;
+  const { source, destination } = status;
   const verdict = status.verdict ?? { state: 'warning', text: status.phase, detail: '' };
   showVerdict(verdict);
   // "replicating" would be read as all well.
   put('phase', verdict.state === 'bad' ? 'trouble' : status.phase);
   document.body.dataset.phase = status.phase;
-  put(
-    'route',
-    source.cluster_id === '0' ? '' : `cluster ${source.cluster_id} → ${destination.endpoint}`,
-  );
+  const from = source.kind === 'zookeeper' ? 'ZooKeeper' : `cluster ${source.cluster_id}`;
+  put('route', source.cluster_id === '0' ? '' : `${from} → ${destination.endpoint}`);
+  renderTiles(status, verdict);
+  renderPositions(status);
+  renderSource(status);
+  renderDestination(status);
+  renderLists(status);
+  put('about', `version ${status.version}, up ${seconds(status.uptime_seconds)}`);
+}
 
+/**
+ * Returns false for a field that holds a placeholder.
+ * @param {Status} status
+ * @param {Figure} name
+ */
+function has({ unavailable = [] }, name) {
+  return !unavailable.includes(name);
+}
+
+/**
+ * @param {Status} status
+ * @param {import('../status/status.ts').Verdict} verdict
+ */
+function renderTiles(status, verdict) {
+  const { lag, positions, throughput } = status;
+  if (!has(status, 'lag')) {
+    for (const id of ['lag-seconds', 'lag-entries', 'rate-entries', 'confirmed'])
+      figure(id, '–', '');
+    for (const id of ['lag-about', 'lag-bytes', 'rate-bytes', 'revision'])
+      put(id, 'not replicating');
+    return;
+  }
   // Nothing waits of what came; what did not come is not known.
   const isUnheard = verdict.state === 'bad' && verdict.side === 'source' && lag.entries === 0;
   if (isUnheard) figure('lag-seconds', 'unknown', '');
@@ -143,16 +162,11 @@ function render(status) {
   figure('lag-entries', count(lag.entries), entriesWord(lag.entries));
   put('lag-bytes', bytes(lag.bytes));
   figure('rate-entries', count(throughput.entries_per_second), 'entries/s');
-  const [amount, unit] = bytesParts(throughput.bytes_per_second);
-  put('rate-bytes', `${amount} ${unit}/s, over ten seconds`);
+  put('rate-bytes', `${bytes(throughput.bytes_per_second)}/s, over ten seconds`);
   figure('confirmed', exact(positions.confirmed), '');
-  put('revision', `source revision ${exact(positions.source_revision)}`);
-
-  renderPositions(status);
-  renderSource(status);
-  renderDestination(status);
-  renderLists(status);
-  put('about', `version ${status.version}, up ${seconds(status.uptime_seconds)}`);
+  const revision = `source revision ${exact(positions.source_revision)}`;
+  const unit = status.source.kind === 'zookeeper' ? 'zxid' : 'source revision not known';
+  put('revision', has(status, 'positions.source_revision') ? revision : unit);
 }
 
 /** @param {import('../status/status.ts').Verdict} verdict */
@@ -177,9 +191,9 @@ function timeOf(ms) {
 }
 
 /** @param {Status} status */
-function renderPositions({ positions }) {
-  const { received, committed, durable, resolved, confirmed, checkpoint } = positions;
-  /** @type {[string, string, number, number][]} name, meaning, index, what it is to reach */
+function renderPositions(status) {
+  const { received, committed, durable, resolved, confirmed, checkpoint } = status.positions;
+  /** @type {[keyof Status['positions'], string, number, number][]} name, meaning, index, what it is to reach */
   const rows = [
     ['received', 'read from the source', received, received],
     ['committed', "by the source's quorum", committed, committed],
@@ -189,11 +203,18 @@ function renderPositions({ positions }) {
     ['checkpoint', 'kept there', checkpoint, 0],
   ];
   byId('positions').replaceChildren(
-    ...rows.map(([name, meaning, index, goal]) => {
-      const label = node('span', '', name, node('small', '', meaning));
-      const behind = goal > index ? node('small', 'behind', `−${count(goal - index)}`) : '';
-      return node('li', '', label, node('span', '', exact(index), behind));
-    }),
+    ...rows
+      .filter(([name]) => has(status, `positions.${name}`))
+      .map(([name, meaning, index, goal]) => {
+        const label = node('span', '', name, node('small', '', meaning));
+        // The difference of two zxids is no count when their epochs differ.
+        const isCount =
+          Math.floor(goal / 2 ** 32) === Math.floor(index / 2 ** 32) ||
+          status.source.kind !== 'zookeeper';
+        const behind =
+          goal > index && isCount ? node('small', 'behind', `−${count(goal - index)}`) : '';
+        return node('li', '', label, node('span', '', exact(index), behind));
+      }),
   );
 }
 
@@ -201,17 +222,20 @@ function renderPositions({ positions }) {
 function renderSource(status) {
   const { source, phase } = status;
   list('source', sourceRows(status));
+  const hasLearner = source.kind === 'raft';
+  const isLeft = phase === 'promoted';
   byId('peers').replaceChildren(
     ...source.peers.map(peer => {
-      const isUp = peer.msgappStream || peer.messageStream;
-      const isLeft = phase === 'promoted';
-      // The error begins with the URL that stands above it.
-      const reason = peer.lastError?.replace(/^https?:\S+: /, '') ?? 'not dialed yet';
-      const down = isLeft ? 'no longer needed' : `down: ${reason}`;
-      const facts = isUp ? `${peer.version ?? 'version unknown'}, streams up` : down;
-      const leads =
-        isUp && !status.watch && !status.zookeeper && peer.id === source.leader ? ', leads' : '';
-      const item = node('li', '', peer.url, node('small', '', `${peer.id}${leads}, ${facts}`));
+      const isUp = hasLearner ? peer.msgappStream || peer.messageStream : source.connected;
+      const facts = hasLearner
+        ? memberFacts(peer, source.leader)
+        : connectionFacts(peer, isUp === true);
+      const item = node(
+        'li',
+        '',
+        peer.url,
+        node('small', '', isLeft && !isUp ? 'no longer needed' : facts),
+      );
       if (isUp || !isLeft) item.dataset.state = isUp ? 'good' : 'bad';
       return item;
     }),
@@ -219,15 +243,37 @@ function renderSource(status) {
 }
 
 /**
+ * @param {Status['source']['peers'][number]} peer
+ * @param {string} leader
+ */
+function memberFacts({ id, version, msgappStream, messageStream, lastError }, leader) {
+  if (msgappStream || messageStream) {
+    return `${id}${id === leader ? ', leads' : ''}, ${version ?? 'version unknown'}, streams up`;
+  }
+  // The error begins with the URL that is shown above it.
+  return `${id}, down: ${lastError?.replace(/^https?:\S+: /, '') ?? 'not dialed yet'}`;
+}
+
+/**
+ * @param {Status['source']['peers'][number]} server
+ * @param {boolean} isConnected
+ */
+function connectionFacts({ version }, isConnected) {
+  return `${version === undefined ? '' : `${version}, `}${isConnected ? '' : 'not '}connected`;
+}
+
+/**
  * @param {Status} status
  * @returns {[string, string][]}
  */
 function sourceRows({ source, watch, zookeeper }) {
+  if (source.cluster_id === '0') return [['connection', 'none']];
   if (zookeeper !== undefined) {
     const { way, nodes, sessions, digests_equal, closed_nodes } = zookeeper;
     const isObserver = way === 'observer';
     return [
       ['followed as', `ZooKeeper's ${way}`],
+      ['connection', source.connected ? 'up' : 'none'],
       ['nodes', exact(nodes)],
       ['sessions', exact(sessions)],
       ['digests equal', isObserver ? exact(digests_equal) : 'clients see none'],
@@ -272,9 +318,18 @@ function memberRows({ members, compared_at, last_direct_write_at: written }) {
 }
 
 /** @param {Status} status */
-function renderDestination({ phase, destination, log_bytes, check, ha, publish, replica }) {
+function renderDestination(status) {
+  const { phase, destination, check, ha, publish, replica } = status;
+  /** @type {(name: Figure, label: string, value: string) => [string, string][]} */
+  const row = (name, label, value) => (has(status, name) ? [[label, value]] : []);
+  const log = row(
+    'log_bytes',
+    status.source.kind === 'zookeeper' ? 'queue in memory' : 'local log',
+    `${bytes(status.log_bytes)}${status.log_full ? ', full' : ''}`,
+  );
   if (replica !== undefined) {
-    list('destination', [...memberRows(replica), ['local log', bytes(log_bytes)]]);
+    const leases = row('destination.leases', 'leases', exact(destination.leases));
+    list('destination', [...memberRows(replica), ...leases, ...log]);
     return;
   }
   if (phase === 'standby') {
@@ -282,16 +337,16 @@ function renderDestination({ phase, destination, log_bytes, check, ha, publish, 
     return;
   }
   const endpoint = node('span', 'at', destination.endpoint || 'none yet');
-  endpoint.dataset.state = destination.blocked ? 'bad' : 'good';
+  if (destination.endpoint !== '') endpoint.dataset.state = destination.blocked ? 'bad' : 'good';
   list('destination', [
     ['endpoint', endpoint],
     ...writerRows(ha),
-    ['leases kept alive', exact(destination.leases)],
-    ['transactions', exact(destination.batches)],
-    ['operations in them', exact(destination.operations)],
-    ['retries', exact(destination.retries)],
-    ['guard failures', exact(destination.guard_failures)],
-    ['local log', bytes(log_bytes)],
+    ...row('destination.leases', 'leases kept alive', exact(destination.leases)),
+    ...row('destination.batches', 'transactions', exact(destination.batches)),
+    ...row('destination.operations', 'operations in them', exact(destination.operations)),
+    ...row('destination.retries', 'retries', exact(destination.retries)),
+    ...row('destination.guard_failures', 'guard failures', exact(destination.guard_failures)),
+    ...log,
     ...checkRows(check),
     .../** @type {[string, string][]} */ (publish === undefined ? [] : [['name', publish.state]]),
   ]);

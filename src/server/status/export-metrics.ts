@@ -1,6 +1,7 @@
 import type { Metrics } from '../../base/metrics.ts';
 import type { Outcome } from '../../base/model/changes.ts';
 import { VERSION } from '../../base/version.ts';
+import { isConnected, POSITIONS, realFigures } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { ROLES } from './ha-status.ts';
 import { PHASES } from './phase.ts';
@@ -20,18 +21,7 @@ export function exportMetrics(metrics: Metrics, status: () => Status): void {
 function exportStatus(metrics: Metrics, now: Status): void {
   for (const phase of PHASES)
     metrics.set('etcd_syncer_phase', now.phase === phase ? 1 : 0, { phase });
-  const { source_revision, ...positions } = now.positions;
-  for (const [position, index] of Object.entries(positions))
-    metrics.set('etcd_syncer_index', index, { position });
-  metrics.set('etcd_syncer_source_revision', source_revision);
-  metrics.set('etcd_syncer_destination_revision', now.destination.revision);
-  metrics.set('etcd_syncer_lag_entries', now.lag.entries);
-  metrics.set('etcd_syncer_lag_bytes', now.lag.bytes);
-  metrics.set('etcd_syncer_lag_seconds', now.lag.seconds);
-  metrics.set('etcd_syncer_consistent', now.destination.consistent ? 1 : 0);
-  metrics.set('etcd_syncer_auth_held', now.auth_held.length);
-  metrics.set('etcd_syncer_v2_keys', now.v2_keys === undefined ? 0 : 1);
-  metrics.set('etcd_syncer_log_bytes', now.log_bytes);
+  exportFigures(metrics, now);
   for (const step of ['reading', 'loading', 'comparing']) {
     const progress = now.bootstrap?.step === step ? now.bootstrap : undefined;
     metrics.set('etcd_syncer_bootstrap_done', progress?.done ?? 0, { step });
@@ -39,8 +29,8 @@ function exportStatus(metrics: Metrics, now: Status): void {
       metrics.set(name, progress?.total ?? 0, { step });
   }
   metrics.set('etcd_syncer_bootstrap_writes', now.bootstrap?.writes ?? 0);
-  if (now.ha !== undefined) exportHa(metrics, now.ha);
-  if (now.replica !== undefined) exportReplica(metrics, now.replica, now.lag);
+  exportHa(metrics, now.ha);
+  if (now.replica !== undefined) exportReplica(metrics, now.replica);
   const {
     alive = 0,
     revoked = 0,
@@ -53,6 +43,7 @@ function exportStatus(metrics: Metrics, now: Status): void {
   for (const [outcome, count] of Object.entries(leases))
     metrics.set('etcd_syncer_promotion_leases', count, { outcome });
   const { peers, silent_seconds } = now.source;
+  metrics.set('etcd_syncer_source_connected', Number(isConnected(now)));
   metrics.set('etcd_syncer_source_silent_seconds', silent_seconds);
   metrics.set('etcd_syncer_peer_streams', peers.filter(peer => peer.msgappStream).length, {
     stream: 'msgapp',
@@ -62,23 +53,61 @@ function exportStatus(metrics: Metrics, now: Status): void {
   });
 }
 
-function exportHa(metrics: Metrics, { role, takeovers, standby, standbys }: HaStatus): void {
-  for (const one of ROLES) metrics.set('etcd_syncer_role', role === one ? 1 : 0, { role: one });
-  metrics.total('etcd_syncer_takeovers_total', takeovers);
-  metrics.set('etcd_syncer_standby_warm', standby?.warm === true ? 1 : 0);
-  metrics.set('etcd_syncer_standby_lag_entries', standby?.lag_entries ?? 0);
-  metrics.set('etcd_syncer_standbys', standbys ?? 0);
+/** Sets the gauges that have no series while their figure is a placeholder. */
+function exportFigures(metrics: Metrics, now: Status): void {
+  const { positions, destination, lag } = now;
+  const real = realFigures(now);
+  for (const position of POSITIONS) {
+    metrics.set('etcd_syncer_index', real(`positions.${position}`, positions[position]), {
+      position,
+    });
+  }
+  metrics.set(
+    'etcd_syncer_source_revision',
+    real('positions.source_revision', positions.source_revision),
+  );
+  metrics.set(
+    'etcd_syncer_destination_revision',
+    real('destination.revision', destination.revision),
+  );
+  metrics.set('etcd_syncer_lag_entries', real('lag', lag.entries));
+  metrics.set('etcd_syncer_lag_bytes', real('lag', lag.bytes));
+  metrics.set('etcd_syncer_lag_seconds', real('lag', lag.seconds));
+  metrics.set('etcd_syncer_leases', real('destination.leases', destination.leases));
+  metrics.set(
+    'etcd_syncer_consistent',
+    real('destination.consistent', Number(destination.consistent)),
+  );
+  metrics.set('etcd_syncer_auth_held', real('auth_held', now.auth_held.length));
+  metrics.set('etcd_syncer_v2_keys', now.v2_keys === undefined ? 0 : 1);
+  metrics.set('etcd_syncer_log_bytes', real('log_bytes', now.log_bytes));
+  metrics.set('etcd_syncer_log_full', real('log_bytes', Number(now.log_full === true)));
+}
+
+/** @param ha undefined without --ha */
+function exportHa(metrics: Metrics, ha: HaStatus | undefined): void {
+  for (const role of ROLES)
+    metrics.set('etcd_syncer_role', ha && Number(ha.role === role), { role });
+  if (ha !== undefined) metrics.total('etcd_syncer_takeovers_total', ha.takeovers);
+  metrics.set('etcd_syncer_standby_warm', ha && Number(ha.standby?.warm === true));
+  metrics.set('etcd_syncer_standby_lag_entries', ha && (ha.standby?.lag_entries ?? 0));
+  metrics.set('etcd_syncer_standbys', ha && (ha.standbys ?? 0));
 }
 
 function exportReplica(
   metrics: Metrics,
-  { members, compared_at, last_direct_write_at }: NonNullable<Status['replica']>,
-  lag: Status['lag'],
+  { members, index: lastIndex, compared_at, last_direct_write_at }: NonNullable<Status['replica']>,
 ): void {
-  const absent = members.filter(({ state }) => state !== 'following');
-  metrics.set('etcd_syncer_replica_members_absent', absent.length);
-  // Members confirm no batches: they have had all that is older than the oldest entry that waits.
-  metrics.set('etcd_syncer_last_confirmed_timestamp_seconds', Date.now() / 1_000 - lag.seconds);
+  const following = members.filter(({ state }) => state === 'following');
+  metrics.set('etcd_syncer_replica_members_absent', members.length - following.length);
+  metrics.replace(
+    'etcd_syncer_replica_member_state',
+    members.map(({ id, state }) => [{ member: id, state }, 1]),
+  );
+  metrics.replace(
+    'etcd_syncer_replica_member_lag_entries',
+    following.map(({ id, index }) => [{ member: id }, lastIndex - index]),
+  );
   if (last_direct_write_at !== undefined) {
     metrics.set(
       'etcd_syncer_source_direct_write_timestamp_seconds',

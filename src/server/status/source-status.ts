@@ -1,5 +1,11 @@
+import type { SourceKind } from '../../base/model/position.ts';
+
 /** The source's part of /status; IDs are hex strings. */
 export interface SourceStatus {
+  /** The value of --source; undefined = the process runs an older release. */
+  readonly kind?: SourceKind;
+  /** True while there is a connection on which changes can arrive; undefined = the process runs an older release. */
+  readonly connected?: boolean;
   readonly cluster_id: string;
   readonly member_id: string;
   readonly leader: string;
@@ -82,7 +88,7 @@ export interface ZooKeeperStatus {
 
 /**
  * Describes the one server that a watch or a ZooKeeper session is connected to. The JSON fields are named after raft's
- * streams, and all tell the state of that connection.
+ * streams, and all tell the state of that connection. They are kept for tools that do not read `connected`.
  */
 export function singlePeer(
   server: Pick<SourcePeer, 'id' | 'url' | 'version' | 'secondsSinceHeard'>,

@@ -1,10 +1,20 @@
 import type { NotedError } from '../../base/errors/error-log.ts';
+import type { ModeName } from '../../base/model/configuration.ts';
+import type { SourceKind } from '../../base/model/position.ts';
 import { VERSION } from '../../base/version.ts';
+import { unavailableFigures } from './figures.ts';
 import { NO_THROUGHPUT, type Throughput } from './history.ts';
 import type { Phase } from './phase.ts';
 import type { Status } from './status.ts';
 
-type ServerField = 'version' | 'verdict' | 'uptime_seconds' | 'throughput' | 'last_errors';
+type ServerField =
+  | 'version'
+  | 'verdict'
+  | 'mode'
+  | 'unavailable'
+  | 'uptime_seconds'
+  | 'throughput'
+  | 'last_errors';
 
 /** A mode's part of /status. Until the source is open, that is little more than the phase. */
 export type ModeStatus = Pick<Status, 'phase'> & Partial<Omit<Status, ServerField | 'promotion'>>;
@@ -26,6 +36,16 @@ export function statusOf(
     throughput,
     last_errors: lastErrors,
   };
+}
+
+/** Adds the configuration to a status, and lists the figures that are placeholders in it. */
+export function withConfiguration(
+  status: Status,
+  { mode, source: kind }: { readonly mode: ModeName; readonly source: SourceKind },
+): Status {
+  const source = { kind, connected: false, ...status.source };
+  const configured = { mode, log_full: false, ...status, source };
+  return { ...configured, unavailable: unavailableFigures(configured) };
 }
 
 /** The fields that every release has sent from its start on. */

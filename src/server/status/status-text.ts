@@ -1,14 +1,12 @@
 import { formatBytes, formatCount, formatEntries } from '../../base/util/units.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import { describeStep } from '../promotion/types.ts';
+import { hasLearner, isConnected, isSilent, POSITIONS, realFigures } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { describeProgress } from './phase.ts';
 import type { PublishStatus, WatchStatus, ZooKeeperStatus } from './source-status.ts';
 import type { CheckStatus, Status } from './status.ts';
 import { describeSnapshot } from './verdict.ts';
-
-/** A leader sends heartbeats several times a second. */
-const LONG_SILENCE_SECONDS = 10;
 
 /** The terminal that the status is shown on; both fields are undefined for a file or another program. */
 export interface Paper {
@@ -61,33 +59,20 @@ function wrapped(text: string, margin: string, columns = Number.POSITIVE_INFINIT
 type Row = readonly [name: string, value: string | undefined];
 
 function formatTable(status: Status, { columns }: Paper): string {
-  const { positions, source, destination, ha, bootstrap, promotion } = status;
+  const { destination, ha, bootstrap, promotion } = status;
+  const real = realFigures(status);
   const { publish, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
   const all: readonly Row[] = [
     ['phase', status.phase],
     ['replica', ha && describeReplica(ha)],
     ['bootstrap', bootstrap && describeProgress(bootstrap)],
     ['promotion', promotion && describePromotion(promotion)],
-    ['lag', describeLag(status)],
-    ['throughput', describeThroughput(status)],
-    ['received', String(positions.received)],
-    ['committed', String(positions.committed)],
-    ['durable', String(positions.durable)],
-    ['resolved', String(positions.resolved)],
-    ['confirmed', `${positions.confirmed} (source revision ${positions.source_revision})`],
-    ['checkpoint', String(positions.checkpoint)],
-    ['source', describeSource(status)],
-    ...source.peers.map((peer): Row => [`  ${peer.id}`, describePeer(peer)]),
-    ['', isDialed(status) ? undefined : 'NO member reaches our peer URL: no snapshot can come'],
-    ['', describeSilence(source)[0]],
-    [
-      'destination',
-      [
-        destination.endpoint,
-        ...(destination.blocked ? ['takes NO writes'] : []),
-        ...(destination.consistent ? [] : ['NOT consistent: an entry is half done']),
-      ].join(', '),
-    ],
+    ['lag', real('lag', describeLag(status))],
+    ['throughput', real('throughput', describeThroughput(status))],
+    ...positionRows(status),
+    ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes)}` : undefined],
+    ...sourceRows(status),
+    ['destination', describeDestination(status)],
     ...(replica?.members ?? []).map(
       ({ id, state, index, snapshot }): Row => [
         `  ${id}`,
@@ -103,13 +88,21 @@ function formatTable(status: Status, { columns }: Paper): string {
           : `equal at ${replica.compared_at}`),
     ],
     ['name', publish && describePublish(publish)],
-    ['leases', String(destination.leases)],
+    ['leases', real('destination.leases', String(destination.leases))],
     ['check', check && describeCheck(check)],
     [
       'batches',
-      `${destination.batches} with ${destination.operations} operations, ${destination.retries} retries`,
+      real(
+        'destination.batches',
+        `${destination.batches} with ${destination.operations} operations, ${destination.retries} retries`,
+      ),
     ],
-    ['auth held', auth_held.length === 0 ? 'none' : auth_held.map(({ what }) => what).join('; ')],
+    [
+      'auth held',
+      auth_held.length === 0
+        ? real('auth_held', 'none')
+        : auth_held.map(({ what }) => what).join('; '),
+    ],
     ['watch', watch && describeWatch(watch)],
     ['zookeeper', zookeeper && describeZooKeeper(zookeeper)],
     ['v2 keys', v2_keys && `NOT replicated; ${v2_keys.writes} writes since the start`],
@@ -128,13 +121,49 @@ function formatTable(status: Status, { columns }: Paper): string {
     .join('\n');
 }
 
+function positionRows(status: Status): readonly Row[] {
+  const { positions } = status;
+  const real = realFigures(status);
+  const revision = real(
+    'positions.source_revision',
+    ` (source revision ${positions.source_revision})`,
+  );
+  return POSITIONS.map(name => {
+    const suffix = name === 'confirmed' ? (revision ?? '') : '';
+    return [name, real(`positions.${name}`, `${positions[name]}${suffix}`)];
+  });
+}
+
+function sourceRows(status: Status): readonly Row[] {
+  const { source } = status;
+  if (source.cluster_id === '0') return [];
+  const peers = hasLearner(status)
+    ? source.peers.map((peer): Row => [`  ${peer.id}`, describePeer(peer)])
+    : [['  connection', describeConnection(status)] as const];
+  return [
+    ['source', describeSource(status)],
+    ...peers,
+    ['', isDialed(status) ? undefined : 'NO member reaches our peer URL: no snapshot can come'],
+    ['', describeSilence(status)[0]],
+  ];
+}
+
+function describeDestination({ destination }: Status): string | undefined {
+  const parts = [
+    ...(destination.endpoint === '' ? [] : [destination.endpoint]),
+    ...(destination.blocked ? ['takes NO writes'] : []),
+    ...(destination.consistent ? [] : ['NOT consistent: an entry is half done']),
+  ];
+  return parts.length === 0 ? undefined : parts.join(', ');
+}
+
 /**
  * One line, for a log of them: "replicating  lag 0 entries, 0 B, 0.000 s  812 entries/s, 1.2 MiB/s  confirmed 90112
  * ...".
  */
 export function formatStatusLine(status: Status): string {
-  const { source, positions, destination, ha } = status;
-  const up = source.peers.filter(peer => peer.msgappStream).length;
+  const { positions, destination, ha } = status;
+  const real = realFigures(status);
   const error = status.last_errors.at(-1);
   const { verdict } = status;
   return [
@@ -142,32 +171,35 @@ export function formatStatusLine(status: Status): string {
     status.phase,
     ...(ha === undefined ? [] : [describeReplica(ha)]),
     ...(status.bootstrap === undefined ? [] : [describeProgress(status.bootstrap)]),
-    `lag ${describeLag(status)}`,
-    describeThroughput(status),
-    `confirmed ${positions.confirmed}`,
-    ...(up === 0 ? ['no stream from the source'] : describeSilence(source)),
+    real('lag', `lag ${describeLag(status)}`),
+    real('throughput', describeThroughput(status)),
+    real('positions.confirmed', `confirmed ${positions.confirmed}`),
+    ...(isConnected(status) ? describeSilence(status) : ['no stream from the source']),
     ...(isDialed(status) ? [] : ['not reached by the source']),
     ...(destination.blocked ? ['NO writes to the destination'] : []),
     ...(destination.consistent ? [] : ['NOT consistent']),
     ...(status.auth_held.length === 0 ? [] : [`auth held ${status.auth_held.length}`]),
     ...(error === undefined ? [] : [`last error ${error.code} ${error.at}`]),
-  ].join('  ');
+  ]
+    .filter(part => part !== undefined)
+    .join('  ');
 }
 
-/** Warns of a silent leader. Open streams prove nothing: other members have them too, and send nothing on them. */
-function describeSilence(source: Status['source']): string[] {
-  const { silent_seconds: silent, heartbeat_seconds: heartbeat = 0 } = source;
-  return silent < Math.max(LONG_SILENCE_SECONDS, 2 * heartbeat)
-    ? []
-    : [`NOTHING heard of the source for ${silent.toFixed(0)} s`];
+function describeSilence(status: Status): string[] {
+  const seconds = status.source.silent_seconds.toFixed(0);
+  return isSilent(status) ? [`NOTHING heard of the source for ${seconds} s`] : [];
 }
 
-/** Returns true when a member has a stream to us, or when there is no seat and so no stream to expect. */
-function isDialed({ source: { peers } }: Status): boolean {
-  return peers.length === 0 || peers.some(peer => peer.servedMessageStream);
+/** Returns false when the learner reaches the source, but no member has opened a stream to the learner. */
+function isDialed(status: Status): boolean {
+  if (!hasLearner(status) || !isConnected(status)) return true;
+  return status.source.peers.some(peer => peer.servedMessageStream);
 }
 
-function describeLag({ lag }: Status): string {
+function describeLag(status: Status): string {
+  const { lag, verdict } = status;
+  // Changes that have not arrived cannot be counted.
+  if (lag.entries === 0 && verdict?.state === 'bad' && verdict.side === 'source') return 'unknown';
   return `${formatEntries(lag.entries)}, ${formatBytes(lag.bytes)}, ${lag.seconds.toFixed(3)} s`;
 }
 
@@ -187,7 +219,9 @@ function describeWatch({ comparisons, all_leases, auth }: WatchStatus): string {
 function describeSource({ source, watch, zookeeper }: Status): string {
   const { cluster_id, member_id, leader, term } = source;
   if (zookeeper !== undefined) return `ZooKeeper, epoch ${term}, followed as its ${zookeeper.way}`;
-  if (watch !== undefined) return `cluster ${cluster_id}, watched at member ${leader}`;
+  if (watch !== undefined) {
+    return `cluster ${cluster_id}, watched${leader === '0' ? '' : ` at member ${leader}`}`;
+  }
   return `cluster ${cluster_id}, our seat ${member_id}, leader ${leader}, term ${term}`;
 }
 
@@ -234,6 +268,14 @@ function describeReplica({ role, replica, writer, standby, standbys }: HaStatus)
 
 function describePublish({ state, reason }: PublishStatus): string {
   return reason === undefined ? state : `${state}: ${reason}`;
+}
+
+/** Describes the single connection of a watch or a ZooKeeper session. */
+function describeConnection(status: Status): string {
+  const [server] = status.source.peers;
+  const state = isConnected(status) ? 'connected' : 'NOT connected';
+  if (server === undefined) return state;
+  return `${server.url}${server.version === undefined ? '' : ` ${server.version}`}, ${state}`;
 }
 
 function describePeer(peer: Status['source']['peers'][number]): string {

@@ -1,3 +1,4 @@
+import type { ModeName } from '../../base/model/configuration.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import type { HaStatus } from './ha-status.ts';
 import type { Throughput } from './history.ts';
@@ -56,6 +57,8 @@ interface ReplicaStatus {
   readonly compared_at?: string;
   /** When a client last wrote to the source's own endpoints, ISO 8601; undefined = not since we caught up. */
   readonly last_direct_write_at?: string;
+  /** The number of leases at the standby, up to ten seconds ago; undefined = the source has not listed them. */
+  readonly leases?: number;
   readonly members: readonly {
     readonly id: string;
     /** following, behind, away ... */
@@ -72,11 +75,24 @@ export interface SnapshotProgress {
   readonly seconds_left: number;
 }
 
+/** The path of a field of the status that can hold a placeholder. */
+export type Figure =
+  | `positions.${keyof Status['positions']}`
+  | `destination.${'revision' | 'leases' | 'batches' | 'operations' | 'guard_failures' | 'retries' | 'consistent'}`
+  | 'lag'
+  | 'throughput'
+  | 'log_bytes'
+  | 'auth_held';
+
 /** The answer of /status; IDs are hex strings. */
 export interface Status extends SourceSections {
   readonly version: string;
   /** undefined = the process runs an older release. */
   readonly verdict?: Verdict;
+  /** The value of --mode; undefined = the process runs an older release. */
+  readonly mode?: ModeName;
+  /** The fields that are present only for compatibility: they do not apply here, or are not known yet. */
+  readonly unavailable?: readonly Figure[];
   readonly phase: Phase;
   readonly uptime_seconds: number;
   /** With --ha. */
@@ -126,6 +142,8 @@ export interface Status extends SourceSections {
     readonly blocked: boolean;
   };
   readonly log_bytes: number;
+  /** True while no new changes are accepted, because those that wait fill the log or, with ZooKeeper, the queue. */
+  readonly log_full?: boolean;
   /** The last check made by --check-interval. */
   readonly check?: CheckStatus;
   readonly auth_held: readonly {

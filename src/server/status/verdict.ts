@@ -1,6 +1,9 @@
-import { ERROR_CODES, isErrorCode, isOfSource } from '../../base/errors/error-codes.ts';
+import { actionOf, ERROR_CODES, isErrorCode, isOfSource } from '../../base/errors/error-codes.ts';
+import type { Configuration } from '../../base/model/configuration.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../../base/util/units.ts';
 import { describeStep } from '../promotion/types.ts';
+import { configurationIn, isConnected, isSilent } from './figures.ts';
+import type { Phase } from './phase.ts';
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
 
@@ -8,56 +11,75 @@ import type { SnapshotProgress, Status, Verdict } from './status.ts';
 const FINE_SECONDS = 5;
 /** The threshold of the alert EtcdSyncerLagging. */
 const BAD_SECONDS = 30;
-/** Leaders send heartbeats several times a second. */
-const SILENT_SECONDS = 10;
+/** Time to connect to both sides after replication starts. Until then a missing connection is no fault. */
+const CONNECT_MS = 10_000;
+const REPLICATION_PHASES: readonly Phase[] = ['catching-up', 'replicating', 'stalled'];
 /** An error that came this long before its trouble was noticed may be the cause. */
 const BEFORE_MS = 15_000;
 
 type Side = NonNullable<Verdict['side']>;
 
 /** A verdict from a single status, which can't tell since when it holds. */
-interface Judgement extends Omit<Verdict, 'since' | 'code'> {
+interface Judgement extends Omit<Verdict, 'since'> {
   /** Identifies the trouble. The text can't, since its numbers change while the trouble lasts. */
   readonly kind: string;
   /** How long the trouble had lasted before it became visible. */
   readonly seconds?: number;
+  /** Follows the action, also when the advice of an error replaces that. */
+  readonly hint?: string;
 }
 
-/** Without endpoints etcdctl would ask the cluster next to which it is run: mostly the standby. */
-const CUT_OVER =
-  '`etcdctl --endpoints=SOURCE endpoint status --cluster` shows how the source is. Is it dead for good? `etcd-syncer promote --accept-loss --dry-run` says whether the destination can take over.';
+/** Without endpoints, etcdctl would ask the cluster on this host, which is usually the standby. */
+const CHECK_ETCD =
+  '`etcdctl --endpoints=SOURCE endpoint status --cluster` shows the state of the source.';
+const CHECK_ZOOKEEPER =
+  'The command `srvr` at the client port of each ZooKeeper server shows whether it runs and leads.';
+const FAILOVER_HINT =
+  'If the source is lost for good, `etcd-syncer promote --accept-loss --dry-run` says whether the destination can take over.';
 
 /** Says what is wrong in one sentence, since when, and what to do. Call `verdictOf` about once a second. */
 export class VerdictWatch {
   #kind = '';
   #sinceMs = 0;
+  /** Until then, replication that is catching up may still be connecting. */
+  #connectingUntilMs: number | undefined;
 
   verdictOf(status: Status, nowMs: number): Verdict {
-    const { kind, seconds = 0, ...judged } = judge(status);
-    const { side } = judged;
+    const isConnecting = this.#isConnecting(status.phase, nowMs);
+    const { kind, seconds = 0, hint, ...judged } = judge(status, isConnecting);
+    const { side, code } = judged;
     if (kind !== this.#kind) {
       this.#kind = kind;
       this.#sinceMs = nowMs - seconds * 1_000;
     }
     if (judged.state === 'good') return judged;
-    const error = side === undefined ? undefined : errorOf(status, side, this.#sinceMs - BEFORE_MS);
-    const since = new Date(this.#sinceMs).toISOString();
-    return error === undefined ? { ...judged, since } : { ...judged, ...error, since };
+    const needsCause = side !== undefined && code === undefined;
+    const error = needsCause ? errorOf(status, side, this.#sinceMs - BEFORE_MS) : undefined;
+    const verdict = { ...judged, ...error, since: new Date(this.#sinceMs).toISOString() };
+    return hint === undefined ? verdict : { ...verdict, action: `${verdict.action} ${hint}` };
+  }
+
+  #isConnecting(phase: Phase, nowMs: number): boolean {
+    if (this.#connectingUntilMs === undefined || !REPLICATION_PHASES.includes(phase)) {
+      this.#connectingUntilMs = nowMs + CONNECT_MS;
+    }
+    if (phase === 'replicating') this.#connectingUntilMs = nowMs;
+    return phase === 'catching-up' && nowMs < this.#connectingUntilMs;
   }
 }
 
 /** The newest error of that side which is no older than the trouble, with what the catalogue says of it. */
 function errorOf(
-  { last_errors }: Status,
+  status: Status,
   side: Side,
   fromMs: number,
 ): Pick<Verdict, 'code' | 'action'> | undefined {
-  const error = last_errors.findLast(
+  const error = status.last_errors.findLast(
     ({ at, code }) => Date.parse(at) >= fromMs && isAbout(code, side),
   );
   if (error === undefined) return undefined;
   const { code } = error;
-  return isErrorCode(code) ? { code, action: ERROR_CODES[code].action } : { code };
+  return isErrorCode(code) ? { code, action: actionOf(code, configurationIn(status)) } : { code };
 }
 
 /** Returns true when an error may be the cause of trouble on that side. Certificate errors occur on all sides. */
@@ -69,13 +91,15 @@ function isAbout(code: string, side: Side): boolean {
   return side === (about === 'destination' ? 'destination' : 'here');
 }
 
-function judge(status: Status): Judgement {
-  const { phase, lag, source, destination, stall } = status;
+function judge(status: Status, isConnecting: boolean): Judgement {
+  const { phase, lag } = status;
   if (phase === 'bootstrapping') return bootstrapping(status.bootstrap);
   if (phase === 'stopped') return STOPPED;
   if (phase === 'standby') return standby(status.ha);
   if (phase === 'promoted') return promoted(status.promotion);
   if (phase === 'promoting') return promoting(status.promotion);
+  const fault = REPLICATION_PHASES.includes(phase) && !isConnecting ? faultOf(status) : undefined;
+  if (fault !== undefined) return { ...fault, state: 'bad', detail: `${capital(behind(lag))}.` };
   if (phase === 'catching-up' && status.replica?.members.some(awaitsDatabase)) {
     const sending = status.replica.members.find(({ snapshot }) => snapshot !== undefined);
     const detail = sending?.snapshot
@@ -85,48 +109,6 @@ function judge(status: Status): Judgement {
   }
   if (phase !== 'replicating' && phase !== 'stalled') {
     return { kind: phase, state: 'warning', text: PHASE_TEXT[phase], detail: '', side: 'source' };
-  }
-  // A silent source and a blocked destination have more specific advice below.
-  if (stall !== undefined && source.silent_seconds <= SILENT_SECONDS && !destination.blocked) {
-    return {
-      kind: 'stalled',
-      ...stall,
-      state: 'bad',
-      text: describeStall(stall),
-      detail: `${capital(behind(lag))}.`,
-      action: ERROR_CODES.REPLICATION_STALLED.action,
-    };
-  }
-  if (!source.peers.some(peer => peer.msgappStream)) {
-    return {
-      kind: 'no stream',
-      side: 'source',
-      state: 'bad',
-      text: 'No member of the source answers: new entries do not arrive',
-      detail: `${capital(behind(lag))}.`,
-      action: CUT_OVER,
-    };
-  }
-  if (source.silent_seconds > Math.max(SILENT_SECONDS, 2 * (source.heartbeat_seconds ?? 0))) {
-    return {
-      kind: 'silent',
-      seconds: source.silent_seconds,
-      side: 'source',
-      state: 'bad',
-      text: `The source's leader was not heard for ${formatSeconds(source.silent_seconds)}: new entries do not arrive`,
-      detail: `${capital(behind(lag))}.`,
-      action: CUT_OVER,
-    };
-  }
-  if (destination.blocked) {
-    return {
-      kind: 'blocked',
-      side: 'destination',
-      state: 'bad',
-      text: 'The destination takes no writes',
-      detail: `${capital(behind(lag))}.`,
-      action: `Look at the destination: \`etcdctl --endpoints=${destination.endpoint || 'DESTINATION'} endpoint status --cluster\`. Replication goes on by itself.`,
-    };
   }
   if (lag.seconds > FINE_SECONDS) {
     return {
@@ -140,6 +122,75 @@ function judge(status: Status): Judgement {
     };
   }
   return following(status);
+}
+
+type Fault = Omit<Judgement, 'state' | 'detail'>;
+
+/** Finds the most specific reason why changes do not reach the destination. */
+function faultOf(status: Status): Fault | undefined {
+  const { stall, destination, log_full: isFull = false } = status;
+  const configuration = configurationIn(status);
+  // With a full queue, etcd-syncer itself disconnects from ZooKeeper.
+  const ofSource = isFull && configuration === 'zookeeper' ? undefined : sourceFault(status);
+  if (ofSource !== undefined) return ofSource;
+  if (isFull) return logFull(status, configuration);
+  if (destination.blocked) return blocked(status);
+  if (stall === undefined) return undefined;
+  const action = ERROR_CODES.REPLICATION_STALLED.action;
+  return { kind: 'stalled', ...stall, text: describeStall(stall), action };
+}
+
+function sourceFault(status: Status): Fault | undefined {
+  const configuration = configurationIn(status);
+  const action = configuration === 'zookeeper' ? CHECK_ZOOKEEPER : CHECK_ETCD;
+  const advice = { side: 'source', action, hint: FAILOVER_HINT } as const;
+  if (!isConnected(status)) {
+    const text = 'No member of the source answers: new entries do not arrive';
+    return { kind: 'no stream', text, ...advice };
+  }
+  if (!isSilent(status)) return undefined;
+  const seconds = status.source.silent_seconds;
+  const speaker = configuration === 'watch' ? 'The source' : "The source's leader";
+  const text = `${speaker} was not heard for ${formatSeconds(seconds)}: new entries do not arrive`;
+  return { kind: 'silent', seconds, text, ...advice };
+}
+
+function logFull(status: Status, configuration: Configuration): Fault {
+  const isQueue = configuration === 'zookeeper';
+  const code = isQueue ? 'ZOOKEEPER_LEFT' : 'LOG_FULL';
+  const cause = status.destination.blocked ? blocked(status).text : 'The destination is behind';
+  return {
+    kind: 'log full',
+    side: 'destination',
+    text: `${cause}, and the ${isQueue ? 'queue in memory' : 'local log'} is full: new entries stay at the source`,
+    code,
+    action: actionOf(code, configuration),
+  };
+}
+
+function blocked({ destination, replica }: Status): Fault {
+  const fault = { kind: 'blocked', side: 'destination' } as const;
+  if (replica === undefined) {
+    return {
+      ...fault,
+      text: 'The destination takes no writes',
+      action: `Check the destination: \`etcdctl --endpoints=${destination.endpoint || 'DESTINATION'} endpoint status --cluster\`. Replication continues by itself.`,
+    };
+  }
+  const { members } = replica;
+  const away = members.filter(({ state }) => state === 'away');
+  return 2 * away.length >= members.length
+    ? {
+        ...fault,
+        text: 'No majority of the standby is connected',
+        action: `Start these members of the standby, or check that they reach --standby-listen-peer-urls: ${away.map(({ id }) => id).join(', ')}. Replication continues by itself.`,
+      }
+    : {
+        ...fault,
+        text: 'The standby has not elected etcd-syncer as its leader',
+        action:
+          'Wait for the election. If it does not end, check that no second etcd-syncer leads this standby.',
+      };
 }
 
 /** Judges a replication whose entries arrive in time, listing any remaining problems. */
@@ -156,16 +207,17 @@ function following(status: Status): Judgement {
       action: 'Start it if it is away; it gets what it lacks by itself.',
     });
   }
-  if (auth_held.length > 0) {
-    doubts.push({
-      text: `${auth_held.length} changes of users and roles are held`,
-      action: '`etcd-syncer auth held` lists them, with what each needs.',
-    });
-  }
   if (check !== undefined && check.differences > 0) {
     doubts.push({
       text: `the last check found ${formatCount(check.differences)} differences`,
       action: '`etcd-syncer check` lists them, and `--repair` mends them.',
+    });
+  }
+  // This comes last because it is routine: with a root user on both sides, its password is always held.
+  if (auth_held.length > 0) {
+    doubts.push({
+      text: `${auth_held.length} changes of users and roles are held`,
+      action: '`etcd-syncer auth held` lists them, with what each needs.',
     });
   }
   const { revision_state = 'high' } = destination;
@@ -222,7 +274,7 @@ const LOW_REVISION =
 
 const PHASE_TEXT = {
   starting: 'Starting',
-  seating: 'Looking for our seat in the source',
+  seating: 'Connecting to the source',
   'catching-up': 'Catching up with the source',
   draining: 'Stopping: what is under way is being confirmed',
 } as const;

@@ -6,8 +6,9 @@ import type { SourceLink } from './source-link.ts';
 export function learnerStats(
   { learner, node, transport, waitingMs }: SourceLink,
   { clusterId, memberId }: Seat,
-): Omit<SourceStats, 'backlog' | 'sections'> {
+): Omit<SourceStats, 'backlog' | 'isBacklogFull' | 'sections'> {
   const { stats } = transport;
+  const peers = transport.peers();
   return {
     received: node.received,
     receivedBytes: stats.receivedBytes,
@@ -17,7 +18,8 @@ export function learnerStats(
       leader: learner.leader.toString(16),
       term: learner.term,
       silent_seconds: Math.round(waitingMs) / 1_000,
-      peers: transport.peers().map(peer => ({ ...peer, id: peer.id.toString(16) })),
+      connected: peers.some(peer => peer.msgappStream),
+      peers: peers.map(peer => ({ ...peer, id: peer.id.toString(16) })),
     },
     totals: [
       ['etcd_syncer_log_dropped_appends_total', node.droppedAppends],

@@ -143,6 +143,7 @@ export class RaftSource implements SourceStream {
     return {
       ...learnerStats(this.#link, this.#options.seat),
       backlog: this.#storage.log,
+      isBacklogFull: this.#storage.log.sizeBytes >= this.#context.config.logMaxSize,
       sections,
     };
   }

@@ -54,6 +54,7 @@ export class Following {
   /** The newest revision with events that this process has received. */
   #writtenAt = 0;
   #comparisons = 0;
+  #fullPauses = 0;
   #receivedBytes = 0;
   /** A look ahead of its time, for events that wait for it. */
   #looking: Promise<void> | undefined;
@@ -77,6 +78,11 @@ export class Following {
   /** How often all keys were compared, without the first copy. */
   get comparisons(): number {
     return this.#comparisons;
+  }
+
+  /** How often the watches were paused because the log was full. */
+  get fullPauses(): number {
+    return this.#fullPauses;
   }
 
   /** Progress of the read of all keys; undefined = none is under way. */
@@ -240,10 +246,12 @@ export class Following {
         this.#writtenAt = parts.at(-1)?.revision ?? this.#writtenAt;
         if (worth.broken === undefined) this.#commit(revision);
       },
-      onFull: () =>
+      onFull: () => {
+        this.#fullPauses += 1;
         errors.report(
           new SyncerError('LOG_FULL', 'the local log is full: events stay at the source'),
-        ),
+        );
+      },
       onWaiting: () => {
         this.trim().catch((error: unknown) => this.#context.onFailed(toSyncerError(error)));
       },

@@ -142,14 +142,19 @@ export class WatchSource implements SourceStream {
   }
 
   stats(): SourceStats {
-    const { receivedBytes, comparisons } = this.#following;
+    const { receivedBytes, comparisons, fullPauses } = this.#following;
     return {
       received: this.#options.log.last,
       receivedBytes,
       backlog: this.#backlog,
+      isBacklogFull: this.#options.log.isFull,
       status: this.#status,
       sections: this.#sections,
-      totals: [['etcd_syncer_source_comparisons_total', comparisons]],
+      totals: [
+        ['etcd_syncer_source_comparisons_total', comparisons],
+        ['etcd_syncer_peer_received_bytes_total', receivedBytes],
+        ['etcd_syncer_log_dropped_appends_total', fullPauses],
+      ],
     };
   }
 
@@ -167,6 +172,7 @@ export class WatchSource implements SourceStream {
       leader: server,
       term: 0,
       silent_seconds: silentSeconds,
+      connected: isOpen,
       peers: [singlePeer({ id: server, url, version, secondsSinceHeard }, isOpen)],
     };
   }

@@ -133,13 +133,18 @@ export class EnsembleLink {
     }
   }
 
+  /** True while the link stays disconnected because too many transactions wait for the destination. */
+  get isWaitingForRoom(): boolean {
+    return this.#visit === undefined && this.#options.waitingBytes() > MAX_WAITING_BYTES / 2;
+  }
+
   /**
    * Waits while there is no room for what would come, and until the ensemble may be asked for a snapshot again: whether it sends
    * one is up to it.
    */
   async #mayJoin(): Promise<void> {
-    const { signal, waitingBytes, makeRoom } = this.#options;
-    while (waitingBytes() > MAX_WAITING_BYTES / 2) {
+    const { signal, makeRoom } = this.#options;
+    while (this.isWaitingForRoom) {
       await pause(LOOK_MS, signal);
       makeRoom();
     }

@@ -1,5 +1,6 @@
 import { IndependentDriver } from '../../mirror/source/independent-driver.ts';
 import type { Source } from '../../mirror/source/source.ts';
+import { checkWithEnsemble } from './check/ensemble-check.ts';
 import { openLeftOver } from './offline-source.ts';
 import { nameEnsemble, openZooKeeper } from './open-zookeeper.ts';
 import { isEnsembleAnswering, lookAtEnsemble } from './preflight.ts';
@@ -11,4 +12,5 @@ export const zookeeperSource: Source = {
   isAnswering: isEnsembleAnswering,
   createDriver: context => new IndependentDriver(context, openZooKeeper),
   openOffline: openLeftOver,
+  check: checkWithEnsemble,
 };

@@ -144,6 +144,7 @@ export class ZooKeeperSource implements SourceStream {
       received: this.#link.history.zxid,
       receivedBytes: this.#link.receivedBytes,
       backlog: this.#backlog,
+      isBacklogFull: this.#link.isWaitingForRoom,
       status: this.#status,
       sections: this.#sections,
       totals: this.#totals,
@@ -161,6 +162,7 @@ export class ZooKeeperSource implements SourceStream {
       leader: server ?? '0',
       term: epoch,
       silent_seconds: silentSeconds,
+      connected: server !== undefined,
       ...(heartbeatMs === undefined ? {} : { heartbeat_seconds: Math.round(heartbeatMs) / 1_000 }),
       peers:
         server === undefined

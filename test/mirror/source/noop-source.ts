@@ -59,6 +59,7 @@ export class NoopSource implements SourceStream {
       received: this.committed,
       receivedBytes: 0,
       backlog: { durableIndex: 0, sizeBytes: 0, bytesAfter: () => 0 },
+      isBacklogFull: false,
       status: EMPTY_STATUS.source,
       sections: {},
       totals: [],

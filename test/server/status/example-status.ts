@@ -8,6 +8,7 @@ export const FOLLOWING: Status = {
   ...EMPTY,
   source: {
     ...EMPTY.source,
+    cluster_id: 'c1',
     peers: [
       {
         id: '1',

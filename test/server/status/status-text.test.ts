@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { formatBytes, formatCount } from '../../../src/base/util/units.ts';
+import { singlePeer } from '../../../src/server/status/source-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { statusOf } from '../../../src/server/status/status-of.ts';
 import { formatStatus, formatStatusLine } from '../../../src/server/status/status-text.ts';
@@ -58,7 +59,7 @@ describe('status for people', () => {
       destination: { ...EMPTY.destination, blocked: true, consistent: false },
     });
     expect(line).toBe(
-      'replicating  lag 0 entries, 0 B, 0.000 s  0 entries/s, 0 B/s  confirmed 0  no stream from the source  NO writes to the destination  NOT consistent',
+      'replicating  no stream from the source  NO writes to the destination  NOT consistent',
     );
   });
 
@@ -75,6 +76,24 @@ describe('status for people', () => {
     expect(formatStatus(unreached)).toContain('NO member reaches our peer URL');
     expect(formatStatusLine(unreached)).toContain('not reached by the source');
     expect(formatStatus(BUSY)).not.toContain('NO member');
+  });
+
+  test('a status of an older release is shown by its configuration', () => {
+    const [peer] = BUSY.source.peers;
+    if (peer === undefined) throw new Error('no peer');
+    const watched = { ...BUSY, watch: { comparisons: 0, all_leases: true, auth: true } };
+    expect(formatStatus(watched)).toMatch(/^ {2}connection .*3\.5\.30, connected$/m);
+    const source = { ...BUSY.source, peers: [singlePeer(peer, false)] };
+    expect(formatStatus({ ...watched, source })).toContain('NOT connected');
+    expect(formatStatus({ ...watched, source })).not.toMatch(/peer URL|msgapp/);
+    const replica = { leading: true, term: 1, index: 1, committed: 1, compared: 0, members: [] };
+    expect(formatStatus({ ...BUSY, replica })).not.toMatch(
+      /^(checkpoint|leases|batches)|revision/m,
+    );
+  });
+
+  test('there are no figures before the source is open', () => {
+    expect(formatStatus({ ...EMPTY, phase: 'seating' })).toBe('phase  seating');
   });
 
   test('the table has a row for the check, and for who writes', () => {

@@ -62,6 +62,40 @@ describe('the verdict', () => {
     expect([state, text]).toEqual(['warning', expect.stringContaining('A database')]);
   });
 
+  test('goes by `connected` where the status has it', () => {
+    const source = { ...fine.source, connected: false };
+    expect(verdictOf({ ...fine, source }).state).toBe('bad');
+    expect(verdictOf({ ...fine, source: { ...base.source, connected: true } }).state).toBe('good');
+  });
+
+  test('names differences before held changes of users', () => {
+    const check = { at: '', keys: 9, differences: 2, seconds: 1 };
+    const auth_held = [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }];
+    const { text, detail } = verdictOf({ ...fine, check, auth_held });
+    expect(text).toContain('2 differences');
+    expect(detail).toContain('are held');
+  });
+
+  test('while catching up, a dead side is a fault except in the first seconds', () => {
+    const dead: Status = { ...fine, phase: 'catching-up', source: base.source };
+    const starting = new VerdictWatch();
+    const states = [0, 9_000, 11_000].map(ms => starting.verdictOf(dead, AT_MS + ms).state);
+    expect(states).toEqual(['warning', 'warning', 'bad']);
+    const running = new VerdictWatch();
+    running.verdictOf(fine, AT_MS);
+    expect(running.verdictOf(dead, AT_MS + 1).state).toBe('bad');
+  });
+
+  test('a full queue is not blamed on the ZooKeeper ensemble, from which it disconnects', () => {
+    const source = { ...fine.source, kind: 'zookeeper', connected: false } as const;
+    expect(verdictOf({ ...fine, source, log_full: true })).toMatchObject({
+      state: 'bad',
+      side: 'destination',
+      code: 'ZOOKEEPER_LEFT',
+      text: expect.stringContaining('queue in memory is full'),
+    });
+  });
+
   test('tells of keys that are not replicated by design, and is good all the same', () => {
     const { state, detail } = verdictOf({ ...fine, v2_keys: { writes: 1 } });
     expect([state, detail]).toEqual(['good', expect.stringContaining('v2 API')]);

@@ -133,11 +133,12 @@ test('it is left while too much waits for the destination, and followed again wh
   const makeRoom = (): void => {
     if (isDurable) waiting = 0;
   };
-  const work = async (): Promise<void> => {
+  const work = async (link: EnsembleLink): Promise<void> => {
     await sleep(LONG_ENOUGH_MS);
-    expect(leader.connections).toBe(0);
+    expect([leader.connections, link.isWaitingForRoom]).toEqual([0, true]);
     isDurable = true;
     await until(() => leader.connections > 0, 'a connection');
+    expect(link.isWaitingForRoom).toBe(false);
   };
   await follow(leader, () => waiting, work, undefined, [], 0, makeRoom);
 });

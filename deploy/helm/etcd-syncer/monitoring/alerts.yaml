@@ -25,15 +25,16 @@ groups:
           runbook: docs/runbooks.md#etcdsyncerrestarting
 
       - alert: EtcdSyncerNoSourceStream
-        # Who does not write has none, and wants none, nor does a replicator that has promoted the destination.
+        # A passive instance needs no connection, nor does a promoted destination. A full queue disconnects from ZooKeeper.
         expr: |
-          etcd_syncer_peer_streams{job="etcd-syncer",stream="msgapp"} == 0
+          etcd_syncer_source_connected{job="etcd-syncer"} == 0
+          unless on (job, instance) etcd_syncer_log_full{job="etcd-syncer"} == 1
           unless on (job, instance) etcd_syncer_role{job="etcd-syncer",role=~"standby|candidate"} == 1
           unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase="promoted"} == 1
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: No stream to any member of the source
+          summary: No connection to any server of the source
           runbook: docs/runbooks.md#etcdsyncernosourcestream
 
       - alert: EtcdSyncerSourceSilent
@@ -56,10 +57,15 @@ groups:
           runbook: docs/runbooks.md#etcdsyncerlagging
 
       - alert: EtcdSyncerStalled
+        # Nothing is confirmed while a snapshot is copied. The phase `stalled` covers a copy that makes no progress.
         expr: |
-          etcd_syncer_lag_entries{job="etcd-syncer"} > 0
-          and on (job, instance) time() - etcd_syncer_last_confirmed_timestamp_seconds{job="etcd-syncer"} > 120
-          unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase="bootstrapping"} == 1
+          etcd_syncer_phase{job="etcd-syncer",phase="stalled"} == 1
+          or on (job, instance) (
+            etcd_syncer_lag_entries{job="etcd-syncer"} > 0
+            and on (job, instance) time() - etcd_syncer_last_confirmed_timestamp_seconds{job="etcd-syncer"} > 120
+            unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase="bootstrapping"} == 1
+            unless on (job, instance) etcd_syncer_replica_member_state{job="etcd-syncer",state=~"behind|installing"} == 1
+          )
         for: 3m
         labels: { severity: critical }
         annotations:
@@ -144,7 +150,9 @@ groups:
           runbook: docs/runbooks.md#etcdsyncerinconsistent
 
       - alert: EtcdSyncerLogFull
-        expr: increase(etcd_syncer_log_dropped_appends_total{job="etcd-syncer"}[5m]) > 0
+        expr: |
+          etcd_syncer_log_full{job="etcd-syncer"} == 1
+          or increase(etcd_syncer_log_dropped_appends_total{job="etcd-syncer"}[5m]) > 0
         labels: { severity: critical }
         annotations:
           summary: New entries are not taken, the local log is full or its disk hangs

@@ -1,3 +1,5 @@
+import type { Configuration } from '../../model/configuration.ts';
+
 /** The subjects of errors; each has a file of its codes in this folder. */
 export type ErrorSubject =
   | 'request'
@@ -13,6 +15,8 @@ export interface ErrorDescription {
   readonly what: string;
   readonly why: string;
   readonly action: string;
+  /** Replaces `action` in the configurations where that does not apply. */
+  readonly actionIn?: Readonly<Partial<Record<Configuration, string>>>;
   /**
    * retried: it may pass by itself, and is tried again. stops: what was asked for, or the process, ends with it.
    * reported: it goes on, and says so.

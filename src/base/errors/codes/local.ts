@@ -1,5 +1,8 @@
 import type { ErrorsOfSubject } from './description.ts';
 
+const EMPTY_DATA_DIR =
+  'Check the disk, empty the data directory and start again. The destination is compared with the source, and only differences are written.';
+
 /** Errors of this process, its host, its data directory and its ports, and of the replicas beside it. */
 export const LOCAL_ERRORS = {
   DATA_DIR: {
@@ -32,6 +35,11 @@ export const LOCAL_ERRORS = {
     why: 'A record in the middle fails its checksum: the disk lost or changed data.',
     action:
       'Check the disk. Remove the seat, empty the data directory, add a new learner: the checkpoint at the destination is kept.',
+    actionIn: {
+      watch: EMPTY_DATA_DIR,
+      replica:
+        'Check the disk. Run `etcd-syncer leave`, empty the data directory and start again: the members of the standby get a new snapshot.',
+    },
     effect: 'stops',
   },
   LOG_WRITE: {
@@ -47,9 +55,13 @@ export const LOCAL_ERRORS = {
     effect: 'stops',
   },
   LOG_FULL: {
-    what: 'The local raft log has reached its configured size.',
-    why: 'The destination is behind or down, and entries wait here. New ones are not acknowledged, so the leader handles us as a slow learner.',
+    what: 'The local log has reached its configured size.',
+    why: 'The destination is behind or down, and entries wait here. New ones stay at the source: the leader treats the learner as slow, and a watch is paused.',
     action: 'Bring the destination back, or raise --log-max-size.',
+    actionIn: {
+      zookeeper: 'Bring the destination back. The queue is in memory, and its size is fixed.',
+      replica: "Bring a majority of the standby's members back, or raise --log-max-size.",
+    },
     effect: 'retried',
   },
   STATE_WRITE: {
@@ -62,6 +74,10 @@ export const LOCAL_ERRORS = {
     what: 'The local state is damaged.',
     why: 'A record cannot be read back.',
     action: 'Remove the seat, empty the data directory, add a new learner.',
+    actionIn: {
+      watch: EMPTY_DATA_DIR,
+      zookeeper: EMPTY_DATA_DIR,
+    },
     effect: 'stops',
   },
   STATE_FORMAT: {
@@ -114,6 +130,10 @@ export const LOCAL_ERRORS = {
     what: 'The peer port cannot be opened.',
     why: 'The address is in use or not of this host.',
     action: 'Correct --listen-peer-urls.',
+    actionIn: {
+      replica:
+        'Correct --listen-peer-urls or --standby-listen-peer-urls, whichever has the address in the message.',
+    },
     effect: 'stops',
   },
   PEER_PORT_PLAIN: {

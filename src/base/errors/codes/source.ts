@@ -1,5 +1,7 @@
 import type { ErrorsOfSubject } from './description.ts';
 
+const CORRECT_LOGIN = 'Correct --source-user and its password.';
+
 /** Errors of the source, its members, and the data that they send. */
 export const SOURCE_ERRORS = {
   PREFIX_UNMATCHED: {
@@ -13,18 +15,35 @@ export const SOURCE_ERRORS = {
     what: 'No member of the source answers.',
     why: 'The network, TLS or the URLs are wrong, or the source is down.',
     action: 'Check --source-peers or --source-endpoints and the peer certificates.',
+    actionIn: {
+      watch:
+        'Check that the source is running, and that this host reaches the client URLs in --source-endpoints.',
+      zookeeper:
+        'Check that the ensemble is running and has a leader, and that this host reaches --source-endpoints (quorum ports) or --source-client-endpoints (client ports).',
+    },
     effect: 'retried',
   },
   SOURCE_UNAUTHORISED: {
     what: 'The source refuses our user or password, or wants one.',
     why: 'Its auth is on, and --source-user or its password is missing or wrong.',
     action: 'Correct --source-user and its password, or name the members with --source-peers.',
+    actionIn: {
+      watch: CORRECT_LOGIN,
+      zookeeper: CORRECT_LOGIN,
+      replica: CORRECT_LOGIN,
+    },
     effect: 'stops',
   },
   SOURCE_PERMISSION: {
     what: 'Our user at the source may not list or change its members, or read what `check` compares.',
     why: 'Adding and removing members, and reading users and roles, needs the root role.',
     action: 'Grant our user the root role at the source, or add the seat by hand.',
+    actionIn: {
+      watch:
+        'Grant --source-user read access to the replicated keys, or the root role to replicate users and roles too.',
+      zookeeper: 'Give --source-user read access in the ACLs of the replicated nodes.',
+      replica: 'Grant --source-user the root role at the source.',
+    },
     effect: 'stops',
   },
   SOURCE_REFUSED: {
@@ -39,6 +58,10 @@ export const SOURCE_ERRORS = {
     why: 'The cluster ID differs: the URLs point elsewhere, or the cluster was created anew.',
     action:
       'Correct the URLs. If the source was recreated, or restored with another token, run `etcd-syncer resync` with the options of `run`: the service continues by itself with the source as it is now. Leased keys at the standby expire --lease-ttl-floor (10 minutes by default) after etcd-syncer last ran. Every start renews them, so leave the service to its supervisor until you have decided.',
+    actionIn: {
+      replica:
+        'Correct the URLs. To follow a source that was recreated, start a new standby, and etcd-syncer with an empty data directory.',
+    },
     effect: 'stops',
   },
   SOURCE_HISTORY_DIVERGED: {
@@ -46,6 +69,10 @@ export const SOURCE_ERRORS = {
     why: 'The source was restored from a backup, was set up anew with the same URLs and token, was started with --force-new-cluster, or lost acknowledged data. Two histories must never be merged.',
     action:
       'The standby stays as it was, and no etcd-syncer writes to it until you decide. To follow the source as it is now, run `etcd-syncer resync` with the options of `run`: the service continues by itself, compares both sides and changes what differs. To use the standby in place of the source, run `etcd-syncer promote --accept-loss`. Leased keys at the standby expire --lease-ttl-floor (10 minutes by default) after etcd-syncer last ran. Every start renews them, so leave the service to its supervisor until you have decided. With --source=zookeeper the process stays up to renew them.',
+    actionIn: {
+      replica:
+        'The standby stays as it was. To use it in place of the source, start one of its members with `etcd --force-new-cluster` (docs/replica-mode.md). To follow the source as it is now, start a new standby, and etcd-syncer with an empty data directory.',
+    },
     effect: 'stops',
   },
   SOURCE_EVENTS_LOST: {

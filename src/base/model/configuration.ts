@@ -1,8 +1,11 @@
+/** A value of --mode. */
+export type ModeName = 'mirror' | 'replica';
+
 /** The valid combinations of --source and --mode. The first three are mirror mode; replica mode always reads raft. */
 export const CONFIGURATIONS = ['raft', 'watch', 'zookeeper', 'replica'] as const;
 export type Configuration = (typeof CONFIGURATIONS)[number];
 
-/** The sets of configurations that options commonly apply to. */
+/** The sets of configurations that options and metrics commonly apply to. */
 export const APPLIES = {
   always: CONFIGURATIONS,
   mirror: ['raft', 'watch', 'zookeeper'],
@@ -13,7 +16,7 @@ export const APPLIES = {
 
 export function configurationOf(config: {
   readonly source: Exclude<Configuration, 'replica'>;
-  readonly mode: 'mirror' | 'replica';
+  readonly mode: ModeName;
 }): Configuration {
   return config.mode === 'replica' ? 'replica' : config.source;
 }

@@ -1,0 +1,151 @@
+import { SyncerError } from '../base/errors/errors.ts';
+import { utf8ToByteString } from '../base/model/bytes.ts';
+import type { RunContext } from '../config/context.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { readHeader } from '../etcd/client/header.ts';
+import { toNumber } from '../etcd/client/int64.ts';
+import type { Traffic } from '../server/status/history.ts';
+import type { Stall, StallSample } from '../server/status/stall.ts';
+import { StallMonitor } from '../server/status/stall-monitor.ts';
+import type { SourceLink } from '../sources/raft/source-link.ts';
+import type { SegmentedLog } from '../storage/log/segmented-log.ts';
+import type { Seeder } from './seeding/seeder.ts';
+import type { SnapshotSender } from './seeding/snapshot-sender.ts';
+import { type Figures, SourceFigures } from './source-figures.ts';
+import type { StandbyNode } from './standby-node.ts';
+
+const READ_INDEX_MS = 5_000;
+/** A log that hovers at its limit is reported once, not for every segment that is freed. */
+const LOG_FULL_AGAIN_MS = 60_000;
+
+interface MonitoredParts {
+  /** Client of the source. */
+  readonly client: EtcdClient;
+  readonly log: SegmentedLog;
+  readonly link: SourceLink;
+  readonly node: StandbyNode;
+  readonly seeder: Seeder;
+  readonly sender: SnapshotSender;
+  /** Aborted when the session ends. */
+  readonly signal: AbortSignal;
+}
+
+/** Measures a replica session for the status and the metrics, and logs stalls and a full log. It changes nothing. */
+export class ReplicaMonitor {
+  readonly #context: RunContext;
+  readonly #parts: MonitoredParts;
+  readonly #stalls: StallMonitor;
+  readonly #figures: SourceFigures;
+  #confirmed = 0;
+  #confirmedEntries = 0;
+  #confirmedAt: Date | undefined;
+  #droppedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: RunContext, parts: MonitoredParts) {
+    const { config, errors, logger } = context;
+    const { client, link, node, signal } = parts;
+    this.#context = context;
+    this.#parts = parts;
+    this.#stalls = new StallMonitor(() => this.#stallSample(), errors, logger);
+    const readable = utf8ToByteString(config.checkpointPrefix);
+    this.#figures = new SourceFigures({
+      revision: async () => toNumber((await readHeader(client, readable)).revision),
+      leaseCount: async () => (await client.leases()).leases?.length ?? 0,
+      readIndex: async () =>
+        node.leader.hasEnded ? undefined : await link.readIndex(READ_INDEX_MS, signal),
+      confirmed: () => node.leader.confirmed,
+      logger,
+    });
+  }
+
+  /** Monitors until the session ends. Requires a started link to the source. */
+  start(): void {
+    const { signal } = this.#parts;
+    if (signal.aborted) return;
+    this.#stalls.start(signal);
+    void this.#figures.run(signal);
+  }
+
+  get stall(): Stall | undefined {
+    return this.#parts.node.leader.hasEnded ? undefined : this.#stalls.stall;
+  }
+
+  get figures(): Figures {
+    return this.#figures.atStandby;
+  }
+
+  get traffic(): Traffic {
+    const { node, link } = this.#parts;
+    this.#countConfirmed();
+    const { receivedBytes } = link.transport.stats;
+    return { entries: this.#confirmedEntries, bytes: node.sentBytes, receivedBytes };
+  }
+
+  /** When the standby last confirmed an entry, to within a second. */
+  get confirmedAt(): Date | undefined {
+    this.#countConfirmed();
+    return this.#confirmedAt;
+  }
+
+  /** The last entry that the source is known to have committed, whether or not it has arrived. */
+  get sourceCommitted(): number {
+    const { link } = this.#parts;
+    return Math.max(link.node.commit, link.leaderCommit.index);
+  }
+
+  /** True when the standby cannot confirm entries. It does not depend on the lag, which an idle source leaves at 0. */
+  get isBlocked(): boolean {
+    const { members, isLeading, hasEnded } = this.#parts.node.leader;
+    const connected = members.filter(({ state }) => state !== 'away');
+    return !isLeading || (2 * connected.length <= members.length && !hasEnded);
+  }
+
+  get isLogFull(): boolean {
+    return this.#parts.log.sizeBytes >= this.#context.config.logMaxSize;
+  }
+
+  /** Call this for each append that the learner drops because the log is full. */
+  appendDropped(): void {
+    const { config, errors } = this.#context;
+    const nowMs = performance.now();
+    if (nowMs - this.#droppedMs >= LOG_FULL_AGAIN_MS) {
+      const text = `the local log holds its ${config.logMaxSize} bytes`;
+      errors.report(new SyncerError('LOG_FULL', text));
+    }
+    this.#droppedMs = nowMs;
+  }
+
+  #countConfirmed(): void {
+    const { confirmed } = this.#parts.node.leader;
+    if (confirmed > this.#confirmed) {
+      this.#confirmedAt = new Date();
+      // The index is 0 until the members have a snapshot, whose entries are not throughput.
+      if (this.#confirmed > 0) this.#confirmedEntries += confirmed - this.#confirmed;
+    }
+    this.#confirmed = confirmed;
+  }
+
+  #stallSample(): StallSample {
+    const { link, node } = this.#parts;
+    const { confirmed, hasEnded, needsFloor } = node.leader;
+    const isBehind = !hasEnded && this.sourceCommitted > confirmed;
+    // The leader cannot campaign before the source has told its commit index.
+    const isAtStandby = !needsFloor && (link.node.commit > confirmed || this.isBlocked);
+    const side = isAtStandby ? 'destination' : 'source';
+    const snapshot = this.#snapshotProgress();
+    return { waitingFor: isBehind ? side : undefined, confirmed, work: 0, snapshot };
+  }
+
+  /** The snapshot that replication waits for. A snapshot for a minority of the members holds nothing up. */
+  #snapshotProgress(): StallSample['snapshot'] {
+    const { link, node, seeder, sender } = this.#parts;
+    const { isReceivingSnapshot, snapshotBytes } = link.transport;
+    if (isReceivingSnapshot) return { step: 'receiving', done: snapshotBytes };
+    if (node.leader.confirmed > 0 || this.isBlocked) return undefined;
+    for (const { id } of node.leader.members) {
+      const transfer = sender.transferTo(id);
+      if (transfer !== undefined) return { step: `sending to ${id}`, done: transfer.sentBytes };
+    }
+    return { step: 'saving', done: seeder.savedBytes };
+  }
+}

@@ -1,0 +1,247 @@
+import { expect, test } from 'vitest';
+import { METRICS } from '../../src/base/metric-names.ts';
+import { CONFIGURATIONS, type Configuration } from '../../src/base/model/configuration.ts';
+import type { Figure, Status } from '../../src/server/status/status.ts';
+import { formatStatus } from '../../src/server/status/status-text.ts';
+import { expectAlerts, HAS_PROMTOOL, parseScrape, type Scrape } from '../deploy/scrape-alerts.ts';
+import { until } from '../kit/until.ts';
+import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
+import { type MonitoredPair, startPair } from './monitored-pairs.ts';
+
+/** What all outputs say in one state of one configuration. */
+interface Expected {
+  readonly readyz: 200 | 503;
+  readonly verdict: RegExp;
+  readonly advice?: RegExp;
+  /** In the output of `etcd-syncer status`. */
+  readonly text: RegExp;
+  /** In /status, which is also the page's data. */
+  readonly status: object;
+  readonly metrics: Readonly<Record<string, number>>;
+  /** In the log. */
+  readonly logged?: string;
+  readonly alerts: readonly string[];
+  /** Alerts that match only when the state has lasted for some time. */
+  readonly laterAlerts?: readonly string[];
+}
+
+interface State {
+  readonly name: string;
+  /** Brings the pair here from the previous state. */
+  readonly enter: (pair: MonitoredPair) => Promise<void>;
+  /** undefined = the state does not exist in that configuration. */
+  readonly expected: (configuration: Configuration) => Expected | undefined;
+}
+
+/** What no state may show: figures that do not apply, and words about parts that the configuration does not have. */
+const ABSENT: Readonly<Record<Configuration, { figures: readonly Figure[]; words: RegExp }>> = {
+  raft: { figures: [], words: /ZooKeeper|--standby/ },
+  watch: { figures: [], words: /peer URL|peer cert|--source-peers|msgapp|seat|ZooKeeper/ },
+  zookeeper: {
+    figures: ['positions.durable', 'positions.source_revision', 'auth_held'],
+    words: /peer URL|peer cert|--source-peers|msgapp|seat|=SOURCE|revision|^durable/m,
+  },
+  replica: {
+    figures: [
+      'positions.resolved',
+      'positions.checkpoint',
+      'destination.batches',
+      'destination.operations',
+      'destination.guard_failures',
+      'destination.retries',
+      'destination.consistent',
+      'auth_held',
+    ],
+    words: /--dest-endpoints|^(checkpoint|resolved|batches)/m,
+  },
+};
+
+/** How to check the source, then how to fail over. */
+const DEAD_SOURCE_ADVICE: Readonly<Record<Configuration, RegExp>> = {
+  raft: /endpoint status.*promote --accept-loss --dry-run/,
+  watch: /client URLs.*promote --accept-loss --dry-run/,
+  zookeeper: /quorum ports.*promote --accept-loss --dry-run/,
+  replica: /endpoint status.*promote --accept-loss --dry-run/,
+};
+
+/** These depend on the load of the machine. */
+const OF_THE_MACHINE = ['EtcdSyncerSlowDisk', 'EtcdSyncerEventLoopStall'];
+const OF_A_BACKLOG = ['EtcdSyncerStalled', 'EtcdSyncerLagging', 'EtcdSyncerNotReplicating'];
+
+const HEALTHY: Expected = {
+  readyz: 200,
+  verdict: /^The destination follows the source$/,
+  text: /^lag +0 entries/m,
+  status: { verdict: { state: 'good' }, source: { connected: true }, log_full: false },
+  metrics: { source_connected: 1, log_full: 0, lag_entries: 0 },
+  alerts: [],
+};
+
+const STATES: readonly State[] = [
+  {
+    name: 'healthy',
+    enter: async pair => {
+      pair.syncer.start();
+      await pair.syncer.caughtUp();
+      await until(async () => {
+        await pair.write();
+        const { throughput } = await pair.syncer.status();
+        return Object.values(throughput).every(rate => rate > 0);
+      }, 'throughput');
+    },
+    expected: configuration =>
+      configuration === 'zookeeper'
+        ? HEALTHY
+        : {
+            ...HEALTHY,
+            text: /^confirmed .*source revision [1-9].*^leases +1$/ms,
+            metrics: { ...HEALTHY.metrics, leases: 1 },
+          },
+  },
+  {
+    name: 'destination dead',
+    enter: async pair => {
+      for (const member of pair.destinationMembers) await member.stop('SIGKILL');
+      await pair.write();
+    },
+    expected: configuration => {
+      const common = {
+        readyz: 503,
+        text: /takes NO writes/,
+        status: { verdict: { state: 'bad', side: 'destination' }, destination: { blocked: true } },
+      } as const;
+      return configuration === 'replica'
+        ? {
+            ...common,
+            verdict: /^No majority of the standby is connected$/,
+            advice: /--standby-listen-peer-urls/,
+            // Stalls of mirror mode are tested in mirror/source/contract.etcd.test.ts.
+            metrics: { replica_members_absent: 1, 'phase{phase="stalled"}': 1 },
+            logged: 'REPLICATION_STALLED',
+            alerts: ['EtcdSyncerMemberAbsent', 'EtcdSyncerStalled', 'EtcdSyncerNotReplicating'],
+            laterAlerts: ['EtcdSyncerLagging'],
+          }
+        : {
+            ...common,
+            verdict: /^The destination takes no writes$/,
+            advice: /--dest-endpoints/,
+            metrics: { source_connected: 1, log_full: 0 },
+            alerts: ['EtcdSyncerDestinationRetries'],
+            laterAlerts: OF_A_BACKLOG,
+          };
+    },
+  },
+  {
+    name: 'log full',
+    enter: async pair => {
+      for (let i = 0; i < 6; i += 1) await pair.write(300_000);
+    },
+    // ZooKeeper has no local log. Its queue in memory takes 64 MiB to fill: see link.test.ts and verdict.test.ts.
+    expected: configuration =>
+      configuration === 'zookeeper'
+        ? undefined
+        : {
+            readyz: 503,
+            verdict: /the local log is full/,
+            advice: /--log-max-size/,
+            text: /^log +FULL/m,
+            status: { verdict: { state: 'bad', code: 'LOG_FULL' }, log_full: true },
+            metrics: { source_connected: 1, log_full: 1 },
+            logged: 'LOG_FULL',
+            alerts: [
+              'EtcdSyncerLogFull',
+              ...(configuration === 'replica' ? ['EtcdSyncerMemberAbsent'] : []),
+            ],
+            laterAlerts: [...OF_A_BACKLOG, 'EtcdSyncerDestinationRetries'],
+          },
+  },
+  {
+    name: 'recovered',
+    enter: async pair => {
+      for (const member of pair.destinationMembers) member.start();
+    },
+    // Their counters have risen since the last scrape.
+    expected: () => ({
+      ...HEALTHY,
+      laterAlerts: ['EtcdSyncerLogFull', 'EtcdSyncerDestinationRetries'],
+    }),
+  },
+  {
+    name: 'source dead',
+    enter: async pair => {
+      for (const server of pair.sourceServers) await server.stop('SIGKILL');
+    },
+    expected: configuration => ({
+      // Only in replica mode does the standby stop serving without its source.
+      readyz: configuration === 'replica' ? 503 : 200,
+      verdict: /^No member of the source answers/,
+      advice: DEAD_SOURCE_ADVICE[configuration],
+      text: /^lag +unknown$/m,
+      status: {
+        verdict: { state: 'bad', side: 'source' },
+        source: { connected: false },
+      },
+      metrics: { source_connected: 0, log_full: 0 },
+      alerts: ['EtcdSyncerNoSourceStream'],
+    }),
+  },
+];
+
+async function expectOutputs(
+  { syncer }: MonitoredPair,
+  configuration: Configuration,
+  expected: Expected,
+): Promise<Scrape> {
+  const status: Status = await syncer.status();
+  expect(status.verdict?.text).toMatch(expected.verdict);
+  expect(status.verdict?.action ?? '').toMatch(expected.advice ?? /^$/);
+  expect(status).toMatchObject(expected.status);
+  const isReplica = configuration === 'replica';
+  expect(status.mode).toBe(isReplica ? 'replica' : 'mirror');
+  expect(status.source.kind).toBe(isReplica ? 'raft' : configuration);
+  expect(status.unavailable).toEqual(ABSENT[configuration].figures);
+  expect(formatStatus(status)).toMatch(expected.text);
+  expect(formatStatus(status)).not.toMatch(ABSENT[configuration].words);
+  expect(await syncer.code('/readyz')).toBe(expected.readyz);
+  expect(syncer.output).toContain(expected.logged ?? 'caught up');
+
+  const text = await syncer.get('/metrics');
+  const scrape = parseScrape(text);
+  for (const [name, value] of Object.entries(expected.metrics)) {
+    expect(scrape.get(`etcd_syncer_${name}`), name).toBe(value);
+  }
+  expect(scrape.get('etcd_syncer_peer_received_bytes_total')).toBeGreaterThan(0);
+  for (const [name, { appliesTo }] of Object.entries(METRICS)) {
+    expect(text.includes(`# TYPE ${name} `), name).toBe(appliesTo.includes(configuration));
+  }
+  return scrape;
+}
+
+for (const configuration of CONFIGURATIONS) {
+  const isMissing = configuration === 'zookeeper' && whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined;
+  test.skipIf(isMissing).concurrent(`monitoring reports each state: ${configuration}`, async () => {
+    await using pair = await startPair(configuration);
+    let before: Scrape | undefined;
+    for (const state of STATES) {
+      const expected = state.expected(configuration);
+      if (expected === undefined) continue;
+      await state.enter(pair);
+      let scrape: Scrape = new Map();
+      await until(async () => {
+        scrape = await expectOutputs(pair, configuration, expected);
+        return true;
+      }, `the outputs of "${state.name}"`);
+      if (HAS_PROMTOOL) {
+        const either = [...OF_THE_MACHINE, ...(expected.laterAlerts ?? [])];
+        await expectAlerts([before ?? scrape, scrape], expected.alerts, either);
+      }
+      before = scrape;
+    }
+  });
+}
+
+if (!HAS_PROMTOOL) {
+  test('not run: the alerts of each state, since promtool is not on the PATH', () => {
+    expect(HAS_PROMTOOL).toBe(false);
+  });
+}
