@@ -117,3 +117,27 @@ test.each<[number, string, ...string[]]>([
     expect(answer.code).toBe(code);
   },
 );
+
+test.each(['run', 'preflight'])(
+  '%s names an ignored option, and refuses an unsafe one',
+  async name => {
+    using folder = new CertificateFolder();
+    const config = folder.write('config.yaml', 'source: watch\n');
+    const args = [
+      name,
+      `--config=${config}`,
+      `--source-endpoints=127.0.0.1:${await freePort()}`,
+      `--dest-endpoints=127.0.0.1:${await freePort()}`,
+      `--data-dir=${join(config, '..', 'data')}`,
+      `--http-listen=127.0.0.1:${await freePort()}`,
+    ];
+    await using program = new Program([...args, '--join']);
+    await expect
+      .poll(() => program.stdout + program.stderr, { timeout: 60_000 })
+      .toMatch(/OPTION_IGNORED.*--join has no effect/);
+    expect(await ended(...args, '--forward-writes')).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('--forward-writes cannot be used'),
+    });
+  },
+);
