@@ -11,6 +11,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from '../etcd/wire/types.ts';
+import { bothBranches, walkTxn } from '../etcd/wire/walk-txn.ts';
 import { comparesHold } from './compare.ts';
 import { Refusal } from './refusal.ts';
 
@@ -63,14 +64,11 @@ type PathOp = PutRequest | DeleteRangeRequest | RangeRequest;
  */
 function takenPath(request: TxnRequest, state: StateReader): PathOp[] {
   const path: PathOp[] = [];
-  const walk = (txn: TxnRequest): void => {
-    const ops: readonly RequestOp[] = comparesHold(txn, state) ? txn.success : txn.failure;
-    for (const op of ops) {
-      if (op.kind === 'txn') walk(op);
-      else if (op.kind !== 'none') path.push(op);
-    }
-  };
-  walk(request);
+  const takenBranch = (txn: TxnRequest): readonly RequestOp[] =>
+    comparesHold(txn, state) ? txn.success : txn.failure;
+  walkTxn(request, takenBranch, op => {
+    if (op.kind !== 'none') path.push(op);
+  });
   return path;
 }
 
@@ -143,9 +141,15 @@ export function withoutTopLevelRanges(request: TxnRequest): TxnRequest {
 
 /** True when a transaction costs quota: a put in either branch (costTxnReq); nested puts count only in late patches. */
 export function costsQuota(request: TxnRequest, countsNested: boolean): boolean {
-  const costs = (op: RequestOp): boolean =>
-    op.kind === 'put' || (countsNested && op.kind === 'txn' && costsQuota(op, true));
-  return request.success.some(costs) || request.failure.some(costs);
+  let hasPut = false;
+  walkTxn(
+    request,
+    txn => (txn === request || countsNested ? bothBranches(txn) : []),
+    op => {
+      hasPut ||= op.kind === 'put';
+    },
+  );
+  return hasPut;
 }
 
 /** mvcc store.updateCompactRev. Starting from -1, a compaction at 0 succeeds once. Throws Refusal. */

@@ -1,5 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { applyEntry, applyPayload } from '../../src/apply/apply-entry.ts';
+import { costsQuota } from '../../src/apply/kv.ts';
 import { sameChanges } from '../../src/apply/readings.ts';
 import { sourceProfile } from '../../src/apply/semantics.ts';
 import { SyncerError } from '../../src/base/errors/errors.ts';
@@ -7,7 +8,9 @@ import type { ByteString } from '../../src/base/model/bytes.ts';
 import type { Applied, Change, KeyRecord, StateReader } from '../../src/base/model/changes.ts';
 import { FROM_KEY } from '../../src/base/model/ranges.ts';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
-import { EntryType, type PutRequest } from '../../src/etcd/wire/types.ts';
+import { describeEntry } from '../../src/etcd/wire/describe.ts';
+import { decodePayload } from '../../src/etcd/wire/internal-raft-request.ts';
+import { EntryType, type PutRequest, type TxnRequest } from '../../src/etcd/wire/types.ts';
 import { attachmentChanges } from './attachment-changes.ts';
 import { describeApplied } from './describe.ts';
 import { MemoryState } from './memory-state.ts';
@@ -63,6 +66,40 @@ describe('applyEntry on bytes', () => {
     expect(describeApplied(apply(data, '3.5.30'))).toBe(
       'applied; put "k" create=2 mod=2 version=1 (1 bytes); revision 2',
     );
+  });
+
+  test('applies and describes a transaction that is nested deeper than the call stack', () => {
+    const depth = 20_000;
+    const put = message(fields => fields.textField(1, 'k').textField(2, 'v'));
+    let txn = message(fields =>
+      fields.bytesField(
+        2,
+        message(op => op.bytesField(2, put)),
+      ),
+    );
+    for (let level = 1; level < depth; level += 1) {
+      const op = message(fields => fields.bytesField(4, txn));
+      txn = message(fields => fields.bytesField(2, op));
+    }
+    const data = requestBytes(6, fields => fields.raw(txn));
+    expect(describeApplied(apply(data, '3.5.30'))).toMatch(/^applied; put "k"/);
+    expect(describeEntry({ type: EntryType.Normal, term: 3, index: 42, data })).toBe(
+      `3/42 ${'txn if [] then ['.repeat(depth)}put "k" (1 bytes)${'] else []'.repeat(depth)}`,
+    );
+
+    // The checks of permissions and of the quota traverse it, too.
+    const withAuth = new MemoryState();
+    withAuth.auth = { ...withAuth.auth, enabled: true };
+    expect(describeApplied(apply(data, '3.6.14', withAuth))).toMatch(/user name is empty/);
+    const { request } = decodePayload(data, { v2Requests: false }) as { request: TxnRequest };
+    expect([costsQuota(request, true), costsQuota(request, false)]).toEqual([true, false]);
+  });
+
+  test('reports why a request is malformed, not that it is no v2 request', () => {
+    const data = requestBytes(4, put => put.raw(Uint8Array.of(0x0a, 0x05)));
+    const reason = (version: string): string => codeOf(() => apply(data, version));
+    expect(reason('3.7.1')).toMatch(/^SOURCE_ENTRY_UNKNOWN/);
+    expect(reason('3.5.30')).toBe(reason('3.7.1'));
   });
 
   test('takes a bare v2 request for what it is, not for a range', () => {

@@ -1,6 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { StateReader } from '../../base/model/changes.ts';
 import type { PutRequest, Request, RequestOp, TxnRequest } from '../../etcd/wire/types.ts';
+import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
 import type { Semantics } from '../types.ts';
 import { type Caller, callerIsAdmin, checkAccess } from './permissions.ts';
 
@@ -82,14 +83,22 @@ function checkTxn(
   state: StateReader,
   semantics: Semantics,
 ): void {
-  for (const { key, rangeEnd } of request.compare) {
-    checkAccess(state.auth, caller, key, rangeEnd, 'read', semantics);
-  }
-  for (const op of request.success) checkOp(op, caller, state, semantics);
-  for (const op of request.failure) checkOp(op, caller, state, semantics);
+  const enter = (txn: TxnRequest): readonly RequestOp[] => {
+    if (txn !== request && !semantics.nestedTxnAuth) return [];
+    for (const { key, rangeEnd } of txn.compare) {
+      checkAccess(state.auth, caller, key, rangeEnd, 'read', semantics);
+    }
+    return bothBranches(txn);
+  };
+  walkTxn(request, enter, op => checkOp(op, caller, state, semantics));
 }
 
-function checkOp(op: RequestOp, caller: Caller, state: StateReader, semantics: Semantics): void {
+function checkOp(
+  op: Exclude<RequestOp, TxnRequest>,
+  caller: Caller,
+  state: StateReader,
+  semantics: Semantics,
+): void {
   const { auth } = state;
   switch (op.kind) {
     case 'range':
@@ -102,9 +111,6 @@ function checkOp(op: RequestOp, caller: Caller, state: StateReader, semantics: S
     case 'put':
       if (semantics.putInTxnAuth) checkPut(op, caller, state, semantics);
       else checkAccess(auth, caller, op.key, SINGLE, 'write', semantics);
-      return;
-    case 'txn':
-      if (semantics.nestedTxnAuth) checkTxn(op, caller, state, semantics);
       return;
     case 'none':
       return;

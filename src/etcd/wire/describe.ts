@@ -106,11 +106,33 @@ function describeOp(op: RequestOp): string {
   }
 }
 
-function describeTxn({ compare, success, failure }: TxnRequest): string {
+/** Does not recurse, for the same reason as walkTxn. */
+function describeTxn(txn: TxnRequest): string {
+  const stack: Part[] = [txn];
+  let text = '';
+  for (let part = stack.pop(); part !== undefined; part = stack.pop()) {
+    if (typeof part === 'string') text += part;
+    else if (part.kind !== 'txn') text += describeOp(part);
+    else for (const inner of partsOf(part).reverse()) stack.push(inner);
+  }
+  return text;
+}
+
+/** Finished text, or an operation that is yet to be described. */
+type Part = string | RequestOp;
+
+function partsOf({ compare, success, failure }: TxnRequest): Part[] {
   const compares = compare.map(
     ({ target, result, key, rangeEnd }) => `${target} ${describeKeys(key, rangeEnd)} ${result}`,
   );
-  return `txn if [${compares.join('; ')}] then [${success.map(describeOp).join('; ')}] else [${failure.map(describeOp).join('; ')}]`;
+  const list = (ops: readonly RequestOp[]): Part[] => ops.flatMap(op => ['; ', op]).slice(1);
+  return [
+    `txn if [${compares.join('; ')}] then [`,
+    ...list(success),
+    '] else [',
+    ...list(failure),
+    ']',
+  ];
 }
 
 /** A key, or a range of them. */

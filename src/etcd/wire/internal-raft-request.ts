@@ -104,7 +104,7 @@ export function decodePayload(data: Uint8Array, options: PayloadOptions): Payloa
     envelope = decodeEnvelope(data, options);
   } catch (error) {
     if (!(error instanceof WireError) || !options.v2Requests) throw error;
-    return decodeV2Request(data);
+    return decodeAsV2(data, error);
   }
   if (envelope.v2 !== undefined) return decodeV2Request(envelope.v2);
   if (envelope.request === undefined) {
@@ -116,6 +116,15 @@ export function decodePayload(data: Uint8Array, options: PayloadOptions): Payloa
     header: envelope.id === 0n ? header : { ...header, id: envelope.id },
     request: envelope.request,
   };
+}
+
+/** If the data is no v2 request either, reports why it is no v3 request: nearly all entries are meant as one. */
+function decodeAsV2(data: Uint8Array, v3Error: WireError): Payload {
+  try {
+    return decodeV2Request(data);
+  } catch (error) {
+    throw error instanceof WireError ? v3Error : error;
+  }
 }
 
 interface Envelope {

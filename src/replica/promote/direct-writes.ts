@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Request, RequestOp } from '../../etcd/wire/types.ts';
+import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
 import { requestsAfter, WRITES } from '../../sources/raft/late-writes.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 
@@ -74,5 +75,9 @@ export class DirectWrites {
 function keyOf(request: Request | RequestOp): ByteString | undefined {
   if (request.kind === 'put' || request.kind === 'delete-range') return request.key;
   if (request.kind !== 'txn') return undefined;
-  return [...request.success, ...request.failure].map(keyOf).find(key => key !== undefined);
+  let key: ByteString | undefined;
+  walkTxn(request, bothBranches, op => {
+    key ??= keyOf(op);
+  });
+  return key;
 }

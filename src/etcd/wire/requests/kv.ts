@@ -1,5 +1,5 @@
 import { type ByteString, EMPTY_BYTES } from '../../../base/model/bytes.ts';
-import { type Reader, WireError } from '../cursor.ts';
+import type { Reader } from '../cursor.ts';
 import type {
   Compare,
   CompareResult,
@@ -29,12 +29,13 @@ import type {
 
 const NO_KEY = '' as ByteString;
 
-/**
- * Transactions inside transactions before decoding stops. A member recurses without a bound, but the
- * client API lets through at most --max-txn-ops levels (128 by default); this is far above it and far
- * below what the stack holds.
- */
-const MAX_TXN_DEPTH = 1_000;
+/** A transaction whose fields are yet to be read. */
+interface PendingTxn {
+  readonly reader: Reader;
+  readonly compare: Compare[];
+  readonly success: RequestOp[];
+  readonly failure: RequestOp[];
+}
 
 export function decodePut(reader: Reader): PutRequest {
   let key = NO_KEY;
@@ -100,31 +101,40 @@ export function decodeRange(reader: Reader): RangeRequest {
   return { kind: 'range', key, rangeEnd, revision };
 }
 
-export function decodeTxn(reader: Reader, depth = 0): TxnRequest {
-  if (depth > MAX_TXN_DEPTH) {
-    throw new WireError(`transactions nested deeper than ${MAX_TXN_DEPTH}`, reader.pos);
+/** Nested transactions are queued instead of decoded recursively: only the source's --max-txn-ops limits their depth. */
+export function decodeTxn(outermost: Reader): TxnRequest {
+  const pending: PendingTxn[] = [];
+  const txn = queueTxn(outermost, pending);
+  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
+    const { reader, compare, success, failure } = next;
+    while (!reader.done) {
+      const tag = reader.tag();
+      if (tag === 0x0a) compare.push(decodeCompare(reader.nested()));
+      else if (tag === 0x12) success.push(decodeOp(reader.nested(), pending));
+      else if (tag === 0x1a) failure.push(decodeOp(reader.nested(), pending));
+      else reader.skip(tag);
+    }
   }
+  return txn;
+}
+
+/** Returns an empty transaction, which decodeTxn fills in. */
+function queueTxn(reader: Reader, pending: PendingTxn[]): TxnRequest {
   const compare: Compare[] = [];
   const success: RequestOp[] = [];
   const failure: RequestOp[] = [];
-  while (!reader.done) {
-    const tag = reader.tag();
-    if (tag === 0x0a) compare.push(decodeCompare(reader.nested()));
-    else if (tag === 0x12) success.push(decodeOp(reader.nested(), depth));
-    else if (tag === 0x1a) failure.push(decodeOp(reader.nested(), depth));
-    else reader.skip(tag);
-  }
+  pending.push({ reader, compare, success, failure });
   return { kind: 'txn', compare, success, failure };
 }
 
-function decodeOp(reader: Reader, depth: number): RequestOp {
+function decodeOp(reader: Reader, pending: PendingTxn[]): RequestOp {
   let op: RequestOp = { kind: 'none' };
   while (!reader.done) {
     const tag = reader.tag();
     if (tag === 0x0a) op = decodeRange(reader.nested());
     else if (tag === 0x12) op = decodePut(reader.nested());
     else if (tag === 0x1a) op = decodeDeleteRange(reader.nested());
-    else if (tag === 0x22) op = decodeTxn(reader.nested(), depth + 1);
+    else if (tag === 0x22) op = queueTxn(reader.nested(), pending);
     else reader.skip(tag);
   }
   return op;
