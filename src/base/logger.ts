@@ -1,5 +1,6 @@
 import { writeSync } from 'node:fs';
 import { type DestinationStream, type Logger as PinoLogger, pino } from 'pino';
+import { printable } from './util/printable.ts';
 
 /** The logger that parts are given: (facts, text), as pino's. */
 export type Logger = Pick<
@@ -60,9 +61,8 @@ function consoleStream(destination: DestinationStream): DestinationStream {
             ` ${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
         )
         .join('');
-      destination.write(
-        `${String(time)} ${String(level).toUpperCase().padEnd(5)} ${String(msg)}${rest}\n`,
-      );
+      const text = `${String(time)} ${String(level).toUpperCase().padEnd(5)} ${String(msg)}${rest}`;
+      destination.write(`${printable(text)}\n`);
     },
   };
 }

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
+import { printable } from '../base/util/printable.ts';
 import { HeldAuthFiles, type HeldSince } from '../mirror/writer/auth/held-auth.ts';
 import { addOptions, configOf } from './command-options.ts';
 
@@ -30,11 +31,18 @@ export function authCommand(parent: Command): void {
     )
     .argument('<subject>', 'as `auth held` prints it')
     .action(async (subject: string, options) => {
-      const count = (await openHeld(options)).settle(subject);
+      const held = await openHeld(options);
+      // `auth held` prints names escaped. An exact match takes precedence over an escaped one.
+      const subjects = held.items.map(item => item.subject);
+      const count = held.settle(
+        subjects.includes(subject)
+          ? subject
+          : (subjects.find(raw => printable(raw) === subject) ?? subject),
+      );
       if (count === 0) {
         throw new SyncerError('AUTH_NOT_HELD', `nothing is held of ${JSON.stringify(subject)}`);
       }
-      process.stdout.write(`${subject}: ${count} settled.\n`);
+      process.stdout.write(`${printable(subject)}: ${count} settled.\n`);
     });
 }
 
@@ -51,5 +59,5 @@ async function openHeld(options: Record<string, unknown>): Promise<HeldAuthFiles
 }
 
 function describe({ subject, code, what, since }: HeldSince): string {
-  return `${subject}\t${code}\t${what}\tsince ${since}`;
+  return [subject, code, what, `since ${since}`].map(printable).join('\t');
 }

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
+import { printable } from '../base/util/printable.ts';
 import { WalDirectory } from '../etcd/wal/wal-directory.ts';
 import { describeEntry } from '../etcd/wire/describe.ts';
 import type { Entry } from '../etcd/wire/types.ts';
@@ -70,6 +71,6 @@ function print(entry: Entry, json: boolean, isCommitted = true): void {
   const { index, term, type } = entry;
   const line = json
     ? JSON.stringify({ index, term, type, text, ...(isCommitted ? {} : { committed: false }) })
-    : `${text}${isCommitted ? '' : ' (not known to be committed)'}`;
+    : `${printable(text)}${isCommitted ? '' : ' (not known to be committed)'}`;
   process.stdout.write(`${line}\n`);
 }

@@ -2,6 +2,7 @@
 import { Command, CommanderError } from 'commander';
 import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
+import { printable } from '../base/util/printable.ts';
 import { VERSION } from '../base/version.ts';
 import { takeWords } from './command-words.ts';
 import { COMMANDS } from './commands.ts';
@@ -67,7 +68,8 @@ try {
 function report(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT_USAGE;
   const failure = toSyncerError(error);
-  process.stderr.write(`${failure.code}: ${failure.message}\n`);
+  const message = failure.message.split('\n').map(printable).join('\n');
+  process.stderr.write(`${failure.code}: ${message}\n`);
   process.stderr.write(`See: etcd-syncer explain ${failure.code}\n`);
   return ERROR_CODES[failure.code].isUsage === true ? EXIT_USAGE : EXIT_FAILED;
 }

@@ -1,4 +1,5 @@
 import type { Logger } from '../base/logger.ts';
+import { printable } from '../base/util/printable.ts';
 import type { Config } from '../config/options.ts';
 import { NewStandby, type NewStandbyReport } from '../mirror/bootstrap/new-standby.ts';
 import { answer, stopOnSignal } from './answering.ts';
@@ -51,7 +52,7 @@ function textOf(
   const about = [
     `${out} has what the source had at revision ${sourceRevision}, entry ${index}.`,
     `The standby begins with revision ${revision}${isAuthOn ? ', and with auth on' : ''}.`,
-    ...held.map(what => `Held back: ${what}`),
+    ...held.map(what => `Held back: ${printable(what)}`),
   ];
   return `${about.join('\n')}
 

@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from 'commander';
+import { printable } from '../base/util/printable.ts';
 import type { Option } from '../config/option.ts';
 import { OPTIONS, type OptionName } from '../config/options.ts';
 
@@ -80,5 +81,7 @@ function commandOf(command: string, args: readonly string[]): string {
 
 /** Quotes text so that a shell reads it as one word. */
 export function quoted(text: string): string {
+  // Within $'...' the shell turns \xNN back into the byte.
+  if (printable(text) !== text) return `$'${printable(text.replaceAll(/['\\]/g, '\\$&'))}'`;
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

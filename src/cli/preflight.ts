@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { Finding } from '../base/errors/finding.ts';
+import { printable } from '../base/util/printable.ts';
 import { refuseUnsafeOptions } from '../config/applicability.ts';
 import type { Config } from '../config/options.ts';
 import { configWarnings } from '../config/warnings.ts';
@@ -67,5 +68,5 @@ async function collect(config: Config, tell: (finding: Finding) => void): Promis
 function print({ check, state, code, text }: Finding): void {
   const named = code === undefined ? text : `${code}: ${text}`;
   const label = LABEL[state].padEnd(LABEL_WIDTH);
-  process.stdout.write(`${label}  ${check.padEnd(CHECK_WIDTH)}  ${named}\n`);
+  process.stdout.write(`${label}  ${check.padEnd(CHECK_WIDTH)}  ${printable(named)}\n`);
 }

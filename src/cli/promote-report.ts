@@ -1,3 +1,4 @@
+import { printable } from '../base/util/printable.ts';
 import { formatEntries } from '../base/util/units.ts';
 import type { PromotionStatus, Remark } from '../server/promotion/types.ts';
 
@@ -64,13 +65,15 @@ export function promotionText(status: PromotionStatus, url?: string): string {
       ? []
       : [`  ${error.code}: ${error.message}`]),
     '',
-  ].join('\n');
+  ]
+    .map(printable)
+    .join('\n');
 }
 
 /** The headline and warnings of a promotion whose leases are still being settled. */
 export function interimText(status: PromotionStatus): string {
   const notes = status.warnings.map(remark => `  note: ${remarkText(remark)}`);
-  return [headline(status, false), ...notes].join('\n');
+  return [headline(status, false), ...notes].map(printable).join('\n');
 }
 
 function headline(status: PromotionStatus, isAlone: boolean): string {

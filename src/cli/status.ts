@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
+import { printable, printableData } from '../base/util/printable.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import type { Status } from '../server/status/status.ts';
 import { formatStatus, formatStatusLine, type Paper } from '../server/status/status-text.ts';
@@ -35,7 +36,7 @@ export function statusCommand(parent: Command): void {
       using running = await findRunning(config);
       if (options.watch === true) return await watch(running, options);
       const status = await fetchStatus(running);
-      answer(options, status, () => `${formatStatus(status, paper())}\n`);
+      answer(options, status, () => `${formatStatus(printableData(status), paper())}\n`);
     });
 }
 
@@ -61,12 +62,14 @@ async function next(running: RunningSyncer, flags: StatusFlags, isDrawn: boolean
   try {
     const status = await fetchStatus(running);
     if (flags.json === true) return JSON.stringify(status);
-    if (isDrawn) return `${running.url}  ${at}\n\n${formatStatus(status, paper())}`;
-    return `${at}  ${formatStatusLine(status)}`;
+    if (isDrawn) return `${running.url}  ${at}\n\n${formatStatus(printableData(status), paper())}`;
+    return `${at}  ${printable(formatStatusLine(status))}`;
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
     const { code, message } = error;
-    return flags.json === true ? JSON.stringify({ code, message }) : `${at}  ${code}: ${message}`;
+    return flags.json === true
+      ? JSON.stringify({ code, message })
+      : `${at}  ${code}: ${printable(message)}`;
   }
 }
 

@@ -1,0 +1,72 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { replyJson } from '../../src/base/http/reply.ts';
+import { createLogger } from '../../src/base/logger.ts';
+import { printable } from '../../src/base/util/printable.ts';
+import { quoted } from '../../src/cli/next-commands.ts';
+import { promotionText } from '../../src/cli/promote-report.ts';
+import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
+import { WaitingPromotion } from '../../src/replica/promote/waiting-promotion.ts';
+import { HttpServer } from '../../src/server/http/server.ts';
+import { FINISH } from '../../src/server/promotion/queue.ts';
+import type { PromotionStatus } from '../../src/server/promotion/types.ts';
+import { statusOf } from '../../src/server/status/status-of.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
+import { Program } from '../kit/program.ts';
+
+const NAME = 'zoë\u001b[2J\n\u009b\u202e';
+const ESCAPED = String.raw`zoë\x1b[2J\x0a\xc2\x9b\xe2\x80\xae`;
+const HELD = { code: 'AUTH_HELD', subject: NAME, what: `delete user ${NAME}` } as const;
+
+async function output(...args: string[]): Promise<string> {
+  await using command = new Program(args);
+  expect(await command.exited(), command.stderr).toBe(0);
+  return command.stdout;
+}
+
+test('the console log and the promotion report escape names', () => {
+  const lines: string[] = [];
+  const destination = { write: (line: string) => lines.push(line) };
+  createLogger({ level: 'info', format: 'console', destination }).info({ user: NAME }, NAME);
+  expect(lines).toEqual([expect.stringContaining(`${ESCAPED} user=${ESCAPED}\n`)]);
+
+  const promotion = new WaitingPromotion(FINISH);
+  promotion.callOff();
+  const status = { ...(promotion.status as PromotionStatus), warnings: [{ text: NAME }] };
+  expect(promotionText(status)).toContain(`note: ${ESCAPED}\n`);
+});
+
+test('a printed shell command has no control characters, and the shell restores them', () => {
+  const name = `${NAME}'\\x41 $HOME`;
+  expect(printable(quoted(name))).toBe(quoted(name));
+  expect(execFileSync('bash', ['-c', `printf %s ${quoted(name)}`]).toString()).toBe(name);
+});
+
+test('status escapes names', async () => {
+  const logger = createLogger({ level: 'silent', format: 'json' });
+  const server = new HttpServer({ listen: '127.0.0.1:0', tls: {}, tokenFile: undefined }, logger);
+  const status = { ...statusOf('replicating', 1, [], undefined), auth_held: [HELD] };
+  server.add({
+    method: 'GET',
+    path: '/status',
+    access: 'open',
+    handle: (_, response) => replyJson(response, status),
+  });
+  await server.listen();
+  onTestFinished(() => server.close());
+  expect(await output('status', `--http-url=http://127.0.0.1:${server.port}`)).toContain(ESCAPED);
+});
+
+test('auth held escapes names, and auth settle takes them as printed', async () => {
+  const dataDir = new DataDir(mkdtempSync(join(tmpdir(), 'etcd-syncer-held-')));
+  onTestFinished(() => rmSync(dataDir.path, { recursive: true }));
+  await dataDir.identity.write({ clusterId: 1n, memberId: 2n, peerUrls: [], sourcePeers: [] });
+  new HeldAuthFiles(dataDir.heldAuth).hold(HELD);
+  const flag = `--data-dir=${dataDir}`;
+  const fields = (await output('auth', 'held', flag)).split('\t');
+  expect(fields.slice(0, 3)).toEqual([ESCAPED, 'AUTH_HELD', `delete user ${ESCAPED}`]);
+  expect(await output('auth', 'settle', ESCAPED, flag)).toBe(`${ESCAPED}: 1 settled.\n`);
+});
