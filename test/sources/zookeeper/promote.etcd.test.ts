@@ -26,6 +26,20 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from 
     await holds(pair, '/a');
   });
 
+  test('--check compares the destination with the ensemble', async () => {
+    using token = new OperatorToken();
+    await using pair = await RegistryPair.start({ way: 'client', args: [token.flag] });
+    await using _ = await shellWith(pair.ensemble, '/a');
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    await pair.destination.etcdctl(['put', '/a', 'changed']);
+    const asked = [`--http-listen=${pair.syncer.httpAddress}`, ...pair.args];
+    await using program = new Program(['promote', '--check', '--dry-run', ...asked]);
+    await program.exited();
+    expect(program.stdout + program.stderr).toContain('PROMOTE_DIFFERENT');
+    expect(program.stderr).not.toContain('"promoting"');
+  });
+
   for (const [run, fault, each] of [
     ['running', 'another ensemble', test],
     ['stopped', 'refusing the login', test],
