@@ -80,7 +80,7 @@ test('status and log-level of a process that serves https, by token and by certi
   const lines = () => watching.stdout.trim().split('\n');
   await expect.poll(() => lines().length, { timeout: 60_000 }).toBeGreaterThan(2);
   for (const line of lines())
-    expect(line).toMatch(/^20\S+Z {2}(\S.*: {2})?\S+ {2}lag 0 entries, 0 B, 0\.000 s {2}0 /);
+    expect(line).toMatch(/^20\S+Z {2}(\S.*: {2})?\S+ {2}no stream from the source/);
 
   // It ends, and comes back perhaps: who watches is told, and goes on.
   expect(await running.kill('SIGTERM')).toBe(0);
