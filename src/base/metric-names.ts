@@ -146,7 +146,7 @@ export const METRICS = {
   }),
   ...appliesTo(APPLIES.etcdSource, {
     etcd_syncer_source_revision: gauge(
-      "The source's revision after the last resolved entry; in replica mode, one that the standby had up to 2 s ago.",
+      "The source's revision after the last resolved entry; in replica mode, the last polled revision that the standby has reached.",
     ),
     etcd_syncer_log_fsync_seconds: histogram('Duration of fsync of the local log.'),
     etcd_syncer_log_dropped_appends_total: counter(

@@ -164,7 +164,9 @@ function renderTiles(status, verdict) {
   figure('rate-entries', count(throughput.entries_per_second), 'entries/s');
   put('rate-bytes', `${bytes(throughput.bytes_per_second)}/s, over ten seconds`);
   figure('confirmed', exact(positions.confirmed), '');
-  const revision = `source revision ${exact(positions.source_revision)}`;
+  // Replica mode polls the revision, so the standby may be past it.
+  const orLater = status.mode === 'replica' ? ' or later' : '';
+  const revision = `source revision ${exact(positions.source_revision)}${orLater}`;
   const unit = status.source.kind === 'zookeeper' ? 'zxid' : 'source revision not known';
   put('revision', has(status, 'positions.source_revision') ? revision : unit);
 }

@@ -124,9 +124,11 @@ function formatTable(status: Status, { columns }: Paper): string {
 function positionRows(status: Status): readonly Row[] {
   const { positions } = status;
   const real = realFigures(status);
+  // Replica mode polls the revision, so the standby may be past it.
+  const orLater = status.replica === undefined ? '' : ' or later';
   const revision = real(
     'positions.source_revision',
-    ` (source revision ${positions.source_revision})`,
+    ` (source revision ${positions.source_revision}${orLater})`,
   );
   return POSITIONS.map(name => {
     const suffix = name === 'confirmed' ? (revision ?? '') : '';
