@@ -48,6 +48,8 @@ export const NEEDING = {
   anything: COMMANDS,
   source: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote'],
   seat: ['run', 'bootstrap', 'leave', 'promote'],
+  standby: ['run', 'check', 'probe'],
+  peerTls: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote'],
   replication: ['run', 'bootstrap', 'promote'],
   destination: ['run', 'bootstrap', 'check', 'probe', 'promote'],
   writing: ['run', 'bootstrap', 'check', 'promote'],

@@ -1,6 +1,7 @@
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { Connections } from '../base/http/connections.ts';
 import { TlsSource } from '../base/tls/tls.ts';
+import { untilAborted } from '../base/util/pause.ts';
 import { retry } from '../base/util/retry.ts';
 import { standbyFilesOf } from '../config/load.ts';
 import { findClusterId } from '../mirror/source/find-cluster-id.ts';
@@ -78,7 +79,17 @@ export class ReplicaMode implements Mode {
   }
 
   async run(): Promise<void> {
-    const { dataDir } = this.#context.config;
+    const { config, logger, signal } = this.#context;
+    const { dataDir } = config;
+    if (config.afterPromote && (await dataDir.standbyPromoted.read()) !== undefined) {
+      // A supervisor would restart a process that exits.
+      this.#phase = 'promoted';
+      logger.warn(
+        'the standby was promoted earlier, so nothing is replicated; waiting to be stopped',
+      );
+      await untilAborted(signal);
+      return;
+    }
     await refuseEnded(dataDir);
     // The standby need not be told of a lost history: nothing is sent there any more.
     await inOneHistory(

@@ -39,6 +39,8 @@ describe.concurrent.each([1, 3])('a standby of %i members', size => {
     pair.syncer.start();
     expect(await pair.syncer.exited()).toBe(3);
     expect(pair.syncer.output).toContain('STANDBY_REMOVED');
+    pair.syncer.start(['--after-promote']);
+    await pair.syncer.until(({ phase }) => phase === 'promoted');
   });
 });
 

@@ -22,17 +22,17 @@ export const SEAT_OPTIONS = {
   },
   peerTrustedCaFile: {
     ...file('CA of the peer port, both directions; with it, members must show a certificate'),
-    commands: NEEDING.seat,
+    commands: NEEDING.peerTls,
     appliesTo: APPLIES.learner,
   },
   peerCertFile: {
     ...file('certificate of the peer port, both directions'),
-    commands: NEEDING.seat,
+    commands: NEEDING.peerTls,
     appliesTo: APPLIES.learner,
   },
   peerKeyFile: {
     ...secretFile('key of --peer-cert-file'),
-    commands: NEEDING.seat,
+    commands: NEEDING.peerTls,
     appliesTo: APPLIES.learner,
   },
   peerCertAllowedCn: {

@@ -24,9 +24,9 @@ export const PROGRAM_OPTIONS = {
   afterPromote: {
     schema: flag,
     default: false,
-    help: 'when the destination was promoted: do what `promote` left to do and wait, instead of ending with DEST_PROMOTED',
+    help: 'when the destination was promoted: do what `promote` left to do and wait, instead of exiting with an error',
     commands: ['run'],
-    appliesTo: APPLIES.mirror,
+    appliesTo: APPLIES.always,
   },
   config: {
     ...file('YAML file with options by their flag names'),

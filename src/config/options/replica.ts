@@ -20,7 +20,7 @@ export const STANDBY_OPTIONS = {
     default: [],
     placeholder: '<urls>',
     help: 'peer URLs of the real members of the standby, as its --initial-cluster has them',
-    commands: ['run'],
+    commands: NEEDING.standby,
     appliesTo: ['replica'],
   },
   standbyListenPeerUrls: {
@@ -33,17 +33,17 @@ export const STANDBY_OPTIONS = {
   },
   standbyPeerTrustedCaFile: {
     ...file("CA of the standby's peer ports, both directions (default: --peer-trusted-ca-file)"),
-    commands: ['run'],
+    commands: NEEDING.standby,
     appliesTo: ['replica'],
   },
   standbyPeerCertFile: {
     ...file('our certificate towards the standby, both directions (default: --peer-cert-file)'),
-    commands: ['run'],
+    commands: NEEDING.standby,
     appliesTo: ['replica'],
   },
   standbyPeerKeyFile: {
     ...secretFile('key of --standby-peer-cert-file'),
-    commands: ['run'],
+    commands: NEEDING.standby,
     appliesTo: ['replica'],
   },
   forwardWrites: {

@@ -60,10 +60,9 @@ peer-cert-file: /tls/peer/tls.crt
 peer-key-file: /tls/peer/tls.key
 {{- end }}
 {{- end }}
-
-{{- if $isMirror }}
 # Kubernetes restarts a pod whatever its exit code. After a promotion, the pod finishes the remaining steps and waits.
 after-promote: true
+{{- if $isMirror }}
 {{- $endpoints := ternary (get $given "source-endpoints") .Values.source (hasKey $given "source-endpoints") }}
 {{- if or (ne $kind "zookeeper") $endpoints }}
 # Also for one pod, so that more can be added at any time.
