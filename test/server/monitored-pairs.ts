@@ -14,8 +14,8 @@ export interface MonitoredPair extends AsyncDisposable {
   readonly syncer: Syncer;
   readonly sourceServers: readonly { stop(signal: NodeJS.Signals): Promise<void> }[];
   readonly destinationMembers: readonly EtcdMember[];
-  /** Writes to the source. ZooKeeper's writer chooses the sizes itself. */
-  write(bytes?: number): Promise<void>;
+  /** Writes to the source, and returns its revision. ZooKeeper's writer chooses the sizes itself, and returns 0. */
+  write(bytes?: number): Promise<number>;
 }
 
 /** Starts the servers. An etcd source has one lease, and the local log is full at 1 MiB. */
@@ -26,7 +26,7 @@ export async function startPair(configuration: Configuration): Promise<Monitored
       syncer: pair.syncer,
       sourceServers: pair.ensemble.servers,
       destinationMembers: pair.destination.members,
-      write: () => write(pair.ensemble, 20),
+      write: () => write(pair.ensemble, 20).then(() => 0),
       [Symbol.asyncDispose]: () => pair[Symbol.asyncDispose](),
     };
   }
@@ -54,7 +54,8 @@ async function withEtcdSource(
     sourceServers: pair.source.members,
     destinationMembers,
     write: async (bytes = 100) => {
-      await pair.source.etcdctl(['put', 'key'], 'x'.repeat(bytes));
+      const answer = await pair.source.etcdctl(['put', 'key', '-w', 'json'], 'x'.repeat(bytes));
+      return JSON.parse(answer).header.revision;
     },
     [Symbol.asyncDispose]: async () => await pair[Symbol.asyncDispose](),
   };

@@ -159,6 +159,9 @@ const STATES: readonly State[] = [
     name: 'recovered',
     enter: async pair => {
       for (const member of pair.destinationMembers) member.start();
+      // The lag can be 0 for a moment while changes that the full log refused are still at the source.
+      const revision = await pair.write();
+      await pair.syncer.until(({ positions }) => positions.source_revision >= revision);
     },
     // Their counters have risen since the last scrape.
     expected: () => ({
@@ -183,6 +186,8 @@ const STATES: readonly State[] = [
       },
       metrics: { source_connected: 0, log_full: 0 },
       alerts: ['EtcdSyncerNoSourceStream'],
+      // A log of confirmed entries is trimmed only when it has dropped one more append.
+      laterAlerts: ['EtcdSyncerLogFull'],
     }),
   },
 ];
