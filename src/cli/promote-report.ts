@@ -16,7 +16,9 @@ export function answerOf(
   asked: Partial<PromotionStatus>,
   isDryRun: boolean,
 ): PromotionStatus {
-  if (status.promoted_before !== true && asked.complete === undefined) return status;
+  // A dry run that sees a real promotion complete has met that of an earlier process.
+  const isOfOther = isDryRun && status.dry_run === false && status.complete !== undefined;
+  if (status.promoted_before !== true && asked.complete === undefined && !isOfOther) return status;
   const before = { ...status, promoted_before: true };
   if (!isDryRun) return before;
   return { ...before, ready: false, hindrances: [{ code: 'DEST_PROMOTED', text: ENDED }] };

@@ -25,7 +25,7 @@ import {
 import { Server } from '../server/server.ts';
 import type { Status } from '../server/status/status.ts';
 import { answer, sideLogger, stopOnSignal, untilInterrupted } from './answering.ts';
-import { addOptions, parseCount } from './command-options.ts';
+import { addOptions, parseCount, settingsOf } from './command-options.ts';
 import { loadKeyConfig } from './load-config.ts';
 import { answerOf, promotionText } from './promote-report.ts';
 import { PromotionSteps } from './promotion-steps.ts';
@@ -102,7 +102,7 @@ export function promoteCommand(parent: Command): void {
     .action(async (options: Record<string, unknown> & PromoteFlags) => {
       const config = await loadKeyConfig(options);
       const logger = sideLogger(config);
-      const { status, url } = await promote(config, options, logger);
+      const { status, url } = await promote(config, options, logger, givenOptions(options));
       const isReady = status.ready && status.error === undefined;
       answer(options, { url, ...status }, () => promotionText(status, url));
       if (!isReady) process.exitCode = EXIT_NOT_READY;
@@ -114,11 +114,17 @@ async function promote(
   config: Config,
   flags: PromoteFlags,
   logger: Logger,
+  given: ReadonlySet<string>,
 ): Promise<{ readonly status: PromotionStatus; readonly url?: string }> {
   const request = requestOf(flags);
-  using running = await openRunning(config, logger);
+  const isListenGiven = given.has('httpListen');
+  using running = await openRunning({ ...config, isListenGiven }, logger);
   try {
-    await refuseOtherPair(config, running.url, await fetchStatus(running), logger);
+    const status = await fetchStatus(running);
+    const isChosenByDataDir =
+      given.has('dataDir') && !isListenGiven && config.httpUrl === undefined;
+    if (isChosenByDataDir) await refuseOtherSource(config, running.url, status);
+    await refuseOtherPair(config, running.url, status, logger);
   } catch (error) {
     if (!isRefused(error)) throw error;
     logger.info(
@@ -129,6 +135,24 @@ async function promote(
     return { status: answerOf(status, {}, request.dryRun) };
   }
   return { status: await askRunning(running, request, flags, logger), url: running.url };
+}
+
+function givenOptions(options: Record<string, unknown>): ReadonlySet<string> {
+  const given = settingsOf(options).settings.filter(({ origin }) => origin !== 'default');
+  return new Set(given.map(({ name }) => name));
+}
+
+/** When the process of --data-dir is down, the default port may belong to one that replicates another source. */
+async function refuseOtherSource(
+  { dataDir }: Config,
+  url: string,
+  { source }: Status,
+): Promise<void> {
+  // A user who may not read the directory relies on the port and a token, and this check does not apply.
+  const meant = (await dataDir.clusterId().catch(() => undefined))?.toString(16);
+  if (meant === undefined || [meant, '0'].includes(source.cluster_id)) return;
+  const text = `the etcd-syncer at ${url} replicates cluster ${source.cluster_id}, but ${dataDir} belongs to cluster ${meant}: pass the --http-listen of the process that used this directory`;
+  throw new SyncerError('CONFIG_INVALID', text);
 }
 
 /**

@@ -25,6 +25,7 @@ import { PeerServer } from '../transport/server.ts';
 import { meetStandby, type StandbyCluster } from './cluster.ts';
 import { notePromoted, refuseEnded } from './end-notes.ts';
 import { Promoter } from './promote/promoter.ts';
+import type { LedStandby } from './promote/promotion.ts';
 import { type RecordHead, readRecordHead } from './record-file.ts';
 import { FedStandby, type FedStandbyOptions } from './session.ts';
 import { exportCounters, replicaStatus } from './status.ts';
@@ -32,6 +33,8 @@ import { exportCounters, replicaStatus } from './status.ts';
 const MAX_DELAY_MS = 2_000;
 /** Time that a source is given to answer: its members may just be electing a leader. */
 const SILENT_MS = 3_000;
+/** Connecting waits 5 s for a silent member, on each side. After this time a promotion is admitted regardless. */
+const CONNECT_MS = 15_000;
 
 type Parts = Pick<FedStandbyOptions, 'source' | 'standbyTls' | 'storage' | 'cluster'>;
 type FedParts = Parts & Pick<FedStandbyOptions, 'seat' | 'isAlone' | 'signal'>;
@@ -49,6 +52,8 @@ export class ReplicaMode implements Mode {
   readonly #note = (error: SyncerError): void => void this.#context.errors.note(error);
   #phase: Phase = 'starting';
   #fed: FedStandby | undefined;
+  /** undefined while no session is connected. */
+  #promotable: LedStandby | undefined;
 
   constructor(context: ModeContext) {
     this.#context = context;
@@ -75,7 +80,7 @@ export class ReplicaMode implements Mode {
   }
 
   startPromotion(request: PromotionRequest): void {
-    this.#promoter.start(request, this.#fed?.promotable);
+    this.#promoter.start(request, this.#promotable);
   }
 
   async run(): Promise<void> {
@@ -84,6 +89,7 @@ export class ReplicaMode implements Mode {
     if (config.afterPromote && (await dataDir.standbyPromoted.read()) !== undefined) {
       // A supervisor would restart a process that exits.
       this.#phase = 'promoted';
+      this.#promoter.onPromotedEarlier();
       logger.warn(
         'the standby was promoted earlier, so nothing is replicated; waiting to be stopped',
       );
@@ -210,10 +216,18 @@ export class ReplicaMode implements Mode {
     while (next !== undefined && !signal.aborted) {
       const fed: FedStandby = await FedStandby.open(this.#context, { ...parts, cluster: next });
       this.#fed = fed;
-      if (!signal.aborted) this.#promoter.onSession(fed.promotable);
+      // A promotion that started before the session has connected would take a live source for dead.
+      const admit = (): void => {
+        if (signal.aborted || this.#promotable !== undefined) return;
+        this.#promotable = fed.promotable;
+        this.#promoter.onSession(fed.promotable);
+      };
+      const timer = setTimeout(admit, fed.hasEnded ? 0 : CONNECT_MS);
       try {
-        await fed.run();
+        await fed.run(admit);
       } finally {
+        clearTimeout(timer);
+        this.#promotable = undefined;
         await this.#context.promotions.idle();
       }
       next = fed.successor;

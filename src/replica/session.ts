@@ -313,7 +313,7 @@ export class FedStandby {
   }
 
   /** Feeds the standby until told to stop. Errors: any failure that ends the feeding earlier. */
-  async run(): Promise<void> {
+  async run(onConnected: () => void): Promise<void> {
     const { signal, logger, isAlone } = this.#options;
     let comparing: Promise<void> | undefined;
     const watching = setInterval(() => this.#releases.compare(), VERSIONS_MS);
@@ -330,6 +330,7 @@ export class FedStandby {
       this.#pass();
       if (!signal.aborted && this.#failure === undefined) this.node.start();
       comparing = this.hashes.run();
+      onConnected();
       await this.#ended;
     } finally {
       clearInterval(watching);

@@ -3,6 +3,7 @@ import { errorText, SyncerError, systemCode, toSyncerError } from '../base/error
 import { type Call, call, openStream } from '../base/http/client.ts';
 import type { Logger } from '../base/logger.ts';
 import { TlsSource } from '../base/tls/tls.ts';
+import { LOOPBACK } from '../base/util/loopback.ts';
 import { socketPath } from '../base/util/socket-path.ts';
 import { HTTP_OPTIONS, type HttpConfig } from '../config/options/http.ts';
 import { PROGRAM_OPTIONS, type ProgramConfig } from '../config/options/program.ts';
@@ -15,7 +16,10 @@ import type { HttpOptions } from './http/server.ts';
 const SOCKET_UNAVAILABLE = new Set(['ENOENT', 'ENOTDIR', 'ECONNREFUSED', 'EACCES', 'EPERM']);
 
 /** The options that tell a command which process to call. */
-export type AdminConfig = HttpConfig & Pick<ProgramConfig, 'dataDir'>;
+export interface AdminConfig extends HttpConfig, Pick<ProgramConfig, 'dataDir'> {
+  /** True when --http-listen was set, even if to its default. */
+  readonly isListenGiven?: boolean;
+}
 
 /** The HTTP port as the flags have it. */
 export function httpOptionsOf(config: HttpConfig): HttpOptions {
@@ -74,7 +78,10 @@ function tokenFor(config: HttpConfig, url: string): string | undefined {
   const { httpTokenFile, httpCertFile, httpServerCaFile, httpClientCertFile } = config;
   if (httpTokenFile === undefined) return undefined;
   const usesTls = (httpCertFile ?? httpServerCaFile ?? httpClientCertFile) !== undefined;
-  if (usesTls && !url.startsWith('https://')) {
+  // A CA in a shared file may be meant for other processes, while this one's own port is plain.
+  const isOwnPort =
+    url === urlOf(config, config.httpListen) && LOOPBACK.test(new URL(url).hostname);
+  if (usesTls && !isOwnPort && !url.startsWith('https://')) {
     const text = `refusing to send the admin token to ${url} without TLS, because TLS is configured for the HTTP port: use an https URL`;
     throw new SyncerError('HTTP_FORBIDDEN', text);
   }
@@ -144,9 +151,10 @@ class LocalSyncer implements RunningSyncer {
  * Decides whether a command is meant for the process in its data directory, which has `--http-listen=listen`. If the
  * two options name different processes, --http-listen wins, unless it is the default and --data-dir is not.
  */
-function isIntended({ dataDir, httpListen }: AdminConfig, listen: string): boolean {
+function isIntended({ dataDir, httpListen, isListenGiven }: AdminConfig, listen: string): boolean {
   if (dialAddress(listen) === dialAddress(httpListen)) return true;
   return (
+    isListenGiven !== true &&
     httpListen === HTTP_OPTIONS.httpListen.default &&
     dataDir.path !== PROGRAM_OPTIONS.dataDir.default
   );

@@ -112,3 +112,17 @@ test.concurrent('under a CORRUPT alarm the revision rises, and the alarm is name
   await expectServing(pair);
   expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(1_000);
 });
+
+test.concurrent('a promotion right after a restart does not take a live source for dead', async () => {
+  await using pair = await followed(3);
+  await pair.syncer.kill();
+  await pair.source.etcdctl(['put', 'meanwhile', '1']);
+  // The start waits for this member's version.
+  pair.members[2]?.signal('SIGSTOP');
+  pair.syncer.start();
+  await pair.syncer.until(() => true);
+  await using command = new Program(['promote', '--accept-loss', ...pair.operatorArgs]);
+  await command.exited();
+  expect(command.stdout).toContain('nothing is lost');
+  expect(await pair.ctl(['get', 'meanwhile', '--print-value-only'])).toBe('1\n');
+});

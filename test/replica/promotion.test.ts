@@ -218,11 +218,19 @@ function promoterOf(standby: LedStandby | undefined) {
 
 test('a promotion that is requested before a session is open waits for it', async () => {
   const { queue, promoter } = promoterOf(undefined);
-  expect(queue.begin({ ...FINISH })).toBeUndefined();
+  expect(queue.begin({ ...FINISH })).toMatchObject({ step: 'asking the source' });
   await queue.idle();
   promoter.onSession(new LevelStandby(0));
   await queue.idle();
   expect(queue.current?.status).toMatchObject({ step: 'done', complete: false });
+});
+
+test('after an earlier promotion, a waiting one and later ones are refused at once', () => {
+  const { queue, promoter } = promoterOf(undefined);
+  queue.begin({ ...FINISH });
+  promoter.onPromotedEarlier();
+  expect(queue.current?.status?.error?.code).toBe('STANDBY_REMOVED');
+  expect(() => queue.begin({ ...FINISH })).toThrow('promoted earlier');
 });
 
 test('a waiting promotion that was cancelled does not start with the session', async () => {

@@ -16,6 +16,7 @@ type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
 /** Starts the promotions of replica mode. */
 export class Promoter {
   readonly #context: PromoterContext;
+  #wasPromoted = false;
 
   constructor(context: PromoterContext) {
     this.#context = context;
@@ -28,6 +29,7 @@ export class Promoter {
    */
   start(request: PromotionRequest, standby: LedStandby | undefined): void {
     refuseMirrorOptions(request);
+    if (this.#wasPromoted) throw promotedEarlier();
     // Only a dry run can still be in progress. It changes nothing, so it gives way.
     this.#context.promotions.current?.callOff();
     if (standby === undefined) this.#wait(request);
@@ -40,6 +42,13 @@ export class Promoter {
     if (current !== undefined && !(current instanceof WaitingPromotion)) return;
     if (standby.hasEnded) this.#run(FINISH, standby);
     else if (current?.hasEnded === false) this.#run(current.request, standby);
+  }
+
+  /** Refuses all promotions: an earlier process has completed one, and no session will be opened. */
+  onPromotedEarlier(): void {
+    const { current } = this.#context.promotions;
+    this.#wasPromoted = true;
+    if (current instanceof WaitingPromotion) current.refuse(promotedEarlier());
   }
 
   #run(request: PromotionRequest, standby: LedStandby): void {
@@ -56,6 +65,10 @@ export class Promoter {
     promotions.add(waiting);
     setTimeout(() => waiting.refuse(notConnected(errors.recent.at(-1))), SESSION_WAIT_MS).unref();
   }
+}
+
+function promotedEarlier(): SyncerError {
+  return new SyncerError('STANDBY_REMOVED', 'the standby was promoted earlier, and leads itself');
 }
 
 function notConnected(last: NotedError | undefined): SyncerError {

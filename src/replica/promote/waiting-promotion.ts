@@ -2,7 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 
-/** A promotion that was requested before a session was open. It has no status unless it is refused or cancelled. */
+/** A promotion that was requested before a session was open. */
 export class WaitingPromotion implements Promotion {
   readonly phase = undefined;
   readonly isMarked = false;
@@ -17,17 +17,16 @@ export class WaitingPromotion implements Promotion {
     return this.#error !== undefined;
   }
 
-  get status(): PromotionStatus | undefined {
-    if (this.#error === undefined) return undefined;
-    const { code, message } = this.#error;
+  get status(): PromotionStatus {
+    const error = this.#error && { code: this.#error.code, message: this.#error.message };
     // The positions are required fields. As in mirror mode, cluster ID 0 marks them as unknown.
     return {
-      step: 'refused',
+      step: error === undefined ? 'asking the source' : 'refused',
       dry_run: this.request.dryRun,
       cluster_id: '0',
       destination: '',
       ready: false,
-      hindrances: [{ code, text: message }],
+      hindrances: error === undefined ? [] : [{ code: error.code, text: error.message }],
       warnings: [],
       source_answers: false,
       received: 0,
@@ -37,7 +36,7 @@ export class WaitingPromotion implements Promotion {
       revision: 0,
       highest_revision: 0,
       destination_revision: 0,
-      error: { code, message },
+      ...(error && { error }),
     };
   }
 

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { chmod, rm } from 'node:fs/promises';
+import { chmod, rm, stat } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { Connections } from '../../base/http/connections.ts';
@@ -44,7 +44,7 @@ export async function openAdminSocket(options: AdminSocketOptions): Promise<Asyn
     await socket.free();
   };
   try {
-    await bindForOwner(server, socket.path);
+    await bindForOwner(server, socket.path, dataDir.path);
     await giveToOwner(dataDir.path);
   } catch (cause) {
     await close();
@@ -54,7 +54,7 @@ export async function openAdminSocket(options: AdminSocketOptions): Promise<Asyn
   return { [Symbol.asyncDispose]: close };
 }
 
-async function bindForOwner(server: Server, path: string): Promise<void> {
+async function bindForOwner(server: Server, path: string, dir: string): Promise<void> {
   // A process that was killed leaves its socket behind.
   await rm(path, { force: true });
   // `listen` binds synchronously. With a permissive umask, other users could connect before the chmod.
@@ -65,5 +65,7 @@ async function bindForOwner(server: Server, path: string): Promise<void> {
     process.umask(umask);
   }
   await once(server, 'listening');
-  await chmod(path, 0o600);
+  // In another user's directory, that user could replace the socket with a symlink, which chmod follows. It stays 0700 there.
+  const { uid } = await stat(dir);
+  if (uid === process.getuid?.()) await chmod(path, 0o600);
 }
