@@ -53,6 +53,7 @@ export class ReplicaMonitor {
       leaseCount: async () => (await client.leases()).leases?.length ?? 0,
       readIndex: async () =>
         node.leader.hasEnded ? undefined : await link.readIndex(READ_INDEX_MS, signal),
+      hasEnded: () => node.leader.hasEnded,
       confirmed: () => node.leader.confirmed,
       logger,
     });

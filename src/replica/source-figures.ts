@@ -1,8 +1,10 @@
-import { errorText } from '../base/errors/errors.ts';
+import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { pause } from '../base/util/pause.ts';
 
 const POLL_MS = 2_000;
+/** After a refused login: each attempt costs the source a bcrypt. */
+const RETRY_MS = 30_000;
 /** The source answers with the IDs of all its leases, so they are counted less often. */
 const POLLS_PER_LEASE_COUNT = 5;
 
@@ -13,6 +15,8 @@ export interface SourceFiguresOptions {
   readonly readIndex: () => Promise<number | undefined>;
   /** The last entry of the source that a majority of the standby has. */
   readonly confirmed: () => number;
+  /** True once replication has ended for good. */
+  readonly hasEnded?: () => boolean;
   readonly logger: Logger;
 }
 
@@ -30,6 +34,7 @@ export interface Figures {
 export class SourceFigures {
   readonly #options: SourceFiguresOptions;
   #polls = 0;
+  #isRefused = false;
   #leases: number | undefined;
   #pending: (Figures & { readonly index: number }) | undefined;
   #confirmed: Figures = { revision: undefined, leases: undefined };
@@ -44,11 +49,11 @@ export class SourceFigures {
     return this.#confirmed;
   }
 
-  /** Polls until the signal is aborted. */
+  /** Polls until the signal is aborted, or replication has ended. */
   async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
+    while (!signal.aborted && this.#options.hasEnded?.() !== true) {
       await this.poll();
-      await pause(POLL_MS, signal).catch(() => undefined);
+      await pause(this.#isRefused ? RETRY_MS : POLL_MS, signal).catch(() => undefined);
     }
   }
 
@@ -56,6 +61,7 @@ export class SourceFigures {
   async poll(): Promise<void> {
     this.#advance();
     if (this.#pending !== undefined) return;
+    this.#isRefused = false;
     const revision = await this.#read('revision', this.#options.revision);
     if (this.#polls % POLLS_PER_LEASE_COUNT === 0) {
       this.#leases = await this.#read('leases', this.#options.leaseCount);
@@ -76,6 +82,7 @@ export class SourceFigures {
     try {
       return await ask();
     } catch (error) {
+      this.#isRefused ||= toSyncerError(error).code === 'SOURCE_UNAUTHORISED';
       const facts = { figure, reason: errorText(error) };
       this.#options.logger.debug(facts, 'could not read a figure for the status');
       return undefined;

@@ -33,7 +33,7 @@ export const SOURCE_OPTIONS = {
     default: [],
     placeholder: '<urls>',
     help: 'where clients reach its servers: host, host:2181 or a zookeeper:// URL; check reads there and probe writes; run follows there, less exactly, when --source-endpoints is not given',
-    commands: ['run', 'check', 'probe', 'promote'],
+    commands: ['run', 'bootstrap', 'check', 'probe', 'promote'],
     appliesTo: ['zookeeper'],
   },
   sourceCacert: {
