@@ -70,6 +70,7 @@ test.runIf(RUNS_ALL_LINES && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
     await syncer.caughtUp();
     await using consumer = new DubboProcess(jars, ensemble.dir, 'subscribe', etcd, CONSUMER);
     await consumer.says('told dubbo://10.0.0.5:20880/');
+    await consumer.says('ready');
     const before = consumer.output;
     await server?.stop();
     await sleep(QUIET_MS);
