@@ -54,7 +54,7 @@ export interface LeftOver {
   readonly sourceCommitted: number;
   /** Called with the destination's checkpoint: all entries up to it were committed. */
   met(checkpoint: Checkpoint): void;
-  /** Works like SourceStream.retire: the source may be alive, though nobody follows it. */
+  /** Works like SourceStream.retire: the source may be alive, although this process does not follow it. */
   giveUp(end: End, signal: AbortSignal): Promise<GivenUp>;
   close(): Promise<void>;
 }

@@ -19,7 +19,7 @@ export type LeaderEvent =
   | { readonly kind: 'led-elsewhere' }
   /** The standby was given away, and real members lead it: our members only vote. */
   | { readonly kind: 'given-away' }
-  /** Members have committed entries that are not in our log: all begin anew with a database. */
+  /** Members have committed entries that are not in our log: all members get a new snapshot. */
   | { readonly kind: 'unknown-history'; readonly member: bigint | undefined }
   | { readonly kind: 'read-index'; readonly member: bigint; readonly context: Uint8Array }
   | { readonly kind: 'proposal'; readonly member: bigint; readonly entries: readonly Entry[] };
