@@ -1,5 +1,11 @@
 import { once } from 'node:events';
-import { connect, createServer, type Http2Server, type ServerHttp2Stream } from 'node:http2';
+import {
+  connect,
+  constants,
+  createServer,
+  type Http2Server,
+  type ServerHttp2Stream,
+} from 'node:http2';
 import type { AddressInfo } from 'node:net';
 
 /** A gRPC load balancer in front of one member. Unlike a real one, it can lose watches on demand. */
@@ -34,6 +40,11 @@ export class Balancer implements Disposable {
     client: ServerHttp2Stream,
     headers: Record<string, string | string[] | undefined>,
   ): void {
+    // A client can still open calls on its connection after the balancer was disposed of.
+    if (this.#upstream.closed || this.#upstream.destroyed) {
+      client.on('error', () => undefined).close(constants.NGHTTP2_REFUSED_STREAM);
+      return;
+    }
     const isWatch = headers[':path'] === '/etcdserverpb.Watch/Watch';
     if (isWatch) this.watches += 1;
     const member = this.#upstream.request(headers);
