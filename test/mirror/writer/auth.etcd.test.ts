@@ -85,6 +85,10 @@ describe.each(releases)('users and roles on etcd $version', programs => {
     expect(await canRead(cluster, 'alice', '', '/a/x')).not.toBe('yes');
     const held = rig.auth.held.map(({ code }) => code);
     expect(held).toEqual(holdsHashes ? ['AUTH_HELD'] : ['AUTH_HELD', 'AUTH_PASSWORD_UNKNOWN']);
+    // Keeping the destination's root is the documented set-up, so it is not logged as an error.
+    expect(rig.logged.filter(({ code }) => code === 'AUTH_HELD')).toMatchObject([
+      { level: 'warn' },
+    ]);
 
     // Everything again, as after a crash before the checkpoint: nothing changes.
     await writeAll(rig, SETUP);
@@ -108,6 +112,9 @@ describe('credentials', () => {
         what: expect.stringContaining('auth enable'),
         subject: 'auth',
       }),
+    ]);
+    expect(rig.logged.filter(({ code }) => code === 'AUTH_HELD')).toMatchObject([
+      { level: 'error' },
     ]);
     expect(await cluster.etcdctl(['get', 'a', '--print-value-only'])).toBe('1\n');
   });

@@ -63,11 +63,21 @@ export class AuthRequests {
     }
   }
 
-  /** Holds a change that was not carried over until it is settled, and logs it once. Errors: DATA_DIR. */
-  hold(code: HeldAuth['code'], what: string, subject: string): void {
+  /**
+   * Holds a change that was not carried over until it is settled, and logs it once. Errors: DATA_DIR.
+   *
+   * @param level `warn` when the configuration asks for the change to be skipped
+   */
+  hold(
+    code: HeldAuth['code'],
+    what: string,
+    subject: string,
+    level: 'warn' | 'error' = 'error',
+  ): void {
     if (code === 'AUTH_HELD') this.#refusals += 1;
     if (!this.#held.hold({ code, what, subject })) return;
-    this.#logger.error({ code, what }, 'a change of users or roles was not carried over');
+    const text = 'a change of users or roles was not replicated: see `etcd-syncer auth held`';
+    this.#logger[level]({ code, what }, text);
   }
 
   /** Drops the held items of a subject: all, or only those with this code and this text. Errors: DATA_DIR. */

@@ -308,7 +308,7 @@ export class AuthWriter {
     const subject = userSubject(text);
     if (!this.#kept.has(subject)) return false;
     const what = `user ${text} is kept: the source's is not replicated`;
-    this.#requests.hold('AUTH_HELD', what, subject);
+    this.#requests.hold('AUTH_HELD', what, subject, 'warn');
     return true;
   }
 }
