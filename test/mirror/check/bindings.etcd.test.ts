@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { Pair } from '../../kit/pair.ts';
 import { RUNS_ALL_LINES } from '../../kit/releases.ts';
-import { OperatorToken } from './operator-token.ts';
 import { checkPair } from './run-check.ts';
 
 const all = await availableReleases();
@@ -22,8 +21,7 @@ const pairs = [
 test.each(pairs)(
   'bindings are compared without values, too, source $source.version to destination $destination.version',
   async releases => {
-    using token = new OperatorToken();
-    await using pair = await Pair.start({ ...releases, syncerArgs: [token.flag] });
+    await using pair = await Pair.start(releases);
     pair.syncer.start();
     const { source, destination } = pair;
     const granted = await source.etcdctl(['lease', 'grant', '3600']);
@@ -50,8 +48,11 @@ test.each(pairs)(
         { kind: 'binding', subject: 'free', source: 'no lease', destination: `lease ${lease}` },
       ]);
     }
-    const repaired = await checkPair(pair, ['--keys-only', '--repair', '--yes', token.flag]);
+    // Without a token, only the admin socket in the data directory accepts a repair.
+    const dataDir = `--data-dir=${pair.syncer.dataDir}`;
+    const repaired = await checkPair(pair, ['--keys-only', '--repair', '--yes', dataDir]);
     expect([repaired.code, repaired.report.differences], repaired.stderr).toEqual([0, 0]);
+    expect(repaired.report.repair).toMatchObject({ found: 2, done: { puts: 2 } });
   },
   120_000,
 );

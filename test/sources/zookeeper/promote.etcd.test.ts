@@ -1,24 +1,31 @@
 import { describe, expect, test } from 'vitest';
 import { longTest } from '../../kit/long.ts';
 import { Program } from '../../kit/program.ts';
-import { OperatorToken } from '../../mirror/check/operator-token.ts';
 import { holds, shellWith } from './kit/expect-keys.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 const SASL = 'zookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider';
 
+/** No token is configured: a running process is called through its admin socket, and needs only --data-dir. */
 async function promote(pair: RegistryPair, ...args: readonly string[]): Promise<void> {
-  const { httpAddress, dataDir } = pair.syncer;
-  const local = [`--http-listen=${httpAddress}`, `--data-dir=${dataDir}`];
-  await using program = new Program(['promote', ...local, ...pair.args, ...args]);
+  const { httpAddress, dataDir, isRunning } = pair.syncer;
+  const standalone = isRunning ? [] : [`--http-listen=${httpAddress}`, ...pair.args];
+  await using program = new Program([
+    'promote',
+    '--json',
+    `--data-dir=${dataDir}`,
+    ...standalone,
+    ...args,
+  ]);
   expect(await program.exited(), program.stdout + program.stderr).toBe(0);
+  const { step, url } = JSON.parse(program.stdout);
+  expect([step, url]).toEqual(['done', isRunning ? `unix:${dataDir}/admin.sock` : undefined]);
 }
 
 describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from ZooKeeper', () => {
   longTest('a planned promotion waits for the pings of a long tickTime', async () => {
-    using token = new OperatorToken();
-    await using pair = await RegistryPair.start({ tickTime: 12_000, args: [token.flag] });
+    await using pair = await RegistryPair.start({ tickTime: 12_000 });
     await using _ = await shellWith(pair.ensemble, '/a');
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -26,18 +33,22 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from 
     await holds(pair, '/a');
   });
 
-  test('--check compares the destination with the ensemble', async () => {
-    using token = new OperatorToken();
-    await using pair = await RegistryPair.start({ way: 'client', args: [token.flag] });
+  test('--check refuses a destination that differs, and promotes it after a repair', async () => {
+    await using pair = await RegistryPair.start({ way: 'client' });
     await using _ = await shellWith(pair.ensemble, '/a');
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await pair.destination.etcdctl(['put', '/a', 'changed']);
-    const asked = [`--http-listen=${pair.syncer.httpAddress}`, ...pair.args];
+    const asked = [`--data-dir=${pair.syncer.dataDir}`, ...pair.args];
     await using program = new Program(['promote', '--check', '--dry-run', ...asked]);
     await program.exited();
     expect(program.stdout + program.stderr).toContain('PROMOTE_DIFFERENT');
     expect(program.stderr).not.toContain('"promoting"');
+
+    await using repair = new Program(['check', '--repair', '--yes', ...asked]);
+    expect(await repair.exited(), repair.stdout + repair.stderr).toBe(0);
+    await promote(pair, '--check');
+    expect(await pair.differences()).toEqual([]);
   });
 
   for (const [run, fault, each] of [
@@ -49,9 +60,8 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from 
     ['stopped', 'frozen', longTest],
   ] as const) {
     each(`--accept-loss works with etcd-syncer ${run} and ZooKeeper ${fault}`, async () => {
-      using token = new OperatorToken();
       const way = fault === 'refusing the login' ? 'client' : 'observer';
-      await using pair = await RegistryPair.start({ way, tickTime: 500, args: [token.flag] });
+      await using pair = await RegistryPair.start({ way, tickTime: 500 });
       const { syncer, ensemble } = pair;
       const server = await ensemble.leader();
       await using _ = await shellWith(ensemble, '/a');
