@@ -13,6 +13,20 @@ import { configureOptionHelp } from './option-help.ts';
  * that the command does not use are hidden from its help, and dropped with a warning.
  */
 export function addOptions(commander: Commander, command: Command): Commander {
+  addTable(commander, ({ commands }) => commands.includes(command));
+  configureOptionHelp(commander, command);
+  return commander;
+}
+
+/** Like addOptions, for a command that uses no option of the table. It never reads the configuration file. */
+export function acceptOptions(commander: Commander): Commander {
+  addTable(commander, () => false);
+  return commander;
+}
+
+type IsUsed = (option: Option) => boolean;
+
+function addTable(commander: Commander, isUsed: IsUsed): void {
   for (const [name, option, heading] of optionsByHeading()) {
     const flags = `--${option.flag}${option.placeholder === undefined ? '' : ` ${option.placeholder}`}`;
     const given = new CommanderOption(flags, describe(option));
@@ -22,18 +36,14 @@ export function addOptions(commander: Commander, command: Command): Commander {
     // Commander reads --no-x as the opposite of --x; ours is an option of its own.
     given.negate = false;
     given.attributeName = () => name;
-    commander.addOption(
-      given.helpGroup(`${heading}:`).hideHelp(!option.commands.includes(command)),
-    );
+    commander.addOption(given.helpGroup(`${heading}:`).hideHelp(!isUsed(option)));
   }
-  configureOptionHelp(commander, command);
-  return commander.hook('preAction', () => dropUnusedFlags(commander, command));
+  commander.hook('preAction', () => dropUnusedFlags(commander, isUsed));
 }
 
-function dropUnusedFlags(commander: Commander, command: Command): void {
+function dropUnusedFlags(commander: Commander, isUsed: IsUsed): void {
   const unused = optionsByHeading().filter(
-    ([name, { commands }]) =>
-      !commands.includes(command) && commander.getOptionValue(name) !== undefined,
+    ([name, option]) => !isUsed(option) && commander.getOptionValue(name) !== undefined,
   );
   if (unused.length === 0) return;
   for (const [name] of unused) commander.setOptionValue(name, undefined);

@@ -1,4 +1,5 @@
 import { Argument, type Command } from 'commander';
+import { acceptOptions } from './command-options.ts';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 const EXAMPLES = `
@@ -9,8 +10,7 @@ Examples:
 
 /** Needs all other commands to be there when it runs. */
 export function completionCommand(parent: Command): void {
-  parent
-    .command('completion')
+  acceptOptions(parent.command('completion'))
     .addArgument(new Argument('<shell>').choices(SHELLS))
     .description('print what has a shell complete commands and flags')
     .addHelpText('after', EXAMPLES)

@@ -2,15 +2,23 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import { DataDir } from '../storage/data-dir/data-dir.ts';
+import type { DataDir } from '../storage/data-dir/data-dir.ts';
 import { exportSnapshot } from '../storage/snapshot/export.ts';
 import { RECEIVING } from '../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import { survey } from '../storage/snapshot/survey.ts';
 import { answer } from './answering.ts';
+import { acceptOptions, addOptions, configOf } from './command-options.ts';
 import { formatReport, snapshotReport } from './snapshot-report.ts';
 
 const MAX_PREFIX_DEPTH = 16;
+const EXPORT_HINT =
+  'name the --data-dir of a process with --source=raft, or a file with --snapshot';
+
+interface ExportFlags extends Record<string, unknown> {
+  readonly snapshot?: string;
+  readonly out: string;
+}
 
 export function snapshotCommand(parent: Command): void {
   const snapshot = parent
@@ -21,8 +29,7 @@ export function snapshotCommand(parent: Command): void {
 }
 
 function addInspect(snapshot: Command): void {
-  snapshot
-    .command('inspect')
+  acceptOptions(snapshot.command('inspect'))
     .argument('<file>', 'a snapshot, or the database of a stopped member')
     .description('check a database file and say what is in it; values and hashes are not shown')
     .option('--json', 'print a JSON object')
@@ -42,33 +49,34 @@ function addInspect(snapshot: Command): void {
 }
 
 function addExport(snapshot: Command): void {
-  snapshot
-    .command('export')
+  addOptions(snapshot.command('export'), 'snapshot-export')
     .description('write a received database as a file that `etcdutl snapshot restore` takes')
-    .option('--snapshot <file>', 'the database to take, of a member that is stopped')
-    .option('--data-dir <dir>', 'take the newest database that a replicator received here')
+    .option(
+      '--snapshot <file>',
+      'the database of a stopped member, instead of the newest snapshot in --data-dir',
+    )
     .requiredOption('--out <file>', 'the file to write; it may not exist')
     .addHelpText(
       'after',
       '\nExample:\n  etcd-syncer snapshot export --data-dir=/var/lib/etcd-syncer --out=backup.db\n' +
         '  etcdutl snapshot restore backup.db --data-dir=/var/lib/etcd',
     )
-    .action(async (options: { snapshot?: string; dataDir?: string; out: string }) => {
-      const source = await sourceOf(options.snapshot, options.dataDir);
+    .action(async (options: ExportFlags) => {
+      const source = await sourceOf(options);
       const { bytes, sha256 } = await exportSnapshot(source, options.out);
       process.stdout.write(`${options.out}: ${bytes} bytes, SHA-256 ${sha256}, from ${source}\n`);
     });
 }
 
-async function sourceOf(file: string | undefined, dataDir: string | undefined): Promise<string> {
-  if (file !== undefined && dataDir === undefined) return file;
-  if (file === undefined && dataDir !== undefined) return await newestReceived(dataDir);
+/** --snapshot overrides a data directory from the environment or the configuration file, but conflicts with the flag. */
+async function sourceOf(flags: ExportFlags): Promise<string> {
+  if (flags.snapshot === undefined) return await newestReceived(configOf(flags).dataDir);
+  if (flags.dataDir === undefined) return flags.snapshot;
   throw new SyncerError('CONFIG_INVALID', 'name either --snapshot or --data-dir');
 }
 
 /** The newest database in the folder that snapshots are received into. */
-async function newestReceived(dataDir: string): Promise<string> {
-  const dir = new DataDir(dataDir).snapshots;
+async function newestReceived({ snapshots: dir }: DataDir): Promise<string> {
   let newest: { readonly path: string; readonly time: number } | undefined;
   try {
     for (const name of await readdir(dir)) {
@@ -78,9 +86,15 @@ async function newestReceived(dataDir: string): Promise<string> {
       if (newest === undefined || mtimeMs > newest.time) newest = { path, time: mtimeMs };
     }
   } catch (error) {
-    throw new SyncerError('SNAPSHOT_READ', `${dir}: ${errorText(error)}`, {}, { cause: error });
+    throw new SyncerError(
+      'SNAPSHOT_READ',
+      `${dir}: ${errorText(error)}; ${EXPORT_HINT}`,
+      {},
+      { cause: error },
+    );
   }
-  if (newest === undefined) throw new SyncerError('SNAPSHOT_READ', `${dir} holds no database`);
+  if (newest === undefined)
+    throw new SyncerError('SNAPSHOT_READ', `${dir} holds no database; ${EXPORT_HINT}`);
   return newest.path;
 }
 

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { VERSION } from '../base/version.ts';
+import { acceptOptions } from './command-options.ts';
 
 export function versionCommand(parent: Command): void {
-  parent
-    .command('version')
+  acceptOptions(parent.command('version'))
     .description('the version of this program and of the Node.js that runs it')
     .action(() => {
       const { versions, platform, arch } = process;

@@ -40,6 +40,7 @@ const COMMANDS = [
   'status',
   'log-dump',
   'auth',
+  'snapshot-export',
 ] as const;
 export type Command = (typeof COMMANDS)[number];
 

@@ -1,6 +1,7 @@
 import { Command, CommanderError } from 'commander';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { addOptions } from '../../src/cli/command-options.ts';
+import { addOptions, configOf } from '../../src/cli/command-options.ts';
+import { COMMANDS } from '../../src/cli/commands.ts';
 import { configCommand } from '../../src/cli/config.ts';
 import { liftCommand } from '../../src/cli/lift.ts';
 import { runCommand } from '../../src/cli/run.ts';
@@ -82,6 +83,43 @@ test('a command drops the flags of other commands with a warning, and keeps them
   expect(stderr).toBe('warning: this command ignores --join, --name\n');
   expect(action.mock.lastCall?.[0]).toEqual({ mode: 'replica' });
   expect(flagsIn((await execute(add, 'check', '--help-all')).stdout)).not.toContain('join');
+});
+
+const ADD_COMMANDS = await Promise.all(Object.values(COMMANDS).map(load => load()));
+const WITHOUT_SETTINGS = ['explain', 'version', 'completion', 'snapshot inspect'];
+const REQUIRED_WORDS: Readonly<Record<string, readonly string[]>> = {
+  'auth settle': ['alice'],
+  completion: ['bash'],
+  'snapshot export': ['--out=backup.db'],
+  'snapshot inspect': ['backup.db'],
+};
+
+/** Adds all commands, and returns those without subcommands by their full names. */
+function addCommands(program: Command): Map<string, Command> {
+  for (const add of ADD_COMMANDS) add(program);
+  const leaves = (command: Command, name: string): [string, Command][] =>
+    command.commands.length === 0
+      ? [[name, command]]
+      : command.commands.flatMap(child => leaves(child, `${name} ${child.name()}`.trim()));
+  return new Map(leaves(program, ''));
+}
+
+test.each([...addCommands(new Command()).keys()])('%s accepts --config', async name => {
+  using folder = new CertificateFolder();
+  const file = folder.write('config.yaml', 'data-dir: /from/file\njoin: true\nha: true\n');
+  let options: Record<string, unknown> = {};
+  const add = (program: Command) =>
+    addCommands(program)
+      .get(name)
+      ?.action(function () {
+        options = this.opts();
+      });
+  const words = [...name.split(' '), ...(REQUIRED_WORDS[name] ?? []), `--config=${file}`];
+  const { error, stderr } = await execute(add, ...words);
+  expect(error).toBeUndefined();
+  if (WITHOUT_SETTINGS.includes(name)) {
+    expect(stderr).toBe('warning: this command ignores --config\n');
+  } else expect([stderr, configOf(options).dataDir.path]).toEqual(['', '/from/file']);
 });
 
 test('config prints the settings and warnings, also when it refuses them', async () => {

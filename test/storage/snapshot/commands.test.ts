@@ -272,11 +272,20 @@ describe('snapshot export', () => {
     expect(JSON.parse(await run('inspect', out, '--json')).revision).toBe('7');
   });
 
-  test.each([
-    ['neither', []],
-    ['both', ['--snapshot=x', '--data-dir=y']],
-  ])('%s of the sources is named', async (_, args) => {
-    await expect(run('export', ...args, '--out=z')).rejects.toMatchObject({
+  test('the configuration file names the data directory, and --snapshot overrides it', async () => {
+    using folder = new Folder();
+    mkdirSync(folder.path('snapshot'));
+    const received = folder.write(database, 'snapshot/received.db');
+    const other = folder.write(database);
+    const config = `--config=${folder.write(Buffer.from(`data-dir: ${folder.dir}\n`), 'config.yaml')}`;
+    expect(await run('export', config, `--out=${folder.path('a')}`)).toContain(`from ${received}`);
+    expect(
+      await run('export', config, `--snapshot=${other}`, `--out=${folder.path('b')}`),
+    ).toContain(`from ${other}`);
+  });
+
+  test('--snapshot conflicts with the flag --data-dir', async () => {
+    await expect(run('export', '--snapshot=x', '--data-dir=y', '--out=z')).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
     });
   });
