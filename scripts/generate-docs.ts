@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import type { ErrorDescription, ErrorSubject } from '../src/base/errors/codes/description.ts';
 import { ERROR_CODES, otherActionsOf } from '../src/base/errors/error-codes.ts';
 import { METRICS } from '../src/base/metric-names.ts';
-import { CONFIGURATIONS } from '../src/base/model/configuration.ts';
+import { describeConfigurations } from '../src/base/model/configuration.ts';
 import { describeNeed, type Option } from '../src/config/option.ts';
 import { environmentName, optionsByHeading } from '../src/config/options.ts';
 import { CHART_SCHEMA, withConfigSchema } from './chart-schema.ts';
@@ -37,18 +37,18 @@ function errors(): string {
       .map(([code, description]) => errorEntry(code, description));
     return `## ${heading}\n\n${entries.join('\n')}`;
   });
-  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same.\n\n${groups.join('\n')}`;
+  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same. "Applies to" names the [configurations](configuration.md#where-an-option-applies) in which an error can occur.\n\n${groups.join('\n')}`;
 }
 
 function errorEntry(code: string, description: ErrorDescription): string {
-  const { what, why, action, effect, isUsage } = description;
+  const { what, why, action, effect, isUsage, appliesTo } = description;
   const actions = [action, ...otherActionsOf(description)].join('\n  - ');
   const effects = {
     retried: 'goes on trying',
     stops: `stops, exit ${isUsage === true ? 2 : 3}`,
     reported: 'goes on, and says so',
   };
-  return `### ${code}\n\n${what}\n\n- Why: ${why}\n- What to do: ${actions}\n- etcd-syncer ${effects[effect]}.\n`;
+  return `### ${code}\n\n${what}\n\n- Applies to: ${describeConfigurations(appliesTo)}\n- Why: ${why}\n- What to do: ${actions}\n- etcd-syncer ${effects[effect]}.\n`;
 }
 
 function options(): string {
@@ -74,7 +74,7 @@ function optionRow(option: Option): string {
 function applicability({ appliesTo, needs, refusedIn = {} }: Option): string {
   const refusing = Object.keys(refusedIn);
   return [
-    appliesTo.length === CONFIGURATIONS.length ? 'all' : appliesTo.join(', '),
+    describeConfigurations(appliesTo),
     ...(needs === undefined ? [] : [`needs \`${describeNeed(needs)}\``]),
     ...(refusing.length === 0 ? [] : [`refused in ${refusing.join(', ')}`]),
   ].join('; ');
@@ -82,8 +82,7 @@ function applicability({ appliesTo, needs, refusedIn = {} }: Option): string {
 
 function metrics(): string {
   const rows = Object.entries(METRICS).map(([name, metric]) => {
-    const { appliesTo } = metric;
-    const where = appliesTo.length === CONFIGURATIONS.length ? 'all' : appliesTo.join(', ');
+    const where = describeConfigurations(metric.appliesTo);
     return `| \`${name}\` | ${metric.kind} | ${metric.labels.join(', ')} | ${where} | ${metric.help} |`;
   });
   return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. Beside these, the process metrics of prom-client are exported.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;

@@ -2,14 +2,15 @@ import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { ERROR_CODES, type ErrorCode, otherActionsOf } from '../base/errors/error-codes.ts';
 import { SyncerError } from '../base/errors/errors.ts';
+import { describeConfigurations } from '../base/model/configuration.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
+import { acceptOptions } from './command-options.ts';
 
 /** The npm package and the container image both ship docs/ beside dist/. */
 const RUNBOOKS = new URL('../../docs/runbooks.md', import.meta.url);
 
 export function explainCommand(parent: Command): void {
-  parent
-    .command('explain')
+  acceptOptions(parent.command('explain'))
     .argument(
       '[code]',
       'an error code such as SEAT_MISSING, or an alert such as EtcdSyncerDown; without it, all codes are listed',
@@ -33,9 +34,9 @@ export function explain(name: string): string {
   const codes = Object.keys(ERROR_CODES) as ErrorCode[];
   const code = codes.find(isMeant);
   if (code !== undefined) {
-    const { what, why, action, effect } = ERROR_CODES[code];
+    const { what, why, action, effect, appliesTo } = ERROR_CODES[code];
     const actions = [action, ...otherActionsOf(ERROR_CODES[code])];
-    return `${code} (${effect})\n\nWhat happened: ${what}\nWhy: ${why}\nWhat to do: ${actions.join('\n  ')}\n`;
+    return `${code} (${effect})\n\nWhat happened: ${what}\nApplies to: ${describeConfigurations(appliesTo)}\nWhy: ${why}\nWhat to do: ${actions.join('\n  ')}\n`;
   }
   const runbooks = readRunbooks();
   const alert = [...runbooks.keys()].find(isMeant);

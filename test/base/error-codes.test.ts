@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ERROR_CODES, isOfSource } from '../../src/base/errors/error-codes.ts';
+import type { Configuration } from '../../src/base/model/configuration.ts';
 import { isFatal } from '../../src/sources/raft/ha/feed-client.ts';
 
 const src = join(import.meta.dirname, '../../src');
@@ -37,4 +38,33 @@ test('a standby ends when its own log or state fails, and when nobody could appl
 test('a wrong command line or file has an exit code of its own', () => {
   const usage = Object.entries(ERROR_CODES).filter(([, { isUsage }]) => isUsage === true);
   expect(usage.map(([code]) => code)).toEqual(['CONFIG_INVALID', 'CONFIG_FILE']);
+});
+
+/** The codes that a folder of src/ names, other than in comparisons. */
+function codesRaisedIn(folder: string): string[] {
+  const text = readdirSync(src, { recursive: true, encoding: 'utf8' })
+    .filter(path => path.endsWith('.ts') && path.startsWith(folder))
+    .map(path => readFileSync(join(src, path), 'utf8').replaceAll(/[=!]== '\w+'/g, ''))
+    .join('');
+  return Object.keys(ERROR_CODES).filter(code => text.includes(`'${code}'`));
+}
+
+test.each<[string, Configuration]>([
+  ['sources/raft/', 'raft'],
+  ['sources/watch/', 'watch'],
+  ['sources/zookeeper/', 'zookeeper'],
+  ['replica/', 'replica'],
+])('the codes raised in src/%s apply to the configuration %s', (folder, configuration) => {
+  const raised = codesRaisedIn(folder);
+  expect(raised).not.toEqual([]);
+  const undeclared = Object.entries(ERROR_CODES).filter(
+    ([code, { appliesTo }]) => raised.includes(code) && !appliesTo.includes(configuration),
+  );
+  expect(undeclared.map(([code]) => code)).toEqual([]);
+});
+
+test('advice for a configuration is given only where the code applies', () => {
+  for (const [code, { appliesTo, actionIn = {} }] of Object.entries(ERROR_CODES)) {
+    expect(appliesTo, code).toEqual(expect.arrayContaining(Object.keys(actionIn)));
+  }
 });

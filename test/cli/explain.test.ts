@@ -7,6 +7,14 @@ test.each(['LOG_FULL', 'log-full'])('%s is an error code', name => {
   expect(explain(name)).toMatch(/^LOG_FULL \(.*What to do: /s);
 });
 
+test.each([
+  ['SEAT_MISSING', 'raft, replica'],
+  ['ZOOKEEPER_LEFT', 'zookeeper'],
+  ['DATA_DIR', 'all'],
+])('%s applies to: %s', (code, configurations) => {
+  expect(explain(code)).toContain(`\nApplies to: ${configurations}\n`);
+});
+
 test('every alert is explained by its own runbook', () => {
   const { alerts } = readDeploySurface(join(import.meta.dirname, '../..'));
   expect(alerts).toContain('EtcdSyncerDown');

@@ -5,7 +5,7 @@ export type ModeName = 'mirror' | 'replica';
 export const CONFIGURATIONS = ['raft', 'watch', 'zookeeper', 'replica'] as const;
 export type Configuration = (typeof CONFIGURATIONS)[number];
 
-/** The sets of configurations that options and metrics commonly apply to. */
+/** The sets of configurations that options, metrics and error codes commonly apply to. */
 export const APPLIES = {
   always: CONFIGURATIONS,
   mirror: ['raft', 'watch', 'zookeeper'],
@@ -24,4 +24,9 @@ export function configurationOf(config: {
 /** The flags that select a configuration. */
 export function flagsOf(configuration: Configuration): string {
   return configuration === 'replica' ? '--mode=replica' : `--source=${configuration} --mode=mirror`;
+}
+
+/** Lists configurations for a reference page or help text. */
+export function describeConfigurations(configurations: readonly Configuration[]): string {
+  return configurations.length === CONFIGURATIONS.length ? 'all' : configurations.join(', ');
 }

@@ -22,6 +22,8 @@ export interface ErrorDescription {
    * reported: it goes on, and says so.
    */
   readonly effect: 'retried' | 'stops' | 'reported';
+  /** The configurations in which the error can occur. */
+  readonly appliesTo: readonly Configuration[];
   /** True when the command line or the configuration file is wrong, which has an exit code of its own. */
   readonly isUsage?: boolean;
 }

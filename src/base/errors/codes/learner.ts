@@ -1,3 +1,4 @@
+import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorsOfSubject } from './description.ts';
 
 /** Errors of our seat at the source: the learner that its members take us for. */
@@ -8,6 +9,7 @@ export const SEAT_ERRORS = {
     action:
       'Run the `etcdctl member add ... --learner` command in the message, or start with --join. Where that is refused, since another learner has the only place: see SEAT_SLOT_TAKEN.',
     effect: 'stops',
+    appliesTo: APPLIES.learner,
   },
   SEAT_REMOVED: {
     what: 'Our seat was removed from the source.',
@@ -15,6 +17,7 @@ export const SEAT_ERRORS = {
     action:
       'To go on, add a new learner with the same peer URL and start again: the checkpoint is kept. A source that was restored, or started with --force-new-cluster, has another history: see SOURCE_HISTORY_DIVERGED.',
     effect: 'stops',
+    appliesTo: APPLIES.learner,
   },
   SEAT_LEFT: {
     what: 'Our seat was given up for good, and --join adds no new one.',
@@ -22,6 +25,7 @@ export const SEAT_ERRORS = {
     action:
       'Switch the service off. To replicate again, remove the file that the message names and start it: the checkpoint is kept.',
     effect: 'stops',
+    appliesTo: APPLIES.learner,
   },
   SEAT_PROMOTED: {
     what: 'Our seat was promoted to a voting member.',
@@ -29,12 +33,14 @@ export const SEAT_ERRORS = {
     action:
       'etcd-syncer answers as a safe follower and removes itself, and --join adds no other seat, for that would be promoted, too. Was it a mistake? Run the `etcdctl member add ... --learner` command in the message, and start again. Does something promote all learners? Switch that off, or follow without a seat: `--source=watch` (docs/watch.md). Or follow an etcd that you run yourself: k3s takes one by --datastore-endpoint. With --ha only the replica that had the seat can do so: start it again with its data directory. A source of one member has no leader until then, and `etcdctl member remove` gets no answer.',
     effect: 'stops',
+    appliesTo: APPLIES.learner,
   },
   SEAT_STOLEN: {
     what: 'Another process seems to use our seat.',
     why: 'The streams are replaced again and again, as two processes with one member ID do to each other.',
     action: 'Stop the other process. One seat is for one running etcd-syncer.',
     effect: 'reported',
+    appliesTo: APPLIES.learner,
   },
   SEAT_SLOT_TAKEN: {
     what: 'The source takes no further learner.',
@@ -42,6 +48,7 @@ export const SEAT_ERRORS = {
     action:
       'See `etcdctl member list`. Remove the other learner if it is a former seat of etcd-syncer, whose peer URL was another. If it is an etcd server that runs, promote it. Or raise --max-learners on a 3.6+ source. Or go on without a seat: `--source=watch` with the same --data-dir needs client URLs alone (docs/watch.md).',
     effect: 'stops',
+    appliesTo: APPLIES.learner,
   },
   LOG_LOST: {
     what: 'The leader believes that we acknowledged more than our log holds.',
@@ -49,6 +56,7 @@ export const SEAT_ERRORS = {
     action:
       'With --join and --source-endpoints the seat is given up and a new one taken. Otherwise move the leader (`etcdctl move-leader`), or remove the seat (`etcdctl member remove`) and add a new learner with the same peer URL. The checkpoint at the destination is resumed.',
     effect: 'reported',
+    appliesTo: APPLIES.learner,
   },
   PUBLISH_REFUSED: {
     what: 'The name of our seat is not published for now.',
@@ -56,6 +64,7 @@ export const SEAT_ERRORS = {
     action:
       'Nothing: it is looked at again every few seconds. Replication does not need it; the seat is shown as unstarted.',
     effect: 'reported',
+    appliesTo: ['raft'],
   },
   PEER_NOT_DIALED: {
     what: 'No member of the source reaches us at our peer URL.',
@@ -63,5 +72,6 @@ export const SEAT_ERRORS = {
     action:
       'Try it from a member: `curl -v` to the URL. Without it we can follow the log, but never take a snapshot: the leader tries to send it again and again. Where no way can be opened, `--source=watch` needs none.',
     effect: 'reported',
+    appliesTo: APPLIES.learner,
   },
 } as const satisfies ErrorsOfSubject;

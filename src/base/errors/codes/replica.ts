@@ -7,6 +7,7 @@ export const STANDBY_ERRORS = {
     why: 'They are not started yet, or the network, --standby-peers or TLS is wrong.',
     action: 'Start them, and check --standby-peers. It goes on by itself.',
     effect: 'retried',
+    appliesTo: ['replica'],
   },
   STANDBY_MEMBERS: {
     what: 'The members of the standby are not as --mode=replica needs them.',
@@ -14,6 +15,7 @@ export const STANDBY_ERRORS = {
     action:
       'Start the standby as docs/replica-mode.md says. An existing cluster takes --mode=mirror.',
     effect: 'stops',
+    appliesTo: ['replica'],
   },
   STANDBY_VERSION: {
     what: 'Source and standby run releases that --mode=replica does not bring together.',
@@ -21,6 +23,7 @@ export const STANDBY_ERRORS = {
     action:
       'Run one line on both sides, or the next one at the standby: docs/replica-mode.md lists which. Between others use --mode=mirror.',
     effect: 'stops',
+    appliesTo: ['replica'],
   },
   STANDBY_RELEASE_DIFFERS: {
     what: 'Members of the standby may do otherwise with some requests than those of the source.',
@@ -28,6 +31,7 @@ export const STANDBY_ERRORS = {
     action:
       'Run the same release on both sides, as soon as the upgrade allows. A difference is found at the next compaction (STANDBY_DIVERGED).',
     effect: 'reported',
+    appliesTo: ['replica'],
   },
   STANDBY_OTHER_SOURCE: {
     what: 'The standby holds what another source has.',
@@ -35,6 +39,7 @@ export const STANDBY_ERRORS = {
     action:
       'Check --source-endpoints and --standby-peers. To fill it anew, start its members with empty data directories.',
     effect: 'stops',
+    appliesTo: ['replica'],
   },
   STANDBY_AHEAD: {
     what: 'The standby has revisions that the source has not, so it is not overwritten.',
@@ -42,6 +47,7 @@ export const STANDBY_ERRORS = {
     action:
       'When the standby has what you need, make it the source: `etcd --force-new-cluster` on one of its members, as docs/replica-mode.md says. When the source is right, start the members of the standby with empty data directories.',
     effect: 'stops',
+    appliesTo: ['replica'],
   },
   STANDBY_SNAPSHOT_OLD: {
     what: 'The standby was not given a snapshot of the source, for it is older than what clients may have seen.',
@@ -49,6 +55,7 @@ export const STANDBY_ERRORS = {
     action:
       'None; another one is asked for, after a minute at most. If it stays so, name other members in --source-endpoints.',
     effect: 'retried',
+    appliesTo: ['replica'],
   },
   STANDBY_SNAPSHOT_REJECTED: {
     what: 'A member of the standby received a snapshot, but did not install it.',
@@ -56,6 +63,7 @@ export const STANDBY_ERRORS = {
     action:
       'The snapshot is sent again, after a growing pause. If this repeats, search the log of that member for `MsgSnap`.',
     effect: 'retried',
+    appliesTo: ['replica'],
   },
   STANDBY_UNCOMPARED: {
     what: 'The hashes of source and standby could not be compared three times in a row.',
@@ -63,6 +71,7 @@ export const STANDBY_ERRORS = {
     action:
       'Make the peer URL in the message reachable. For a source with one member, name a reachable one with --source-peers.',
     effect: 'reported',
+    appliesTo: ['replica'],
   },
   STANDBY_SPACE: {
     what: 'A member of the standby has a lower quota than the members of the source, or is above its own.',
@@ -70,6 +79,7 @@ export const STANDBY_ERRORS = {
     action:
       'Restart the member with the --quota-backend-bytes of the source. etcd takes 2 GiB when it is not given.',
     effect: 'reported',
+    appliesTo: ['replica'],
   },
   STANDBY_CHANGE_REFUSED: {
     what: 'Somebody has asked for a change of the members of the standby that can not be made, and waits for it in vain.',
@@ -77,6 +87,7 @@ export const STANDBY_ERRORS = {
     action:
       'To replace a member, first remove it and then add the new one, as docs/replica-mode.md says. After `etcd-syncer promote` all changes are possible.',
     effect: 'reported',
+    appliesTo: ['replica'],
   },
   STANDBY_NOT_DIALED: {
     what: 'No real member of the standby reaches our members there.',
@@ -84,6 +95,7 @@ export const STANDBY_ERRORS = {
     action:
       'Have the peer URLs of our members in --initial-cluster lead to this host, at the ports of --standby-listen-peer-urls. The logs of the real members say why a connection fails.',
     effect: 'reported',
+    appliesTo: ['replica'],
   },
   STANDBY_LED: {
     what: 'The members of the standby follow another leader.',
@@ -91,6 +103,7 @@ export const STANDBY_ERRORS = {
     action:
       'Stop one of both. This one leads as soon as the other is gone, and changes nothing until then.',
     effect: 'reported',
+    appliesTo: ['replica'],
   },
   STANDBY_BEGINS_ANEW: {
     what: 'All members of the standby are given a new database.',
@@ -98,12 +111,14 @@ export const STANDBY_ERRORS = {
     action:
       'None; they are behind until it is there. Keep one data directory, and do not restore it from a backup.',
     effect: 'reported',
+    appliesTo: ['replica'],
   },
   STANDBY_REMOVED: {
     what: 'The standby has removed our members.',
     why: 'It was promoted, or somebody ran `etcd --force-new-cluster` or `etcdctl member remove` there.',
     action: 'Stop etcd-syncer. To follow the source again, start a new standby.',
     effect: 'stops',
+    appliesTo: ['replica'],
   },
   STANDBY_DIVERGED: {
     what: 'A member of the standby does not have what the source has.',
@@ -111,6 +126,7 @@ export const STANDBY_ERRORS = {
     action:
       'Nothing is sent to the standby any more. Ask the members of the source among themselves first: `etcdctl endpoint hashkv --cluster`. Then remove the file that the message names: all members of the standby begin anew. Please report it.',
     effect: 'stops',
+    appliesTo: ['replica'],
   },
   STANDBY_SOURCE_DIVIDED: {
     what: 'The members of the source do not have the same keys. The standby is as one of them.',
@@ -118,11 +134,13 @@ export const STANDBY_ERRORS = {
     action:
       'Find out which member is right: `etcdctl endpoint hashkv --cluster`. Replace the others, one after the other. The standby goes on.',
     effect: 'reported',
+    appliesTo: ['replica'],
   },
   STANDBY_ENTRY: {
     what: 'The source has an entry that no known release of etcd can apply.',
     why: 'It runs a release that is newer than this program, or its log is damaged. Members that were given it would end, at each start.',
     action: 'Update etcd-syncer.',
     effect: 'stops',
+    appliesTo: ['replica'],
   },
 } as const satisfies ErrorsOfSubject;

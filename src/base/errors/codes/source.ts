@@ -1,3 +1,4 @@
+import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorsOfSubject } from './description.ts';
 
 const CORRECT_LOGIN = 'Correct --source-user and its password.';
@@ -10,6 +11,7 @@ export const SOURCE_ERRORS = {
     action:
       'Correct the option. If the keys will be created later, ignore the warning: they are replicated when they appear.',
     effect: 'reported',
+    appliesTo: APPLIES.mirror,
   },
   SOURCE_UNREACHABLE: {
     what: 'No member of the source answers.',
@@ -22,6 +24,7 @@ export const SOURCE_ERRORS = {
         'Check that the ensemble is running and has a leader, and that this host reaches --source-endpoints (quorum ports) or --source-client-endpoints (client ports).',
     },
     effect: 'retried',
+    appliesTo: APPLIES.always,
   },
   SOURCE_UNAUTHORISED: {
     what: 'The source refuses our user or password, or wants one.',
@@ -33,6 +36,7 @@ export const SOURCE_ERRORS = {
       replica: CORRECT_LOGIN,
     },
     effect: 'stops',
+    appliesTo: APPLIES.always,
   },
   SOURCE_PERMISSION: {
     what: 'Our user at the source may not list or change its members, or read what `check` compares.',
@@ -45,6 +49,7 @@ export const SOURCE_ERRORS = {
       replica: 'Grant --source-user the root role at the source.',
     },
     effect: 'stops',
+    appliesTo: APPLIES.always,
   },
   SOURCE_REFUSED: {
     what: 'The source refused a request to list or change its members, or to be read.',
@@ -52,6 +57,7 @@ export const SOURCE_ERRORS = {
     action:
       'Fix the cause that the message names. With --source=raft, the learner can also be added by hand.',
     effect: 'stops',
+    appliesTo: APPLIES.always,
   },
   SOURCE_CLUSTER_MISMATCH: {
     what: 'The source is another cluster than the one the data directory belongs to.',
@@ -63,6 +69,7 @@ export const SOURCE_ERRORS = {
         'Correct the URLs. To follow a source that was recreated, start a new standby, and etcd-syncer with an empty data directory.',
     },
     effect: 'stops',
+    appliesTo: APPLIES.always,
   },
   SOURCE_HISTORY_DIVERGED: {
     what: 'The source contradicts entries that it had already committed, lacks them, or never had our former seat.',
@@ -74,6 +81,7 @@ export const SOURCE_ERRORS = {
         'The standby stays as it was. To use it in place of the source, start one of its members with `etcd --force-new-cluster` (docs/replica-mode.md). To follow the source as it is now, start a new standby, and etcd-syncer with an empty data directory.',
     },
     effect: 'stops',
+    appliesTo: APPLIES.always,
   },
   SOURCE_EVENTS_LOST: {
     what: 'Events of the source are missing, and it can no longer tell them.',
@@ -81,12 +89,14 @@ export const SOURCE_ERRORS = {
     action:
       'All keys are compared at once, and what differs is fetched; if nobody writes to the source, write any key there. If it comes again and again, upgrade the source, or let it keep its history for longer.',
     effect: 'reported',
+    appliesTo: ['watch'],
   },
   SOURCE_UNSUPPORTED_VERSION: {
-    what: 'A member of the source runs a release that cannot be followed.',
+    what: 'A member of the source, or in preflight of the destination, runs an unsupported release of etcd.',
     why: '3.5.0 to 3.5.2 can corrupt members after a crash; lines before 3.4 are not supported.',
-    action: 'Upgrade the source.',
+    action: 'Upgrade that cluster.',
     effect: 'stops',
+    appliesTo: APPLIES.always,
   },
   SOURCE_NOT_ETCD: {
     what: 'The source speaks the etcd API, but is not etcd.',
@@ -94,12 +104,14 @@ export const SOURCE_ERRORS = {
     action:
       'Replicate the SQL database behind kine with its own tools, or move k3s to embedded etcd (`k3s server --cluster-init`) and use that as the source.',
     effect: 'stops',
+    appliesTo: APPLIES.etcdSource,
   },
   SOURCE_GRPC_PROXY: {
     what: 'The watch source is reached through `etcd grpc-proxy`, which does not answer progress requests.',
     why: 'Without them a quiet prefix looks the same as a broken watch. With --prefix, etcd-syncer reads the keys of a quiet prefix again to tell the two apart. That adds load to the source, and with several prefixes it delays every write.',
     action: 'If you can, list the client URLs of the members in --source-endpoints instead.',
     effect: 'reported',
+    appliesTo: ['watch'],
   },
   SOURCE_WATCH_SILENT: {
     what: 'The source has newer revisions, but a watch delivers nothing.',
@@ -107,6 +119,7 @@ export const SOURCE_ERRORS = {
     action:
       'Nothing if it is rare: the watch is reopened on a new connection, after a growing wait. If it repeats, check what is between etcd-syncer and the members.',
     effect: 'retried',
+    appliesTo: ['watch'],
   },
   SOURCE_PATCH_FIRST: {
     what: 'The source needs a later patch release of 3.5 before it goes to 3.6.',
@@ -114,18 +127,21 @@ export const SOURCE_ERRORS = {
     action:
       "Bring every member to the newest 3.5, then to 3.6, as etcd wants it. Where that can't be, run `etcd-syncer leave` before, and take a new seat behind the upgrade.",
     effect: 'reported',
+    appliesTo: APPLIES.learner,
   },
   SOURCE_ENTRY_UNKNOWN: {
     what: 'The log holds an entry that no supported member could apply.',
     why: 'The source runs a newer line than this version knows, or the entry is damaged.',
     action: 'Run `etcd-syncer log dump` for the index in the message and upgrade etcd-syncer.',
     effect: 'stops',
+    appliesTo: ['raft'],
   },
   SOURCE_UNHEARD: {
     what: 'The replica that wrote did not hear the source, and has left writing to one that reaches it.',
     why: 'The network between this replica and the source is interrupted, or its peer port is not reached.',
     action: 'Mend that network. Nothing was lost: this one stands by, and follows the other.',
     effect: 'reported',
+    appliesTo: APPLIES.mirror,
   },
   SOURCE_SPACE: {
     what: 'The source has not the room to send us its snapshot.',
@@ -133,6 +149,7 @@ export const SOURCE_ERRORS = {
     action:
       "Seed from a backup: `etcdctl snapshot save` next to the source, then `etcd-syncer bootstrap --snapshot=FILE`. Or raise --quota-backend-bytes of the source's members, or compact and defragment them, or give the link more bandwidth. It is tried again by itself, after growing pauses.",
     effect: 'retried',
+    appliesTo: APPLIES.etcdSource,
   },
   SOURCE_SPACE_UNKNOWN: {
     what: 'It is not known how much room the source has left while it sends its snapshot.',
@@ -140,6 +157,7 @@ export const SOURCE_ERRORS = {
     action:
       'Name all members in --source-endpoints, and let us reach /metrics there. Or look yourself: `etcdctl endpoint status --cluster` against --quota-backend-bytes.',
     effect: 'reported',
+    appliesTo: APPLIES.learner,
   },
   SNAPSHOT_REFUSED: {
     what: 'A snapshot that the leader sent could not be taken.',
@@ -147,6 +165,7 @@ export const SOURCE_ERRORS = {
     action:
       "Repair a disk that hangs, or make room for twice the size of the source's database. It is tried again by itself, after some minutes at the most.",
     effect: 'retried',
+    appliesTo: APPLIES.learner,
   },
   SNAPSHOT_ROUNDS: {
     what: 'The source sends one snapshot after another, and we never catch up.',
@@ -154,12 +173,14 @@ export const SOURCE_ERRORS = {
     action:
       'Raise --snapshot-catchup-entries of the source (3.5: --experimental-snapshot-catchup-entries) to its writes during two transfers. Or give the link more bandwidth, or run etcd-syncer in the hour with the fewest writes.',
     effect: 'retried',
+    appliesTo: APPLIES.learner,
   },
   POISON_TXN: {
     what: 'The log holds a transaction that makes every etcd member crash.',
     why: 'It deletes a range and puts a key of it with ignore_value or ignore_lease in one transaction (an etcd fault).',
     action: 'The source cannot advance either. Repair it first; nothing was replayed.',
     effect: 'stops',
+    appliesTo: ['raft'],
   },
   ENTRY_AMBIGUOUS: {
     what: 'Members of the source may disagree on what an entry did.',
@@ -167,6 +188,7 @@ export const SOURCE_ERRORS = {
     action:
       'The reading of a member that did not propose it was taken. Compare the named keys on all members. With --reference-member one member decides such entries from then on.',
     effect: 'reported',
+    appliesTo: ['raft'],
   },
   V2_KEYS_LEFT_OUT: {
     what: 'The source has keys of the v2 API, and they are not replicated.',
@@ -174,12 +196,14 @@ export const SOURCE_ERRORS = {
     action:
       'Have their clients use the v3 API, or copy them yourself before a cut-over: `ETCDCTL_API=2 etcdctl ls --recursive /` lists them. If nobody needs them there is nothing to do.',
     effect: 'reported',
+    appliesTo: APPLIES.etcdSource,
   },
   PEER_CLUSTER_MISMATCH: {
     what: 'A peer belongs to another cluster.',
     why: 'It answered 412 to our cluster ID, or sent us its own.',
     action: 'Check --source-peers.',
     effect: 'retried',
+    appliesTo: APPLIES.learner,
   },
   PEER_ELSEWHERE: {
     what: 'A peer URL of the source leads to another server from here.',
@@ -187,35 +211,41 @@ export const SOURCE_ERRORS = {
     action:
       "Have the member listen where it is reached from everywhere (--listen-peer-urls; etcd's default is localhost, too), and say so with the `etcdctl member update` of the message: --initial-advertise-peer-urls counts for new clusters only. Or name with --source-peers what leads there from here, as a tunnel does.",
     effect: 'retried',
+    appliesTo: APPLIES.learner,
   },
   PEER_REMOVED: {
     what: 'A member of the source says that our member ID was removed.',
     why: 'It answered 410 to our stream.',
     action: 'See SEAT_REMOVED.',
     effect: 'stops',
+    appliesTo: APPLIES.learner,
   },
   PEER_UNREACHABLE: {
-    what: 'A member of the source cannot be reached.',
+    what: 'A member of the source, or in preflight of the destination, cannot be reached.',
     why: 'Connection refused, timed out, or TLS failed; the message has the cause.',
     action: 'Nothing when the member is down. Otherwise check network and certificates.',
     effect: 'retried',
+    appliesTo: APPLIES.always,
   },
   PEER_INCOMPATIBLE: {
     what: 'A member of the source refuses our version.',
     why: 'It answered 412 `incompatible version`.',
     action: 'Report it with the versions of all members.',
     effect: 'retried',
+    appliesTo: APPLIES.learner,
   },
   PEER_FORGED: {
     what: 'Messages came in the name of a member, in a term that no member has shown.',
     why: 'They came by POST without mutual TLS: somebody else reaches our peer port and knows the IDs of the source, or a member can reach us while we cannot dial it. They were dropped.',
     action: 'Fence the peer ports of the source and ours, best with mutual TLS.',
     effect: 'reported',
+    appliesTo: APPLIES.learner,
   },
   CLOCK_SKEW: {
     what: 'Our clock and that of a member differ by seconds.',
     why: 'One of the hosts has no time synchronisation. Certificates and times in logs are judged by clocks; replication is not.',
     action: 'Set up NTP on the host that is wrong.',
     effect: 'reported',
+    appliesTo: APPLIES.always,
   },
 } as const satisfies ErrorsOfSubject;
