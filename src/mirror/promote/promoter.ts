@@ -273,17 +273,13 @@ export class Promoter {
     clusterId: bigint,
     more: Pick<CutOverOptions, 'seatless' | 'diverged' | 'isLate' | 'isLeftOver'> = {},
   ): CutOver {
-    const { config, environment, logger, errors, promotions } = this.#context;
+    const { promotions } = this.#context;
     const { pipeline } = this.#options;
     const confirmedIndex = (): number | undefined => pipeline()?.confirmed;
-    const promotion = new CutOver({
+    const promotion = new CutOver(this.#context, {
       ...more,
       request,
-      config,
-      environment,
       clusterId,
-      logger,
-      errors,
       compare: signal => compareAll(this.#context, this.#options.source, confirmedIndex, signal),
     });
     promotions.add(promotion);

@@ -1,9 +1,8 @@
-import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
-import type { Context } from '../../config/context.ts';
+import type { RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -44,10 +43,11 @@ const DRY_DRAIN_MS = 10_000;
 /** Lifetime of the witness lease beyond the time in which leases are settled; it covers an outage of this process. */
 const WITNESS_RESERVE_SECONDS = 3_600;
 
-export interface CutOverOptions extends Context {
+type CutOverContext = Pick<RunContext, 'config' | 'logger' | 'errors'>;
+
+export interface CutOverOptions {
   readonly request: PromotionRequest;
   readonly clusterId: bigint;
-  readonly errors: ErrorLog;
   /** The reason why no seat could be taken although the source is alive. */
   readonly seatless?: Remark | undefined;
   /** See Standing. */
@@ -66,6 +66,7 @@ export interface CutOverOptions extends Context {
  */
 export class CutOver {
   readonly request: PromotionRequest;
+  readonly #context: CutOverContext;
   readonly #options: CutOverOptions;
   readonly #outlook: Outlook;
   readonly #startedMs = performance.now();
@@ -85,15 +86,18 @@ export class CutOver {
   #ownLeases: ReadonlyMap<bigint, number> = new Map();
   #error: SyncerError | undefined;
 
-  constructor(options: CutOverOptions) {
+  constructor(context: CutOverContext, options: CutOverOptions) {
+    this.#context = context;
     this.#options = options;
     this.request = options.request;
-    this.#outlook = new Outlook({
-      ...options,
+    this.#outlook = new Outlook(context, {
+      request: options.request,
+      isLate: options.isLate === true,
+      clusterId: options.clusterId,
       retry: (what, attempt, signal) => this.#retry(what, attempt, signal),
     });
     this.#outlook.note({ seatless: options.seatless, diverged: options.diverged });
-    this.#outlook.note({ hasRevisions: hasRevisions(options.config.source) });
+    this.#outlook.note({ hasRevisions: hasRevisions(context.config.source) });
   }
 
   /** The phase that the process shows during the cut-over; undefined = the phase of replication. */
@@ -118,7 +122,8 @@ export class CutOver {
   }
 
   get status(): PromotionStatus {
-    const { clusterId, config } = this.#options;
+    const { config } = this.#context;
+    const { clusterId } = this.#options;
     const standing = this.#outlook.standing;
     const promoted = this.#mark?.promoted;
     const judged = this.#outlook.judge();
@@ -183,7 +188,8 @@ export class CutOver {
    * Errors: permanent ones of the client, the signal's reason; in a dry run also DEST_UNREACHABLE.
    */
   async findMark(client: EtcdClient, signal: AbortSignal): Promise<PromotedCheckpoint | undefined> {
-    const { config, clusterId } = this.#options;
+    const { config } = this.#context;
+    const { clusterId } = this.#options;
     const mark = new PromotedMark(client, config.checkpointPrefix, clusterId);
     const find = () => askEachEndpoint(config.destEndpoints, () => mark.find());
     return this.request.dryRun ? await find() : await this.#retry('read its mark', find, signal);
@@ -231,7 +237,7 @@ export class CutOver {
     }
     const { confirmed } = replication.storage.state;
     if (confirmed.index < found.index) {
-      this.#options.logger.warn(
+      this.#context.logger.warn(
         { state: confirmed.index, checkpoint: found.index },
         'the state here is older than the destination: leases that it does not know run out by themselves',
       );
@@ -245,7 +251,8 @@ export class CutOver {
 
   /** Gives leases their true lifetimes. Errors: permanent ones of the client; the signal's reason. */
   async settle(state: State, client: EtcdClient, signal: AbortSignal): Promise<void> {
-    const { config, clusterId } = this.#options;
+    const { config } = this.#context;
+    const { clusterId } = this.#options;
     const promoted = this.#mark?.promoted;
     if (promoted?.openMs === undefined) throw new SyncerError('INTERNAL', 'clients are not in yet');
     if (!promoted.areLeasesSettled) {
@@ -264,7 +271,7 @@ export class CutOver {
         onProgress: counts => {
           this.#leases = counts;
         },
-        logger: this.#options.logger,
+        logger: this.#context.logger,
         signal,
       });
     }
@@ -299,7 +306,7 @@ export class CutOver {
     const revisions = this.#revisions(replication, signal);
     const { leasesRaised } = this.#outlook.standing;
     // Clients don't wait for what is not done anyway.
-    const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#options.config.source);
+    const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#context.config.source);
     if (request.bumpMargin !== undefined || mayRaise) {
       this.#outlook.note({ work: await this.#lookAtRevisions(revisions) });
     }
@@ -316,7 +323,7 @@ export class CutOver {
     } catch (error) {
       const { code, message } = toSyncerError(error);
       if (bumpMargin !== undefined || code !== 'DEST_PERMISSION') throw error;
-      this.#options.logger.warn({ code, reason: message }, 'the revision is left as it is');
+      this.#context.logger.warn({ code, reason: message }, 'the revision is left as it is');
       return undefined;
     }
   }
@@ -362,7 +369,7 @@ export class CutOver {
     replication.promoted();
     this.#mark = writer.checkpoint;
     this.#outlook.note({ isRaised, markedHighest: highest });
-    this.#options.logger.warn(
+    this.#context.logger.warn(
       {
         ...position,
         revision,
@@ -390,14 +397,15 @@ export class CutOver {
     } catch (error) {
       signal.throwIfAborted();
       const { code, message } = toSyncerError(error);
-      this.#options.logger.warn({ code, reason: message }, 'held changes were not tried again');
+      this.#context.logger.warn({ code, reason: message }, 'held changes were not tried again');
     }
     this.#outlook.look(replication);
   }
 
   /** Runs the steps between the mark and letting clients in. May be repeated. */
   async #letClientsIn(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
-    const { config, clusterId, logger } = this.#options;
+    const { config, logger } = this.#context;
+    const { clusterId } = this.#options;
     const { client } = replication.destination;
     const { confirmed: index, revision } = this.#outlook.standing;
     const giving = replication.giveUp({ index, revision }, signal);
@@ -458,7 +466,7 @@ export class CutOver {
       // Clients hold the revisions of those writes, too.
       const isRaised = await revisions.isWithin(missed, ASKED_BUMP_LIMIT_SECONDS);
       this.#outlook.note({ isRaised });
-      if (missed > 0) this.#options.logger.warn({ missed, isRaised }, 'the source was written to');
+      if (missed > 0) this.#context.logger.warn({ missed, isRaised }, 'the source was written to');
       if (missed > 0 && isRaised) await revisions.raise(bumpTo + missed);
       this.#enter('writing keys once more');
       await revisions.refreshKeys(bumpTo + missed);
@@ -473,11 +481,12 @@ export class CutOver {
   }
 
   #leaseScope(checkpoint: Checkpoint | undefined): LeaseScope {
-    return new LeaseScope(keyFilterOf(this.#options.config), checkpoint);
+    return new LeaseScope(keyFilterOf(this.#context.config), checkpoint);
   }
 
   #revisions(replication: CutOverPipeline, signal: AbortSignal): CutOverRevisions {
-    const { config, clusterId } = this.#options;
+    const { config } = this.#context;
+    const { clusterId } = this.#options;
     const { client } = replication.destination;
     return new CutOverRevisions({
       replication,
@@ -499,11 +508,11 @@ export class CutOver {
     this.#step = step;
     this.#stepMs = performance.now();
     this.#progress = undefined;
-    this.#options.logger.info({ step, dry_run: this.request.dryRun }, 'promotion');
+    this.#context.logger.info({ step, dry_run: this.request.dryRun }, 'promotion');
   }
 
   #retry<T>(what: string, attempt: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    const { logger, errors } = this.#options;
+    const { logger, errors } = this.#context;
     return retry(attempt, {
       logger,
       signal,

@@ -45,19 +45,23 @@ const NOWHERE: Standing = {
   leasesCutShort: 0,
 };
 
+interface OutlookContext {
+  readonly config: Pick<DestinationConfig, 'checkpointPrefix'>;
+  readonly logger: Logger;
+}
+
 interface OutlookOptions {
   readonly request: PromotionRequest;
   /** True when the promotion had to wait before asking the source, whose state when loss was accepted is thus unknown. */
   readonly isLate?: boolean;
-  readonly config: Pick<DestinationConfig, 'checkpointPrefix'>;
   readonly clusterId: bigint;
-  readonly logger: Logger;
   /** Repeats a request while the destination is away. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>, signal: AbortSignal) => Promise<T>;
 }
 
 /** Finds out where both sides of a cut-over stand, by asking and waiting. It writes nothing. */
 export class Outlook {
+  readonly #context: OutlookContext;
   readonly #options: OutlookOptions;
   #standing: Standing = NOWHERE;
   /** Time of the last question to the source, and the index after which all entries are newer than that question. */
@@ -65,7 +69,8 @@ export class Outlook {
   /** True when the source answered at the time of the request; undefined = it was not asked yet. */
   #hasAnswered: boolean | undefined;
 
-  constructor(options: OutlookOptions) {
+  constructor(context: OutlookContext, options: OutlookOptions) {
+    this.#context = context;
     this.#options = options;
     if (options.isLate === true) this.#hasAnswered = false;
   }
@@ -132,7 +137,8 @@ export class Outlook {
 
   /** With --accept-loss, a source that refuses us counts as one that does not answer. */
   async #readIndex(replication: CutOverPipeline, signal: AbortSignal): Promise<number | undefined> {
-    const { request, logger } = this.#options;
+    const { logger } = this.#context;
+    const { request } = this.#options;
     try {
       return await replication.readIndex(ASK_MS, signal);
     } catch (error) {
@@ -228,7 +234,8 @@ export class Outlook {
    */
   async readCheckpoint(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { client } = replication.destination;
-    const { config, clusterId, retry } = this.#options;
+    const { config } = this.#context;
+    const { clusterId, retry } = this.#options;
     const { key } = new PromotedMark(client, config.checkpointPrefix, clusterId);
     const { checkpoint } = await retry(
       'read the checkpoint',
@@ -262,7 +269,8 @@ export class Outlook {
 
   /** Errors: permanent ones of the client, the signal's reason. */
   async readRevision(client: EtcdClient, signal: AbortSignal): Promise<void> {
-    const { config, retry } = this.#options;
+    const { config } = this.#context;
+    const { retry } = this.#options;
     const prefix = utf8ToByteString(config.checkpointPrefix);
     const ask = (): ReturnType<typeof readHeader> => readHeader(client, prefix);
     const { revision } = await retry('ask the destination', ask, signal);

@@ -1,50 +1,33 @@
-import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthState } from '../../base/model/changes.ts';
-import type { KeyRange } from '../../base/model/ranges.ts';
 import { pause } from '../../base/util/pause.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { PROXY_PAGE_BYTES } from '../../etcd/client/grpc-proxy.ts';
 import type { PictureProgress } from '../../mirror/source/stream.ts';
-import type { FormerState } from '../../storage/data-dir/former-state.ts';
-import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
-import type { State } from '../../storage/state/state.ts';
 import { copyKeys } from './copy-keys.ts';
-import type { StepLog } from './entry-log.ts';
-import type { LeaseBook } from './lease-book.ts';
 import { RangeReader } from './range-reader.ts';
+import type { WatchResources } from './resources.ts';
 import { type MadePicture, makePicture } from './snapshot.ts';
-import { type SourceHistory, unprovenGap } from './source-history.ts';
-import type { Questions } from './source-queries.ts';
+import type { SourceAccess } from './source-access.ts';
+import { unprovenGap } from './source-history.ts';
 
 /** Pause between two looks at something that a comparison waits for. */
 const LOOK_MS = 500;
 const VERIFY = "verify the source's history";
 
-export interface ComparisonOptions {
-  readonly client: EtcdClient;
-  /** The watched ranges, ascending, none within another. */
-  readonly ranges: readonly KeyRange[];
-  /** A key that our user may read, whether it exists or not. */
-  readonly readable: ByteString;
-  readonly log: StepLog;
-  readonly state: State;
-  readonly snapshots: PendingSnapshots;
-  readonly former: FormerState;
-  readonly logger: Logger;
-  readonly leases: LeaseBook;
-  readonly questions: Questions;
-  readonly history: SourceHistory;
+interface ComparisonOptions {
   /** The last revision before the gap. */
   readonly gapAfter: number;
   /** The revision that the destination has reached; 0 = none is known. */
   readonly reached: () => number;
   /** Called when the source is idle at this revision and the state differs: only a later revision can mend that. */
   readonly onDifferent: (revision: number) => void;
+  readonly signal: AbortSignal;
 }
 
 /** Reads all keys of the source and fetches those that are missing here, while the watches deliver new events. */
 export class Comparison {
+  readonly #resources: WatchResources;
+  readonly #access: SourceAccess;
   readonly #options: ComparisonOptions;
   readonly #reader: RangeReader;
   readonly #signal: AbortSignal;
@@ -54,10 +37,12 @@ export class Comparison {
   /** False when the gap cannot be told from a restore: no key may be deleted then. */
   #isContinuous = true;
 
-  private constructor(options: ComparisonOptions, signal: AbortSignal) {
+  private constructor(resources: WatchResources, access: SourceAccess, options: ComparisonOptions) {
+    this.#resources = resources;
+    this.#access = access;
     this.#options = options;
-    this.#reader = new RangeReader(options.client.many);
-    this.#signal = signal;
+    this.#reader = new RangeReader(resources.client.many);
+    this.#signal = options.signal;
   }
 
   /**
@@ -66,10 +51,11 @@ export class Comparison {
    * the log ends. undefined = nothing is missing after all. Errors: the signal's reason, permanent ones of the client.
    */
   static async begin(
+    resources: WatchResources,
+    access: SourceAccess,
     options: ComparisonOptions,
-    signal: AbortSignal,
   ): Promise<Comparison | undefined> {
-    const comparison = new Comparison(options, signal);
+    const comparison = new Comparison(resources, access, options);
     await comparison.#untilLoaded();
     if (!(comparison.#isBlank || (await comparison.#untilNewer()))) return undefined;
     await comparison.#begin();
@@ -78,13 +64,15 @@ export class Comparison {
 
   /** Waits while the first copy is on its way into the state: keys are compared with it, and its users are kept. */
   async #untilLoaded(): Promise<void> {
-    const { state } = this.#options;
+    const { state } = this.#resources.kept;
     while (state.confirmed.index === 0 && !this.#isBlank) await pause(LOOK_MS, this.#signal);
   }
 
   /** Waits until the source has a newer revision than we have. False = it is idle, and the state equals it. */
   async #untilNewer(): Promise<boolean> {
-    const { client, log, state, reached, onDifferent } = this.#options;
+    const { client, log } = this.#resources;
+    const { state } = this.#resources.kept;
+    const { reached, onDifferent } = this.#options;
     for (let isCompared = false; ; await pause(LOOK_MS, this.#signal)) {
       const reader = new RangeReader(client.many);
       const revision = await this.#ask(reader);
@@ -97,13 +85,14 @@ export class Comparison {
   }
 
   async #isStateEqual(reader: RangeReader): Promise<boolean> {
-    const { ranges, state } = this.#options;
+    const { ranges } = this.#resources;
+    const { state } = this.#resources.kept;
+    const discard = { add: async () => undefined };
     let keys = 0;
-    const { fetched } = await copyKeys({
+    const { fetched } = await copyKeys(discard, {
       ranges,
       reader,
       held: state.confirmedReader,
-      picture: { add: async () => undefined },
       onProgress: done => {
         keys = done;
       },
@@ -114,16 +103,18 @@ export class Comparison {
   }
 
   async #ask(reader: RangeReader): Promise<number> {
-    const { readable, questions } = this.#options;
+    const { readable } = this.#resources;
     const revision = await this.#retry('ask the source where it stands', () =>
       reader.begin(readable),
     );
-    questions.heard();
+    this.#access.questions.heard();
     return revision;
   }
 
   async #begin(): Promise<void> {
-    const { log, history, gapAfter } = this.#options;
+    const { log } = this.#resources;
+    const { history } = this.#access;
+    const { gapAfter } = this.#options;
     const isBlank = this.#isBlank;
     await this.#ask(this.#reader);
     // Checked after the revision is chosen, and before the log moves: the source may have been restored during the wait.
@@ -145,7 +136,9 @@ export class Comparison {
 
   /** @param kept resolves when the log has all events up to a revision. Errors: those of makePicture */
   async run(kept: (revision: number) => Promise<void>): Promise<MadePicture> {
-    const { state, history, questions, gapAfter } = this.#options;
+    const { state } = this.#resources.kept;
+    const { history, questions, leases } = this.#access;
+    const { gapAfter } = this.#options;
     let survivors = 0;
     const countSurvivor = (key: ByteString): void => {
       if (state.confirmedReader.getKeyHead(key) !== undefined) survivors += 1;
@@ -154,8 +147,9 @@ export class Comparison {
     while (!this.#isContinuous && state.confirmed.index < gapAfter) {
       await pause(LOOK_MS, this.#signal);
     }
-    return await makePicture({
-      ...this.#options,
+    return await makePicture(this.#resources, {
+      ranges: this.#resources.ranges,
+      leases,
       pageBytes: questions.isProxy ? PROXY_PAGE_BYTES : undefined,
       onKey: this.#isContinuous ? undefined : countSurvivor,
       verify: async () => {
@@ -182,7 +176,8 @@ export class Comparison {
    * them would have them deleted there.
    */
   async #auth(): Promise<AuthState> {
-    const { state, former, logger } = this.#options;
+    const { state, former } = this.#resources.kept;
+    const { logger } = this.#resources.context;
     const before = this.#isBlank ? await former.read(logger) : undefined;
     // The auth revision of another history must not pass for that of the source.
     return before === undefined ? state.auth : { ...before.auth, revision: 0 };
@@ -190,10 +185,10 @@ export class Comparison {
 
   /** True when there is neither a state nor a pending snapshot yet. */
   get #isBlank(): boolean {
-    const { state, snapshots } = this.#options;
+    const { state, snapshots } = this.#resources.kept;
     return state.confirmed.index === 0 && snapshots.find() === undefined;
   }
 
   readonly #retry = <T>(what: string, attempt: () => Promise<T>): Promise<T> =>
-    this.#options.questions.retry(what, attempt, this.#signal);
+    this.#access.questions.retry(what, attempt, this.#signal);
 }

@@ -14,9 +14,10 @@ const FETCHES = 32;
 const CHANGED_SHARE = 8;
 const LEAST_SEEN = 2_000;
 
+type RowSink = Pick<PictureWriter, 'add'>;
+
 export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry' | 'pageBytes'> {
   readonly ranges: readonly KeyRange[];
-  readonly picture: Pick<PictureWriter, 'add'>;
   /** The keys that we hold, of whatever revision: only those that differ are fetched. undefined = we hold none. */
   readonly held: Pick<StateReader, 'getKeyHead' | 'getKey'> | undefined;
   /** Called with every key that the source has. */
@@ -40,8 +41,8 @@ export interface Copied {
  * are never given twice. Errors: SOURCE_HISTORY_DIVERGED when our copy of a key is newer; those of `retry` and the file
  * system; the signal's reason.
  */
-export async function copyKeys(options: CopyOptions): Promise<Copied> {
-  const copy = new KeyCopy(options);
+export async function copyKeys(picture: RowSink, options: CopyOptions): Promise<Copied> {
+  const copy = new KeyCopy(picture, options);
   for (const range of options.ranges) await copy.run(range);
   return copy;
 }
@@ -51,22 +52,22 @@ class KeyCopy implements Copied {
   fetched = 0;
   newest: Uint8Array | undefined;
   #newestRevision = 0;
+  readonly #picture: RowSink;
   readonly #options: CopyOptions;
   #seen = 0;
   #total = 0;
 
-  constructor(options: CopyOptions) {
+  constructor(picture: RowSink, options: CopyOptions) {
+    this.#picture = picture;
     this.#options = options;
   }
 
   async run(range: KeyRange): Promise<void> {
-    const { onKey, onProgress, signal } = this.#options;
+    const { reader, retry, pageBytes, onKey, onProgress, signal } = this.#options;
     const keysOnly = (): boolean => this.#wantsKeysOnly;
     const before = this.#seen;
-    for await (const { rows, count, isKeysOnly } of keyWalk(range, {
-      ...this.#options,
-      keysOnly,
-    })) {
+    const pages = keyWalk(range, { reader, retry, pageBytes, keysOnly });
+    for await (const { rows, count, isKeysOnly } of pages) {
       if (onKey !== undefined) for (const row of rows) onKey(keyOf(row));
       // The first page is asked for without an end: its count is of the whole range.
       if (this.#seen === before) this.#total += count;
@@ -84,7 +85,6 @@ class KeyCopy implements Copied {
   }
 
   async #addAll(rows: readonly Uint8Array[]): Promise<void> {
-    const { picture } = this.#options;
     for (const row of rows) {
       const { lease, modRevision } = fieldsOf(row);
       if (lease !== 0n) this.leases.add(lease);
@@ -92,14 +92,14 @@ class KeyCopy implements Copied {
         this.#newestRevision = modRevision;
         this.newest = row;
       }
-      await picture.add(row);
+      await this.#picture.add(row);
     }
     this.fetched += rows.length;
   }
 
   /** Adds rows that were read without values: only keys that differ from our copy are fetched. */
   async #addChanged(rows: readonly Uint8Array[]): Promise<void> {
-    const { held, picture } = this.#options;
+    const { held } = this.#options;
     const changed: ByteString[] = [];
     for (const row of rows) {
       const { modRevision, keyStart, keyEnd } = fieldsOf(row);
@@ -113,7 +113,7 @@ class KeyCopy implements Copied {
       }
       // Releases from 3.7 on name no lease without the value.
       if (record.lease !== 0n) this.leases.add(record.lease);
-      await picture.add(encodeKeyValue({ key, ...record }));
+      await this.#picture.add(encodeKeyValue({ key, ...record }));
     }
     await this.#addAll(await this.#fetch(changed));
   }

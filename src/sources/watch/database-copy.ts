@@ -1,34 +1,16 @@
 import { open, rm } from 'node:fs/promises';
 import { errorText } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
 import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
-import type { SaveOptions } from '../../mirror/source/save-snapshot.ts';
 import type { PictureProgress } from '../../mirror/source/stream.ts';
-import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { BucketName } from '../../storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { LeaseNews } from './entry-codec.ts';
-import type { StepLog } from './entry-log.ts';
 import { type Landmark, landmarkAt } from './history-fingerprint.ts';
-import type { LeaseBook } from './lease-book.ts';
+import type { WatchResources } from './resources.ts';
 import type { MadePicture } from './snapshot.ts';
-import type { SourceHistory } from './source-history.ts';
-import type { Questions } from './source-queries.ts';
-
-/** Has a member of the source send its database, and returns the file. Errors: those of saveSnapshot. */
-export type SaveDatabase = (options: Pick<SaveOptions, 'onProgress' | 'signal'>) => Promise<string>;
-
-export interface DatabaseCopyOptions {
-  readonly log: StepLog;
-  readonly snapshots: PendingSnapshots;
-  readonly leases: LeaseBook;
-  readonly questions: Questions;
-  readonly history: SourceHistory;
-  readonly saveDatabase: SaveDatabase;
-  readonly logger: Logger;
-}
+import type { SourceAccess } from './source-access.ts';
 
 interface Database {
   readonly file: string;
@@ -49,13 +31,15 @@ export function isEverything([range]: readonly KeyRange[]): boolean {
  * revision. The watches begin after that revision.
  */
 export class DatabaseCopy {
-  readonly #options: DatabaseCopyOptions;
+  readonly #resources: WatchResources;
+  readonly #access: SourceAccess;
   readonly #startedMs = performance.now();
   #done = 0;
   #total = 0;
 
-  constructor(options: DatabaseCopyOptions) {
-    this.#options = options;
+  constructor(resources: WatchResources, access: SourceAccess) {
+    this.#resources = resources;
+    this.#access = access;
   }
 
   /** Bytes received so far, and the size of the database. */
@@ -70,7 +54,8 @@ export class DatabaseCopy {
    * the file system.
    */
   async run(signal: AbortSignal): Promise<MadePicture | undefined> {
-    const { log, snapshots, leases, questions, history, logger } = this.#options;
+    const { context, kept, log } = this.#resources;
+    const { leases, questions, history } = this.#access;
     const what = 'ask the source where it stands';
     const least = await questions.retry(what, () => history.check(), signal);
     let database: Database;
@@ -79,7 +64,7 @@ export class DatabaseCopy {
     } catch (error) {
       signal.throwIfAborted();
       const reason = errorText(error);
-      logger.info(
+      context.logger.info(
         { reason },
         'the database of the source is not to be had: reads its keys instead',
       );
@@ -94,7 +79,7 @@ export class DatabaseCopy {
       throw error;
     }
     await log.reset(revision);
-    await snapshots.add(file, { index: revision, term: 0 }, undefined, rows);
+    await kept.snapshots.add(file, { index: revision, term: 0 }, undefined, rows);
     leases.know(database.leases);
     return { revision, keys: rows, fetched: rows, landmark };
   }
@@ -105,7 +90,7 @@ export class DatabaseCopy {
       this.#done = bytes;
       this.#total = ofBytes;
     };
-    const file = await this.#options.saveDatabase({ onProgress, signal });
+    const file = await this.#resources.saveDatabase({ onProgress, signal });
     try {
       await using handle = await open(file, 'r+');
       const [database] = await Promise.all([read(file), handle.sync()]);

@@ -1,17 +1,17 @@
-import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { PictureProgress, SourceConsumer } from '../../mirror/source/stream.ts';
-import { Comparison, type ComparisonOptions } from './comparison.ts';
-import { DatabaseCopy, isEverything, type SaveDatabase } from './database-copy.ts';
+import { Comparison } from './comparison.ts';
+import { DatabaseCopy, isEverything } from './database-copy.ts';
 import type { RevisionPart } from './messages.ts';
 import type { Gap } from './range-watch.ts';
+import type { WatchResources } from './resources.ts';
 import type { MadePicture } from './snapshot.ts';
+import type { SourceAccess } from './source-access.ts';
 import type { Questions } from './source-queries.ts';
 import { isRangeUnchanged } from './unchanged-range.ts';
 import { WatchFeed } from './watch-feed.ts';
-import type { Worth } from './watch-state.ts';
 
 const POLL_MS = 50;
 
@@ -21,21 +21,15 @@ const GAP_TEXTS = {
   'events lost': 'events of the source are missing',
 } as const;
 
-export interface FollowingOptions
-  extends Omit<ComparisonOptions, 'gapAfter' | 'reached' | 'onDifferent'> {
-  readonly worth: Worth;
-  readonly saveDatabase: SaveDatabase;
-  readonly errors: ErrorLog;
-}
-
 /**
  * Keeps our log of the source's events complete. All keys are read for the first copy; whenever events are missing, the
  * watches begin anew and the keys that differ are fetched. See WatchFeed for how events come, DatabaseCopy and
  * makePicture for how keys come.
  */
 export class Following {
-  readonly #options: FollowingOptions;
-  readonly #context: SourceConsumer;
+  readonly #resources: WatchResources;
+  readonly #access: SourceAccess;
+  readonly #consumer: SourceConsumer;
   readonly #questions: Questions;
   #feed: WatchFeed | undefined;
   /** Ends the watches that run. */
@@ -59,10 +53,11 @@ export class Following {
   /** A look ahead of its time, for events that wait for it. */
   #looking: Promise<void> | undefined;
 
-  constructor(options: FollowingOptions, context: SourceConsumer) {
-    this.#options = options;
-    this.#context = context;
-    this.#questions = options.questions;
+  constructor(resources: WatchResources, access: SourceAccess, consumer: SourceConsumer) {
+    this.#resources = resources;
+    this.#access = access;
+    this.#consumer = consumer;
+    this.#questions = access.questions;
   }
 
   /** The revision up to which the log may be read. */
@@ -106,8 +101,8 @@ export class Following {
 
   /** Follows the source until we stop. Errors: permanent ones of the client, those of the log and the disk. */
   async run(): Promise<void> {
-    const { signal } = this.#context;
-    const { worth, log } = this.#options;
+    const { signal } = this.#consumer;
+    const { worth, log } = this.#resources;
     if (worth.broken === undefined) this.#commit(log.last);
     while (!signal.aborted) {
       this.#epoch = new AbortController();
@@ -131,8 +126,9 @@ export class Following {
    * compacted before they were sent, and don't say so.
    */
   async look(): Promise<number | undefined> {
-    const { errors, history } = this.#options;
-    const { signal } = this.#context;
+    const { errors } = this.#resources.context;
+    const { history } = this.#access;
+    const { signal } = this.#consumer;
     try {
       const revision = await history.check();
       if (await this.#hasLost()) return revision;
@@ -152,7 +148,7 @@ export class Following {
    * those of the client, the signal's reason.
    */
   async barrier(revision: number, signal: AbortSignal): Promise<number> {
-    const { worth, log } = this.#options;
+    const { worth, log } = this.#resources;
     await this.#hasLost();
     const isInDoubt = (): boolean =>
       worth.broken !== undefined &&
@@ -171,19 +167,19 @@ export class Following {
   gapBefore(revision: number): Promise<void> | undefined {
     if (revision <= this.#comparedAt) return undefined;
     this.#lost('events lost');
-    return this.#options.worth.note();
+    return this.#resources.worth.note();
   }
 
   /** Frees the part of the log that the state has on disk, and reads on if the watches waited for that. Errors: those of the log. */
   async trim(): Promise<void> {
-    const { state, log } = this.#options;
-    await log.trim(state.durable.index);
+    const { kept, log } = this.#resources;
+    await log.trim(kept.state.durable.index);
     this.#feed?.roomMade();
   }
 
   /** Runs the watches once, and reads all keys when that is needed. */
   async #watch(signal: AbortSignal): Promise<void> {
-    const { worth, ranges } = this.#options;
+    const { worth, ranges } = this.#resources;
     if (worth.broken === 'first copy' && isEverything(ranges)) await this.#copyDatabase(signal);
     let comparison: Comparison | undefined;
     if (worth.broken !== undefined) {
@@ -198,16 +194,18 @@ export class Following {
   }
 
   async #copyDatabase(signal: AbortSignal): Promise<void> {
-    const copy = new DatabaseCopy(this.#options);
+    const copy = new DatabaseCopy(this.#resources, this.#access);
     await this.#readAll(copy, () => copy.run(signal));
   }
 
   async #beginComparison(signal: AbortSignal): Promise<Comparison | undefined> {
-    const { log, state, worth, errors } = this.#options;
+    const { log, worth } = this.#resources;
+    const { state } = this.#resources.kept;
+    const { errors } = this.#resources.context;
     const options = {
-      ...this.#options,
+      signal,
       gapAfter: Math.max(this.#committed, state.confirmed.index),
-      reached: () => this.#context.checkpoint()?.index ?? 0,
+      reached: () => this.#consumer.checkpoint()?.index ?? 0,
       onDifferent: (revision: number) => {
         this.#needed = revision + 1;
         const text =
@@ -215,7 +213,7 @@ export class Following {
         errors.report(new SyncerError('SOURCE_EVENTS_LOST', text));
       },
     };
-    const comparison = await Comparison.begin(options, signal);
+    const comparison = await Comparison.begin(this.#resources, this.#access, options);
     if (comparison === undefined) {
       this.#comparisons += 1;
       await worth.mended(log.last, undefined);
@@ -225,9 +223,15 @@ export class Following {
   }
 
   #openFeed(signal: AbortSignal): WatchFeed {
-    const { client, log, worth, history, errors } = this.#options;
+    const { client, ranges, log, worth } = this.#resources;
+    const { errors, logger } = this.#resources.context;
+    const { history, leases } = this.#access;
     const options = {
-      ...this.#options,
+      client,
+      ranges,
+      log,
+      leases,
+      logger,
       signal,
       answersProgress: () => !this.#questions.isProxy,
       isUnchanged: (range: KeyRange, revisions: [number, number]) =>
@@ -253,14 +257,14 @@ export class Following {
         );
       },
       onWaiting: () => {
-        this.trim().catch((error: unknown) => this.#context.onFailed(toSyncerError(error)));
+        this.trim().catch((error: unknown) => this.#consumer.onFailed(toSyncerError(error)));
       },
       onLate: () => this.#late(),
       onGap: (gap: Gap) => this.#lost(gap),
       onTrouble: (error: SyncerError) => {
         errors.note(error);
       },
-      onFailed: this.#context.onFailed,
+      onFailed: this.#consumer.onFailed,
     };
     return new WatchFeed(options, log.last);
   }
@@ -277,7 +281,8 @@ export class Following {
     reading: Comparison | DatabaseCopy,
     run: () => Promise<MadePicture | undefined>,
   ): Promise<void> {
-    const { log, worth, logger } = this.#options;
+    const { log, worth } = this.#resources;
+    const { logger } = this.#resources.context;
     const reason = worth.broken;
     this.#reading = reading;
     try {
@@ -288,7 +293,7 @@ export class Following {
       this.#comparedAt = made.revision;
       if (reason !== 'first copy') this.#comparisons += 1;
       await worth.mended(made.revision, landmark);
-      this.#context.onPicture();
+      this.#consumer.onPicture();
       this.#commit(log.last);
     } finally {
       this.#reading = undefined;
@@ -298,30 +303,30 @@ export class Following {
   #commit(revision: number): void {
     if (revision <= this.#committed) return;
     this.#committed = revision;
-    this.#context.onCommitted(revision);
+    this.#consumer.onCommitted(revision);
   }
 
   /** Handles parts of a revision that came after the revision had gone to the log without them. */
   #late(): void {
     // A comparison under way may have read its keys before the late revision.
-    if (this.#options.worth.broken === undefined) this.#lost('events lost');
+    if (this.#resources.worth.broken === undefined) this.#lost('events lost');
     else this.#isLate = true;
   }
 
   /** Handles missing events: the watches begin anew, and all keys are compared. */
   #lost(reason: keyof typeof GAP_TEXTS): void {
-    const { worth } = this.#options;
+    const { worth } = this.#resources;
     if (this.#epoch.signal.aborted) return;
     // A comparison that is under way has to begin anew, too: no events tell how the keys it has read have changed.
     worth.broken ??= reason;
     const text = `${GAP_TEXTS[reason]}: comparing all keys instead`;
-    this.#options.errors.report(new SyncerError('SOURCE_EVENTS_LOST', text, { reason }));
+    this.#resources.context.errors.report(new SyncerError('SOURCE_EVENTS_LOST', text, { reason }));
     this.#epoch.abort();
   }
 
   /** Returns true when a release that may lose events has compacted past the revision known to be whole. */
   async #hasLost(): Promise<boolean> {
-    const { log, worth } = this.#options;
+    const { log, worth } = this.#resources;
     if (worth.broken !== undefined || this.#questions.faults?.losesEvents !== true) return false;
     const released = log.last;
     const isCompacted = await this.#questions.isCompacted(worth.whole);

@@ -15,8 +15,9 @@ import type { MeetSource } from '../../mirror/source/source.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { type KeptState, keptIndex } from '../../storage/data-dir/storage.ts';
 import { StepLog } from './entry-log.ts';
+import type { WatchResources } from './resources.ts';
 import { areSameRanges, readStanding } from './state-file.ts';
-import { type OpenWatch, WatchSource } from './watch-source.ts';
+import { WatchSource } from './watch-source.ts';
 import { Worth } from './watch-state.ts';
 
 /** Finds out which cluster answers at the client URLs of the source. Errors: those of openSourceClient and the client. */
@@ -40,13 +41,13 @@ async function memberIdsOf(client: EtcdClient): Promise<readonly bigint[]> {
 
 /** Errors: those of openSourceClient and StepLog.open. */
 export async function openWatch(
-  parts: RunContext,
+  context: RunContext,
   clusterId: bigint,
   kept: KeptState,
 ): Promise<Connection> {
-  const { config, logger, errors, metrics } = parts;
+  const { config, errors, metrics } = context;
   const onTlsTrouble = (error: SyncerError): void => void errors.note(error);
-  const client = await openSourceClient(parts, {
+  const client = await openSourceClient(context, {
     onTlsTrouble,
     clusterId,
     usesHttp2: true,
@@ -59,23 +60,22 @@ export async function openWatch(
     const ranges = rangesOf(config);
     const position = keptIndex(kept);
     const worth = await Worth.open({ dir, ranges, log, position });
-    const sizes = await DatabaseSizes.open(parts);
+    const sizes = await DatabaseSizes.open(context);
     const save = { client, sizes, dir: kept.snapshots.dir };
-    const options: OpenWatch = {
-      ...kept,
+    const resources: WatchResources = {
+      context,
+      kept,
       client,
       clusterId,
       ranges,
+      readable: ranges[0]?.start || FROM_KEY,
       log,
       worth,
-      isShared: config.ha,
-      errors,
-      logger,
       raftFromMetrics: () => sizes.raftPosition(client.endpoint),
       saveDatabase: asked => saveSnapshot({ ...save, ...asked }),
     };
     return {
-      open: context => new WatchSource(options, context),
+      open: consumer => new WatchSource(resources, consumer),
       close: () => {
         client.close();
         sizes.close();

@@ -20,15 +20,20 @@ const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
 /** Why the next events cannot be had from a watch. */
 export type Gap = 'compacted' | 'too large';
 
-export interface RangeWatchOptions {
-  readonly client: Pick<EtcdClient, 'watchBytes' | 'dropToken'>;
+/** The range of one watch, and the receiver of its events. */
+export interface WatchedRange {
   readonly range: KeyRange;
   /** Returns the revision up to which all events are here: each new stream begins after it. */
   readonly shown: () => number;
-  /** Checks that the source still has our history. No message of a new stream is used until it resolves. */
-  readonly verify: () => Promise<unknown>;
   /** Called with whole revisions, in order; `progress` is a revision up to which there is nothing else. */
   readonly onRevisions: (parts: readonly RevisionPart[], progress: number, header: Header) => void;
+}
+
+/** The options that the watches of all ranges share. */
+export interface RangeWatchOptions {
+  readonly client: Pick<EtcdClient, 'watchBytes' | 'dropToken'>;
+  /** Checks that the source still has our history. No message of a new stream is used until it resolves. */
+  readonly verify: () => Promise<unknown>;
   readonly onGap: (gap: Gap) => void;
   readonly onTrouble: (error: SyncerError) => void;
   readonly logger: Logger;
@@ -67,13 +72,15 @@ class Attempt {
  */
 export class RangeWatch {
   readonly #options: RangeWatchOptions;
+  readonly #watched: WatchedRange;
   #attempt = new Attempt();
   #isPaused = false;
   /** True when the source has cancelled the last stream, and none was confirmed since. */
   #wasRefused = false;
 
-  constructor(options: RangeWatchOptions) {
+  constructor(options: RangeWatchOptions, watched: WatchedRange) {
     this.#options = options;
+    this.#watched = watched;
   }
 
   /** True once the source has confirmed the watch on the current stream, and its history is verified. */
@@ -125,7 +132,8 @@ export class RangeWatch {
 
   /** Follows one stream until it fails or reports a gap. */
   async #follow(): Promise<Gap> {
-    const { client, range, shown, signal } = this.#options;
+    const { client, signal } = this.#options;
+    const { range, shown } = this.#watched;
     const attempt = new Attempt();
     this.#attempt = attempt;
     const request = {
@@ -169,7 +177,7 @@ export class RangeWatch {
   }
 
   #handle(attempt: Attempt, message: WatchMessage): void {
-    const { onRevisions } = this.#options;
+    const { onRevisions } = this.#watched;
     const { parts, header } = message;
     if (message.isCanceled) {
       if (message.compactRevision === 0) throw this.#refusalOf(message.cancelReason);

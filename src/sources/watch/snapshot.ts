@@ -1,9 +1,7 @@
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { AuthState } from '../../base/model/changes.ts';
-import type { KeyRange } from '../../base/model/ranges.ts';
 import { PictureWriter } from '../../storage/snapshot/key-snapshot-file.ts';
-import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { type CopyOptions, copyKeys } from './copy-keys.ts';
 import { rowsIn } from './entry-codec.ts';
 import type { StepLog } from './entry-log.ts';
@@ -11,16 +9,14 @@ import { type Landmark, landmarkAt } from './history-fingerprint.ts';
 import { fieldsOf } from './key-walk.ts';
 import type { LeaseBook } from './lease-book.ts';
 import type { RangeReader } from './range-reader.ts';
+import type { WatchResources } from './resources.ts';
 
 const PARTIAL = 'picture.partial';
 const READ_BYTES = 1024 * 1024;
 
-export interface PictureOptions
-  extends Pick<CopyOptions, 'held' | 'onKey' | 'onProgress' | 'pageBytes' | 'retry' | 'signal'> {
-  readonly ranges: readonly KeyRange[];
+export interface PictureOptions extends CopyOptions {
   /** A reader that has begun at a revision after which the log has all events. */
   readonly reader: RangeReader;
-  readonly log: StepLog;
   /** Resolves when the log has all events up to a revision. */
   readonly kept: (revision: number) => Promise<void>;
   readonly leases: LeaseBook;
@@ -28,7 +24,6 @@ export interface PictureOptions
   readonly auth: () => Promise<AuthState>;
   /** The last check before the file becomes a pending snapshot. It rejects when the keys must not be used. */
   readonly verify: () => Promise<unknown>;
-  readonly snapshots: PendingSnapshots;
 }
 
 /** Summary of a finished picture. */
@@ -46,17 +41,21 @@ export interface MadePicture {
  * revision until that is compacted, and the rest at a newer one. In that case all events in between are appended to the
  * rows, so that applying the file in order gives the last revision. Errors: those of the client, the disk and the log.
  */
-export async function makePicture(options: PictureOptions): Promise<MadePicture> {
-  const { ranges, reader, log, kept, leases, snapshots } = options;
+export async function makePicture(
+  resources: WatchResources,
+  options: PictureOptions,
+): Promise<MadePicture> {
+  const { snapshots } = resources.kept;
+  const { reader, kept, leases } = options;
   const file = join(snapshots.dir, PARTIAL);
   const handle = await open(file, 'w', 0o600);
   try {
     const picture = new PictureWriter(handle);
-    const copied = await copyKeys({ ...options, ranges, picture });
+    const copied = await copyKeys(picture, options);
     const revision = reader.last;
     if (revision > reader.first) {
       await kept(revision);
-      await addEvents(picture, log, reader.first + 1, revision);
+      await addEvents(picture, resources.log, reader.first + 1, revision);
     }
     await leases.ttls(copied.leases);
     const auth = await options.auth();

@@ -1,35 +1,16 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { StepLog } from './entry-log.ts';
-import {
-  contradiction,
-  logStartsAfter,
-  type Observation,
-  type RaftPosition,
-  recordOf,
-} from './history-evidence.ts';
+import type { SourceConsumer } from '../../mirror/source/stream.ts';
+import { contradiction, logStartsAfter, type Observation, recordOf } from './history-evidence.ts';
 import { contradictsLandmark } from './history-fingerprint.ts';
+import type { WatchResources } from './resources.ts';
 import type { Questions } from './source-queries.ts';
-import type { Worth } from './watch-state.ts';
 
 /** A contradiction counts only when it is seen again after this time: a member that has just started may lag. */
 const RECHECK_MS = 2_000;
 /** Errors which show that something other than the source answers. */
 const FOREIGN = ['SOURCE_HISTORY_DIVERGED', 'SOURCE_CLUSTER_MISMATCH', 'SOURCE_NOT_ETCD'];
-
-export interface SourceHistoryOptions {
-  readonly client: Pick<EtcdClient, 'rangeBytes'>;
-  readonly questions: Questions;
-  readonly worth: Worth;
-  readonly log: Pick<StepLog, 'last'>;
-  /** Reads the raft position from a member's /metrics, for users who may not call Status. */
-  readonly raftFromMetrics: () => Promise<RaftPosition | undefined>;
-  /** Ends replication. */
-  readonly onFailed: (error: SyncerError) => void;
-  readonly signal: AbortSignal;
-}
 
 /**
  * Checks that the server at the source's address still has the history that the destination was built from. Anything
@@ -37,7 +18,9 @@ export interface SourceHistoryOptions {
  * whatever the caller does with the rejection.
  */
 export class SourceHistory {
-  readonly #options: SourceHistoryOptions;
+  readonly #resources: WatchResources;
+  readonly #questions: Questions;
+  readonly #consumer: SourceConsumer;
   /** The revision of the destination's checkpoint at the start; 0 = it had none, or is not known yet. */
   #destination = 0;
   readonly #destinationKnown: Promise<void>;
@@ -45,8 +28,10 @@ export class SourceHistory {
   #verifying: Promise<unknown> = Promise.resolve();
   #queued: Promise<boolean> | undefined;
 
-  constructor(options: SourceHistoryOptions) {
-    this.#options = options;
+  constructor(resources: WatchResources, questions: Questions, consumer: SourceConsumer) {
+    this.#resources = resources;
+    this.#questions = questions;
+    this.#consumer = consumer;
     this.#destinationKnown = new Promise(resolve => {
       this.#onDestinationKnown = resolve;
     });
@@ -55,7 +40,7 @@ export class SourceHistory {
   /** Adds the destination's position to the evidence. It is the only evidence when the data directory was lost. */
   expect(revision: number): void {
     // The first copy may have been made before the destination answered.
-    const reason = logStartsAfter(this.#options.worth.history?.logStart ?? 0, revision);
+    const reason = logStartsAfter(this.#resources.worth.history?.logStart ?? 0, revision);
     if (reason !== undefined) throw new SyncerError('SOURCE_HISTORY_DIVERGED', reason);
     this.#destination = revision;
     this.#onDestinationKnown();
@@ -64,7 +49,7 @@ export class SourceHistory {
   /** A quick check by revision, term and Status. Returns the source's current revision. */
   async check(): Promise<number> {
     const seen = await this.#observe(false);
-    if (seen.term > (this.#options.worth.history?.term ?? 0)) await this.#record(seen);
+    if (seen.term > (this.#resources.worth.history?.term ?? 0)) await this.#record(seen);
     return seen.revision;
   }
 
@@ -106,15 +91,14 @@ export class SourceHistory {
 
   /** Returns false when the source has compacted `revision`, and a restore since then cannot be ruled out. */
   async #continuesFrom(revision: number): Promise<boolean> {
-    const { questions, signal } = this.#options;
-    if ((await this.verify()) || !(await questions.isCompacted(revision))) return true;
+    if ((await this.verify()) || !(await this.#questions.isCompacted(revision))) return true;
     // One slow response of /metrics must not stop replication.
-    await pause(RECHECK_MS, signal);
+    await pause(RECHECK_MS, this.#consumer.signal);
     return await this.verify();
   }
 
   async #observe(isFull: boolean): Promise<Observation> {
-    const { onFailed, signal } = this.#options;
+    const { onFailed, signal } = this.#consumer;
     try {
       const first = await this.#observeOnce(isFull);
       if (first.reason === undefined) return first.seen;
@@ -130,7 +114,8 @@ export class SourceHistory {
   }
 
   async #observeOnce(isFull: boolean): Promise<{ seen: Observation; reason: string | undefined }> {
-    const { client, questions, worth, log, raftFromMetrics } = this.#options;
+    const { client, worth, log, raftFromMetrics } = this.#resources;
+    const questions = this.#questions;
     // Taken first: events that arrive during the requests may be newer than the responses.
     const known = { record: worth.history, revisions: [log.last, this.#destination] };
     const landmark = isFull ? worth.landmark : undefined;
@@ -150,8 +135,8 @@ export class SourceHistory {
   }
 
   async #record(seen: Observation): Promise<void> {
-    const { questions, worth } = this.#options;
-    const after = await questions.header();
+    const { worth } = this.#resources;
+    const after = await this.#questions.header();
     worth.history = recordOf(worth.history, seen, after);
     await worth.note();
   }

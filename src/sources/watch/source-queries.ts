@@ -1,41 +1,32 @@
-import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import { fromByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import type { RaftPosition, SourceHeader } from './history-evidence.ts';
 import { faultsOf, type ReleaseFaults } from './release-faults.ts';
+import type { WatchResources } from './resources.ts';
 
 const MAX_DELAY_MS = 2_000;
 
-export interface QuestionsOptions {
-  readonly client: EtcdClient;
-  /** A key that our user may read, whether it exists or not. */
-  readonly readable: ByteString;
-  readonly errors: ErrorLog;
-  readonly logger: Logger;
-  /** Ends retries. */
-  readonly signal: AbortSignal;
-}
-
 /** Asks the source about itself: its revision, what it has compacted, and the known faults of its watches. */
 export class Questions {
-  readonly #options: QuestionsOptions;
+  readonly #resources: WatchResources;
+  readonly #signal: AbortSignal;
   #version: string | undefined;
   /** undefined until the source has been asked. */
   #mayCallStatus: boolean | undefined;
   #isProxy = false;
   #heardMs: number | undefined;
 
-  constructor(options: QuestionsOptions) {
-    this.#options = options;
+  /** @param signal ends retries */
+  constructor(resources: WatchResources, signal: AbortSignal) {
+    this.#resources = resources;
+    this.#signal = signal;
   }
 
   /** Milliseconds since the source said anything; undefined = it has said nothing yet. */
@@ -65,7 +56,7 @@ export class Questions {
 
   /** Finds out what answers on a new connection, since one address may lead to several servers. Returns `raftPosition`. */
   async learnServer(): Promise<RaftPosition | undefined> {
-    this.#isProxy = await isGrpcProxy(this.#options.client);
+    this.#isProxy = await isGrpcProxy(this.#resources.client);
     return await this.#status();
   }
 
@@ -76,7 +67,7 @@ export class Questions {
 
   async #status(): Promise<RaftPosition | undefined> {
     try {
-      const { header, version, raftIndex } = await this.#options.client.status();
+      const { header, version, raftIndex } = await this.#resources.client.status();
       [this.#version, this.#mayCallStatus] = [version ?? undefined, true];
       const memberId = toId(header?.member_id).toString(16);
       return { revision: toNumber(header?.revision), index: toNumber(raftIndex), memberId };
@@ -90,7 +81,7 @@ export class Questions {
 
   /** Makes a linearizable read, and returns its header. */
   async header(): Promise<SourceHeader> {
-    const { client, readable } = this.#options;
+    const { client, readable } = this.#resources;
     const { revision, term, memberId } = await readHeader(client, readable);
     this.heard();
     return { revision, term, memberId: memberId.toString(16) };
@@ -98,7 +89,7 @@ export class Questions {
 
   /** Returns true when the source has compacted this revision. Errors: those of the client. */
   async isCompacted(revision: number): Promise<boolean> {
-    const { client, readable } = this.#options;
+    const { client, readable } = this.#resources;
     const key = fromByteString(readable);
     try {
       await client.range({ key, revision, count_only: true });
@@ -129,12 +120,8 @@ export class Questions {
   }
 
   /** Repeats an attempt while the source is away. Errors: permanent ones, the signal's reason. */
-  async retry<T>(
-    what: string,
-    attempt: () => Promise<T>,
-    signal = this.#options.signal,
-  ): Promise<T> {
-    const { logger, errors } = this.#options;
+  async retry<T>(what: string, attempt: () => Promise<T>, signal = this.#signal): Promise<T> {
+    const { logger, errors } = this.#resources.context;
     return await retry(attempt, {
       logger,
       signal,

@@ -22,11 +22,7 @@ const TOGETHER_MS = 1_000;
 /** Interval of repeating a progress request: a member drops it silently while the watch is behind. */
 const ASK_AGAIN_MS = 250;
 
-export interface WatchFeedOptions
-  extends Pick<
-    RangeWatchOptions,
-    'client' | 'logger' | 'signal' | 'onTrouble' | 'onGap' | 'verify'
-  > {
+export interface WatchFeedOptions extends RangeWatchOptions {
   readonly ranges: readonly KeyRange[];
   readonly log: StepLog;
   readonly leases: LeaseBook;
@@ -161,8 +157,7 @@ export class WatchFeed {
   }
 
   #watchOf(range: KeyRange, lane: number): RangeWatch {
-    return new RangeWatch({
-      ...this.#options,
+    return new RangeWatch(this.#options, {
       range,
       shown: () => this.#lanes.shownBy(lane),
       onRevisions: (parts, progress, header) => this.#receive(lane, parts, progress, header),

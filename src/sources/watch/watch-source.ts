@@ -1,7 +1,6 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
-import { FROM_KEY } from '../../base/model/ranges.ts';
 import { AskedStand } from '../../mirror/source/polled-progress.ts';
 import type {
   Backlog,
@@ -24,25 +23,18 @@ import {
 } from '../../server/status/source-status.ts';
 import { decide } from './entry-codec.ts';
 import type { RevisionStep } from './entry-log.ts';
-import { Following, type FollowingOptions } from './following.ts';
+import { Following } from './following.ts';
 import { LeaseBook } from './lease-book.ts';
 import { givenUp } from './offline-source.ts';
+import type { WatchResources } from './resources.ts';
 import { SourceAuth } from './source-auth.ts';
-import { SourceHistory, type SourceHistoryOptions } from './source-history.ts';
+import { SourceHistory } from './source-history.ts';
 import { Questions } from './source-queries.ts';
 import { Unwatched } from './unwatched.ts';
 
 const READ_BYTES = 256 * 1024;
 /** Longest wait of a cut-over for the source's revision, after replication has ended. */
 const LAST_LOOK_MS = 5_000;
-
-export interface OpenWatch
-  extends Omit<FollowingOptions, 'readable' | 'leases' | 'questions' | 'history'>,
-    Pick<SourceHistoryOptions, 'raftFromMetrics'> {
-  readonly clusterId: bigint;
-  /** True when there are several replicas: another may have written to the destination since we did. */
-  readonly isShared: boolean;
-}
 
 /**
  * An etcd cluster that is followed by watches of its client port: the kind of source to use when a learner's seat can't
@@ -55,8 +47,8 @@ export class WatchSource implements SourceStream {
   readonly identity: StreamIdentity;
   readonly steps: Steps<RevisionStep>;
   readonly #backlog: Backlog;
-  readonly #options: OpenWatch;
-  readonly #context: SourceConsumer;
+  readonly #resources: WatchResources;
+  readonly #consumer: SourceConsumer;
   readonly #questions: Questions;
   readonly #history: SourceHistory;
   readonly #leases: LeaseBook;
@@ -65,47 +57,44 @@ export class WatchSource implements SourceStream {
   readonly #following: Following;
   #running: Promise<unknown> = Promise.resolve();
 
-  constructor(options: OpenWatch, context: SourceConsumer) {
-    const { log, client } = options;
-    this.#options = options;
-    this.#context = context;
-    this.identity = { kind: 'watch', clusterId: options.clusterId };
-    const { signal } = context;
-    const readable = options.ranges[0]?.start || FROM_KEY;
-    const questions = new Questions({ ...options, readable, signal });
+  constructor(resources: WatchResources, consumer: SourceConsumer) {
+    const { context, log, client, clusterId, saveDatabase } = resources;
+    const { state } = resources.kept;
+    this.#resources = resources;
+    this.#consumer = consumer;
+    this.identity = { kind: 'watch', clusterId };
+    const { signal } = consumer;
+    const questions = new Questions(resources, signal);
     this.#questions = questions;
-    const history = new SourceHistory({
-      ...options,
-      questions,
-      onFailed: context.onFailed,
-      signal,
-    });
+    const history = new SourceHistory(resources, questions, consumer);
     this.#history = history;
     this.#leases = new LeaseBook({
       client,
       retry: (what, attempt) => questions.retry(what, attempt),
     });
-    const parts = { readable, leases: this.#leases, questions, history };
-    this.#following = new Following({ ...options, ...parts }, context);
+    const access = { questions, history, leases: this.#leases };
+    this.#following = new Following(resources, access, consumer);
     this.#asked = new AskedStand({
       ask: () => this.#following.look(),
       commit: () => this.committed,
-      onAnswer: context.onStand,
+      onAnswer: consumer.onStand,
       signal,
     });
     this.#unwatched = new Unwatched({
-      ...options,
+      client,
+      state,
+      isShared: context.config.ha,
       leases: this.#leases,
       auth: new SourceAuth({
         client,
-        held: () => options.state.auth,
-        saveDatabase: () => options.saveDatabase({ onProgress: () => undefined, signal }),
+        held: () => state.auth,
+        saveDatabase: () => saveDatabase({ onProgress: () => undefined, signal }),
         verify: () => history.verify(),
       }),
       askRevision: () => history.check(),
-      isStandingBy: context.isStandingBy,
-      onNews: context.onStand,
-      onTrouble: error => options.errors.note(error),
+      isStandingBy: consumer.isStandingBy,
+      onNews: consumer.onStand,
+      onTrouble: error => context.errors.note(error),
       signal,
     });
     this.steps = {
@@ -144,10 +133,10 @@ export class WatchSource implements SourceStream {
   stats(): SourceStats {
     const { receivedBytes, comparisons, fullPauses } = this.#following;
     return {
-      received: this.#options.log.last,
+      received: this.#resources.log.last,
       receivedBytes,
       backlog: this.#backlog,
-      isBacklogFull: this.#options.log.isFull,
+      isBacklogFull: this.#resources.log.isFull,
       status: this.#status,
       sections: this.#sections,
       totals: [
@@ -164,7 +153,7 @@ export class WatchSource implements SourceStream {
     const server = memberId.toString(16);
     const silentSeconds = Math.round(silentMs ?? 0) / 1_000;
     const secondsSinceHeard = silentMs === undefined ? undefined : silentSeconds;
-    const url = this.#options.client.endpoint;
+    const url = this.#resources.client.endpoint;
     return {
       cluster_id: this.identity.clusterId.toString(16),
       // A watch is no member of the source.
@@ -184,13 +173,14 @@ export class WatchSource implements SourceStream {
   }
 
   async start(signal: AbortSignal): Promise<void> {
-    const { state, snapshots, log } = this.#options;
+    const { log } = this.#resources;
+    const { state, snapshots } = this.#resources.kept;
     signal.throwIfAborted();
     const position = Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
     if (log.last < position || log.base > position) await log.reset(position);
     this.#leases.know([...state.leases()].map(([id, { ttl }]) => [id, ttl]));
     const following = this.#following.run().catch((error: unknown) => {
-      if (!this.#context.signal.aborted) this.#context.onFailed(toSyncerError(error));
+      if (!this.#consumer.signal.aborted) this.#consumer.onFailed(toSyncerError(error));
     });
     void this.#asked.run();
     this.#running = Promise.all([following, this.#unwatched.run()]);
@@ -198,19 +188,19 @@ export class WatchSource implements SourceStream {
 
   async stop(): Promise<void> {
     await this.#running;
-    await this.#options.worth.idle();
-    await this.#options.log.close();
+    await this.#resources.worth.idle();
+    await this.#resources.log.close();
   }
 
   holds({ index }: Position): boolean {
-    const { log, worth } = this.#options;
+    const { log, worth } = this.#resources;
     // Missing events leave a hole in the log.
     return worth.broken === undefined && index >= log.base && index <= log.last;
   }
 
   async verify({ index }: Checkpoint): Promise<void> {
     // Users change without a revision: a first copy at the checkpoint's own may have others than the destination.
-    if (index > 0 && this.#options.state.confirmed.index === 0) this.#unwatched.doubtAuth();
+    if (index > 0 && this.#resources.kept.state.confirmed.index === 0) this.#unwatched.doubtAuth();
     this.#history.expect(index);
   }
 
@@ -235,7 +225,7 @@ export class WatchSource implements SourceStream {
       return givenUp(end, await this.#questions.within(LAST_LOOK_MS, signal, ask));
     } catch (error) {
       // The destination is already marked as promoted: a refusal only leaves the source's last revision unknown.
-      this.#options.errors.note(toSyncerError(error));
+      this.#resources.context.errors.note(toSyncerError(error));
       return givenUp(end, undefined);
     }
   }
@@ -246,7 +236,11 @@ export class WatchSource implements SourceStream {
   }
 
   #decide({ index, events }: RevisionStep): Applied | Promise<Applied> {
-    const { applied, isAfterGap, leasesInDoubt } = decide(index, events, this.#options.state);
+    const { applied, isAfterGap, leasesInDoubt } = decide(
+      index,
+      events,
+      this.#resources.kept.state,
+    );
     this.#unwatched.doubtLeases(leasesInDoubt);
     const noting = isAfterGap ? this.#following.gapBefore(index) : undefined;
     return noting === undefined ? applied : noting.then(() => applied);

@@ -1,9 +1,8 @@
 import { isRetried } from '../../base/errors/error-codes.ts';
-import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
+import type { RunContext } from '../../config/context.ts';
 import type { PictureProgress } from '../../mirror/source/stream.ts';
 import { DigestPolicy } from './digest-policy.ts';
 import { ReadingStep, TransactionStep, type ZooKeeperStep } from './entries.ts';
@@ -21,14 +20,14 @@ const MAX_DELAY_MS = 2_000;
 /** The longest pause after a server has accepted the connection and then dropped it: it may be shedding load. */
 const MAX_TURNED_AWAY_MS = 15_000;
 
-export interface EnsembleLinkOptions extends Omit<PictureIntakeOptions, 'history'> {
+type LinkContext = Pick<RunContext, 'logger' | 'errors'>;
+
+export interface EnsembleLinkOptions extends PictureIntakeOptions {
   readonly port: Port;
   /** Bytes that wait for the destination. */
   readonly waitingBytes: () => number;
   /** Drops the steps that no longer wait; called again and again while too many do. */
   readonly makeRoom: () => void;
-  readonly errors: ErrorLog;
-  readonly logger: Logger;
   /** Called with the next step. While `isPictureComing`, the step comes after that picture. */
   readonly onStep: (step: ZooKeeperStep) => void;
   /** A snapshot begins: transactions behind `history.committed` are not the ensemble's. */
@@ -47,6 +46,7 @@ export interface EnsembleLinkOptions extends Omit<PictureIntakeOptions, 'history
  */
 export class EnsembleLink {
   readonly history = new History();
+  readonly #context: LinkContext;
   readonly #options: EnsembleLinkOptions;
   readonly #picture: PictureIntake;
   readonly #digests = new DigestPolicy();
@@ -59,9 +59,10 @@ export class EnsembleLink {
   #snapshotMs = Number.NEGATIVE_INFINITY;
   #snapshots = 0;
 
-  constructor(options: EnsembleLinkOptions) {
+  constructor(context: LinkContext, options: EnsembleLinkOptions) {
+    this.#context = context;
     this.#options = options;
-    this.#picture = new PictureIntake({ ...options, history: this.history });
+    this.#picture = new PictureIntake(this.history, options);
   }
 
   get isPictureComing(): boolean {
@@ -116,7 +117,8 @@ export class EnsembleLink {
    * ZOOKEEPER_UNKNOWN.
    */
   async run(): Promise<never> {
-    const { signal, logger, errors } = this.#options;
+    const { logger, errors } = this.#context;
+    const { signal } = this.#options;
     const options = { logger, signal, onRetry: (error: SyncerError) => errors.note(error) };
     const joinAndFollow = async (): Promise<void> => {
       await this.#mayJoin();
@@ -200,7 +202,8 @@ export class EnsembleLink {
 
   /** Returns when a working connection has ended. Throws if it never worked, so that the caller backs off. */
   async #follow(visit: Visit): Promise<void> {
-    const { signal, errors, logger } = this.#options;
+    const { errors, logger } = this.#context;
+    const { signal } = this.#options;
     const { server } = this;
     logger.info(
       { server, epoch: this.#epoch, as: this.#options.port.way },
@@ -240,7 +243,7 @@ export class EnsembleLink {
   }
 
   #warn(warning: SyncerError): void {
-    const { errors, logger } = this.#options;
+    const { errors, logger } = this.#context;
     errors.note(warning);
     logger.warn({ code: warning.code }, warning.message);
   }

@@ -10,10 +10,9 @@ import type { KeptState } from '../../storage/data-dir/storage.ts';
 import { ClientPort } from './client-port.ts';
 import type { Address } from './connection.ts';
 import { QuorumPort } from './quorum-port.ts';
-import { findForeign } from './same-as-destination.ts';
 import { StateScope, scopeOf, WHOLE_TREE } from './scope.ts';
 import { CheckedPort } from './wrong-port.ts';
-import { ZooKeeperSource, type ZooKeeperSourceOptions } from './zookeeper-source.ts';
+import { ZooKeeperSource } from './zookeeper-source.ts';
 
 /** Derives the ensemble's ID from the name that it was given: ZooKeeper has no cluster ID. */
 export const nameEnsemble: MeetSource = async ({ config }) => ({
@@ -31,10 +30,11 @@ function numberOf(name: string): bigint {
 
 /** Errors: SOURCE_CLUSTER_MISMATCH when the data directory is of another source, DATA_DIR, TLS_FILES. */
 export async function openZooKeeper(
-  { config, environment, logger, errors }: RunContext,
+  context: RunContext,
   id: bigint,
   { state, snapshots }: KeptState,
 ): Promise<Connection> {
+  const { config, environment, logger, errors } = context;
   if (id !== idOf(config)) {
     const text = `${config.dataDir} is of another source than "${config.sourceName}"`;
     throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
@@ -62,16 +62,9 @@ export async function openZooKeeper(
     isObserver ? new QuorumPort(addresses, serverId) : new ClientPort({ addresses, login }, nodes),
     addresses,
   );
-  const options = { id, serverId, port, scope, state, snapshots, errors, logger };
+  const options = { id, serverId, port, scope, state, snapshots };
   return {
-    open: context => {
-      const look = { config, environment, logger, signal: context.signal };
-      const source = {
-        ...options,
-        findForeign: (...found) => findForeign(...found, look),
-      } satisfies ZooKeeperSourceOptions;
-      return new ZooKeeperSource(source, context);
-    },
+    open: consumer => new ZooKeeperSource(context, options, consumer),
     close: () => tls.close(),
   };
 }

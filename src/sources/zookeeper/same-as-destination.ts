@@ -11,10 +11,6 @@ import { hex } from './packets.ts';
 import { isAccountedFor, Survivors } from './same-history.ts';
 import type { DataTree } from './tree.ts';
 
-export interface DestinationLook extends Context {
-  readonly signal: AbortSignal;
-}
-
 /**
  * Why a snapshot can't be of the ensemble that the destination was written from; undefined = it can. For a data directory that
  * was lost, when only keys are left to tell: nodes that are as old as the checkpoint have to be there, and what is there has to
@@ -23,13 +19,14 @@ export interface DestinationLook extends Context {
  * Errors: those of openDestinationClient, the signal's reason.
  */
 export async function findForeign(
+  context: Context,
   snapshot: Picture,
   tree: DataTree,
   { index, keepsForeign = false }: Checkpoint,
-  options: DestinationLook,
+  signal: AbortSignal,
 ): Promise<string | undefined> {
-  const { config, logger, signal } = options;
-  const client = await openDestinationClient(options);
+  const { config, logger } = context;
+  const client = await openDestinationClient(context);
   const filter = keyFilterOf(config);
   const there = new Set<number>();
   const survivors = new Survivors();

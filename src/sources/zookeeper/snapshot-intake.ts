@@ -21,7 +21,6 @@ const LOOK_MS = 500;
 const FILE = 'zookeeper.db';
 
 export interface PictureIntakeOptions {
-  readonly history: History;
   /** Our state, which has to be a past state of the ensemble. */
   readonly known: KnownState;
   readonly scope: Pick<StateScope, 'hasChanged' | 'common' | 'pictured'>;
@@ -43,6 +42,7 @@ export interface PictureIntakeOptions {
 
 /** Makes a picture for the pipeline of the snapshot that an ensemble sends, when it is known to be of the same history. */
 export class PictureIntake {
+  readonly #history: History;
   readonly #options: PictureIntakeOptions;
   /** The picture being gathered, until all transactions that were under way during the snapshot have come. */
   #gathering: EnsemblePicture | undefined;
@@ -54,7 +54,8 @@ export class PictureIntake {
   #destinationIndex = 0;
   #hasFailed = false;
 
-  constructor(options: PictureIntakeOptions) {
+  constructor(history: History, options: PictureIntakeOptions) {
+    this.#history = history;
     this.#options = options;
   }
 
@@ -70,7 +71,7 @@ export class PictureIntake {
 
   /** The picture has failed, or is held back until the ensemble is further ahead than it is now. */
   get isBlocked(): boolean {
-    return this.#hasFailed || (this.isGathering && this.#options.history.isSettled);
+    return this.#hasFailed || (this.isGathering && this.#history.isSettled);
   }
 
   /** Waits for the destination's checkpoint; no picture is older than that afterwards. Errors: the signal's reason. */
@@ -82,11 +83,11 @@ export class PictureIntake {
 
   /** Begins a picture, which supersedes one that is still being finished. Errors: those of the file system. */
   async begin(): Promise<void> {
-    const { history, snapshots } = this.#options;
+    const { snapshots } = this.#options;
     this.#superseded.abort();
     await this.#finishing;
     this.#superseded = new AbortController();
-    this.#gathering = await EnsemblePicture.open(join(snapshots.dir, FILE), history.tree);
+    this.#gathering = await EnsemblePicture.open(join(snapshots.dir, FILE), this.#history.tree);
   }
 
   async take(nodes: readonly SentNode[]): Promise<void> {
@@ -107,19 +108,19 @@ export class PictureIntake {
 
   /** Closes the picture when the tree is settled, and not behind what we have. */
   settle(): void {
-    const { history, known, scope } = this.#options;
-    if (this.#gathering === undefined || !history.isSettled) return;
-    if (history.zxid < this.#had) {
+    const { known, scope } = this.#options;
+    if (this.#gathering === undefined || !this.#history.isSettled) return;
+    if (this.#history.zxid < this.#had) {
       this.#behind ??= setTimeout(() => this.#failBehind(), BEHIND_MS);
       return;
     }
     clearTimeout(this.#behind);
     // A state of other nodes has to be replaced, and only a newer picture does that.
-    if (scope.hasChanged && history.zxid === known.resolved.index) return;
+    if (scope.hasChanged && this.#history.zxid === known.resolved.index) return;
     const picture = this.#gathering;
     this.#gathering = undefined;
     const { signal } = this.#superseded;
-    this.#finishing = this.#finish(picture, history.zxid, signal)
+    this.#finishing = this.#finish(picture, this.#history.zxid, signal)
       .catch((error: unknown) => {
         if (!signal.aborted && !this.#options.signal.aborted) this.#fail(toSyncerError(error));
       })
@@ -130,13 +131,13 @@ export class PictureIntake {
 
   /** The last transaction that the ensemble must have: by its own word, our state or the destination. */
   get #had(): number {
-    const { history, known } = this.#options;
-    return Math.max(known.resolved.index, history.committed, this.#destinationIndex);
+    const { known } = this.#options;
+    return Math.max(known.resolved.index, this.#history.committed, this.#destinationIndex);
   }
 
   /** The connection has ended. A picture that is whole stays one, unless its history is not believed any more. */
   async abandon(): Promise<void> {
-    if (!this.#options.history.isSettled) this.#superseded.abort();
+    if (!this.#history.isSettled) this.#superseded.abort();
     clearTimeout(this.#behind);
     this.#behind = undefined;
     const gathering = this.#gathering;
@@ -151,8 +152,8 @@ export class PictureIntake {
 
   /** @param superseded aborted when the picture is of no use any more */
   async #finish(picture: EnsemblePicture, index: number, superseded: AbortSignal): Promise<void> {
-    const { history, known, scope, snapshots, onPicture } = this.#options;
-    const { tree } = history;
+    const { known, scope, snapshots, onPicture } = this.#options;
+    const { tree } = this.#history;
     const rows = await picture.end();
     const signal = AbortSignal.any([this.#options.signal, superseded]);
     const reason = await this.#findDivergence(picture.path, tree, signal);
@@ -172,23 +173,23 @@ export class PictureIntake {
     tree: DataTree,
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    const { history, known, scope, checkpoint } = this.#options;
+    const { known, scope, checkpoint } = this.#options;
     await using snapshot = await PictureFile.open(path);
     if (known.resolved.index > 0)
       return await findDivergence(snapshot, tree, known, scope.common());
     const met = await orAborted(checkpoint(), signal);
     if (met.index === 0) return undefined;
     const untilMs = performance.now() + BEHIND_MS;
-    while (history.zxid < met.index && performance.now() < untilMs) await pause(LOOK_MS, signal);
-    if (history.zxid < met.index) {
-      return `it stands at transaction ${hex(history.zxid)}, and the destination has had ${hex(met.index)} from it`;
+    while (this.#history.zxid < met.index && performance.now() < untilMs)
+      await pause(LOOK_MS, signal);
+    if (this.#history.zxid < met.index) {
+      return `it stands at transaction ${hex(this.#history.zxid)}, and the destination has had ${hex(met.index)} from it`;
     }
     return await this.#options.findForeign(snapshot, tree, met);
   }
 
   #failBehind(): void {
-    const { history } = this.#options;
-    const text = `it stands at transaction ${hex(history.zxid)}, and we have had ${hex(this.#had)} from it`;
+    const text = `it stands at transaction ${hex(this.#history.zxid)}, and we have had ${hex(this.#had)} from it`;
     this.#fail(otherHistory(text));
   }
 

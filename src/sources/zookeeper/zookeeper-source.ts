@@ -1,9 +1,8 @@
-import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
+import type { RunContext } from '../../config/context.ts';
 import type {
   Backlog,
   End,
@@ -31,6 +30,7 @@ import type { ZooKeeperStep } from './entries.ts';
 import { StepQueue } from './entry-queue.ts';
 import { NO_PLACE } from './offline-source.ts';
 import { Stand } from './progress.ts';
+import { findForeign } from './same-as-destination.ts';
 import type { PictureIntakeOptions } from './snapshot-intake.ts';
 import type { Port } from './visit.ts';
 
@@ -39,7 +39,7 @@ const READ_AT_ONCE = 1_000;
 /** How long the leader is given to say what it has. */
 const TELL_MS = 5_000;
 
-export interface ZooKeeperSourceOptions {
+interface ZooKeeperSourceOptions {
   /** The ID that stands for the ensemble, which has none of its own: see nameEnsemble. */
   readonly id: bigint;
   /** The server ID under which we observe. */
@@ -48,9 +48,6 @@ export interface ZooKeeperSourceOptions {
   readonly scope: PictureIntakeOptions['scope'];
   readonly state: State;
   readonly snapshots: PendingSnapshots;
-  readonly errors: ErrorLog;
-  readonly logger: Logger;
-  readonly findForeign: PictureIntakeOptions['findForeign'];
 }
 
 /**
@@ -64,7 +61,7 @@ export class ZooKeeperSource implements SourceStream {
   readonly steps: Steps<ZooKeeperStep>;
   readonly #backlog: Backlog;
   readonly #options: ZooKeeperSourceOptions;
-  readonly #context: SourceConsumer;
+  readonly #consumer: SourceConsumer;
   readonly #queue = new StepQueue();
   readonly #link: EnsembleLink;
   readonly #stand: Stand;
@@ -76,16 +73,20 @@ export class ZooKeeperSource implements SourceStream {
   #committed = 0;
   #following: Promise<void> = Promise.resolve();
 
-  constructor(options: ZooKeeperSourceOptions, context: SourceConsumer) {
-    const { state } = options;
+  constructor(context: RunContext, options: ZooKeeperSourceOptions, consumer: SourceConsumer) {
+    const { port, scope, state, snapshots } = options;
     this.identity = { kind: 'zookeeper', clusterId: options.id };
     this.#options = options;
-    this.#context = context;
-    this.#link = new EnsembleLink({
-      ...options,
+    this.#consumer = consumer;
+    this.#link = new EnsembleLink(context, {
+      port,
+      scope,
+      snapshots,
       known: state,
       checkpoint: () => this.#met,
-      signal: context.signal,
+      findForeign: (snapshot, tree, checkpoint) =>
+        findForeign(context, snapshot, tree, checkpoint, consumer.signal),
+      signal: consumer.signal,
       waitingBytes: () => this.#queue.bytes,
       makeRoom: () => this.#queue.drop(state.durable.index),
       onStep: step => {
@@ -101,13 +102,12 @@ export class ZooKeeperSource implements SourceStream {
         else this.#stand.told(zxid);
       },
       onAhead: zxid => this.#ahead(zxid),
-      onFailed: context.onFailed,
+      onFailed: consumer.onFailed,
     });
     this.#stand = new Stand({
       received: () => this.#link.history.zxid,
-      onTold: context.onStand,
-      isResponsive: () =>
-        this.#link.isResponsive(Math.max(TELL_MS, 2 * (options.port.heartbeatMs ?? 0))),
+      onTold: consumer.onStand,
+      isResponsive: () => this.#link.isResponsive(Math.max(TELL_MS, 2 * (port.heartbeatMs ?? 0))),
     });
     const queue = this.#queue;
     this.steps = {
@@ -206,7 +206,7 @@ export class ZooKeeperSource implements SourceStream {
   }
 
   async start(): Promise<void> {
-    const { signal, onFailed } = this.#context;
+    const { signal, onFailed } = this.#consumer;
     this.#following = this.#link.run().catch((error: unknown) => {
       if (!signal.aborted) onFailed(toSyncerError(error));
     });
@@ -226,7 +226,7 @@ export class ZooKeeperSource implements SourceStream {
     const { seeding, keepsForeign = false } = checkpoint;
     if (seeding === undefined || keepsForeign || !this.#options.scope.hasChanged) return;
     // A comparison with the state would delete the keys of nodes that were never read: it waits for the first picture.
-    await this.#advanced.until(() => this.#committed > 0, { signal: this.#context.signal });
+    await this.#advanced.until(() => this.#committed > 0, { signal: this.#consumer.signal });
   }
 
   async confirmed(): Promise<void> {
@@ -258,15 +258,15 @@ export class ZooKeeperSource implements SourceStream {
     const { committed } = this.#link.history;
     if (this.#link.isPictureComing || committed <= this.#committed) return;
     this.#committed = committed;
-    this.#context.onCommitted(committed);
+    this.#consumer.onCommitted(committed);
     this.#advanced.notify();
   }
 
   #pictured(index: number): void {
     this.#queue.drop(index);
-    this.#context.onPicture();
+    this.#consumer.onPicture();
     this.#committed = Math.max(index, this.#link.history.committed);
-    this.#context.onCommitted(this.#committed);
+    this.#consumer.onCommitted(this.#committed);
     this.#advanced.notify();
   }
 }

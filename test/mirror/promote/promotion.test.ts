@@ -20,7 +20,9 @@ const logger = createLogger({ level: 'fatal', format: 'json' });
 const filter = keyFilterOf(loadConfig({}, {}));
 
 function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {}): CutOver {
-  return new CutOver({
+  const errors = new ErrorLog(logger, new Metrics());
+  const context = { config: loadConfig(flags, {}), logger, errors };
+  return new CutOver(context, {
     request: {
       dryRun: false,
       acceptLoss: false,
@@ -31,11 +33,7 @@ function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {})
       leaseLimit: 30,
       ...request,
     },
-    config: loadConfig(flags, {}),
-    environment: {},
     clusterId: 1n,
-    logger,
-    errors: new ErrorLog(logger, new Metrics()),
     compare: async () => 0,
   });
 }

@@ -21,7 +21,9 @@ test('a source that comes back and commits what was on its way has written, also
     storage: { state: { confirmed: { index: 950, term: 1 }, confirmedReader: { revision: 9 } } },
     destination: { writer: { checkpoint: undefined, consistent: true } },
   } as unknown as CutOverPipeline;
-  const outlook = new Outlook({
+  const logger = createLogger({ level: 'silent', format: 'json' });
+  const context = { config: { checkpointPrefix: '' }, logger };
+  const outlook = new Outlook(context, {
     request: {
       dryRun: false,
       acceptLoss: true,
@@ -31,8 +33,6 @@ test('a source that comes back and commits what was on its way has written, also
       leaseGrace: 0,
       leaseLimit: 30,
     },
-    config: { checkpointPrefix: '' },
-    logger: createLogger({ level: 'silent', format: 'json' }),
     clusterId: 1n,
     retry: async (_, attempt) => await attempt(),
   });

@@ -57,9 +57,8 @@ try {
   const reader = new RangeReader(client as never);
   await reader.begin('any' as ByteString);
   const picture = new PictureWriter(handle);
-  await copyKeys({
+  await copyKeys(picture, {
     ranges: [{ start: '' as ByteString, end: undefined }],
-    picture,
     reader,
     held: undefined,
     retry: (_, attempt) => attempt(),

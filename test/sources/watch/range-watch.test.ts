@@ -3,22 +3,29 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import type { StreamListener } from '../../../src/etcd/client/connection.ts';
-import { RangeWatch, type RangeWatchOptions } from '../../../src/sources/watch/range-watch.ts';
+import {
+  RangeWatch,
+  type RangeWatchOptions,
+  type WatchedRange,
+} from '../../../src/sources/watch/range-watch.ts';
 import { FakeStream, watchResponse } from './kit.ts';
 
-function watchOf(open: (listener: StreamListener) => FakeStream, more: Partial<RangeWatchOptions>) {
-  return new RangeWatch({
+function watchOf(
+  open: (listener: StreamListener) => FakeStream,
+  more: Partial<RangeWatchOptions>,
+  onRevisions: WatchedRange['onRevisions'] = () => undefined,
+) {
+  const options: RangeWatchOptions = {
     client: { dropToken: () => undefined, watchBytes: async (_, __, listener) => open(listener) },
-    range: { start: '' as ByteString, end: undefined },
-    shown: () => 0,
     verify: async () => undefined,
-    onRevisions: () => undefined,
     onGap: () => undefined,
     onTrouble: () => undefined,
     logger: createLogger({ level: 'silent', format: 'json' }),
     signal: new AbortController().signal,
     ...more,
-  });
+  };
+  const range = { start: '' as ByteString, end: undefined };
+  return new RangeWatch(options, { range, shown: () => 0, onRevisions });
 }
 
 test('a watch that is aborted while its stream is being opened cancels that stream', async () => {
@@ -57,10 +64,9 @@ test('events that arrive together with the confirmation are not used when the hi
     });
     return new FakeStream(1, listener);
   };
-  const watch = watchOf(open, {
-    verify: () => Promise.reject(diverged),
-    onRevisions: parts => revisions.push(...parts.map(({ revision }) => revision)),
-  });
+  const watch = watchOf(open, { verify: () => Promise.reject(diverged) }, parts =>
+    revisions.push(...parts.map(({ revision }) => revision)),
+  );
   await expect(watch.run()).rejects.toBe(diverged);
   expect(revisions).toEqual([]);
 });

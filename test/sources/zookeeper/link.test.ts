@@ -37,7 +37,8 @@ async function follow(
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-link-'));
   const ending = new AbortController();
   const errors = new ErrorLog(logger, new Metrics());
-  const link = new EnsembleLink({
+  const context = { logger, errors };
+  const link = new EnsembleLink(context, {
     port: new QuorumPort([...others, addressOf(leader)], 0x4000_0001n),
     scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
     waitingBytes,
@@ -47,8 +48,6 @@ async function follow(
     checkpoint: async () => NEW,
     findForeign: async () => undefined,
     signal: ending.signal,
-    errors,
-    logger,
     onStep: () => undefined,
     onSnapshot: () => undefined,
     onSettled: () => undefined,

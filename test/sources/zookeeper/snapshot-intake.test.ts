@@ -28,8 +28,7 @@ async function whileAway(
     comes = resolve;
   });
   try {
-    const intake = new PictureIntake({
-      history,
+    const intake = new PictureIntake(history, {
       known: { resolved: { index: 0 }, getKeyHead: () => undefined, scanKeys: () => [] },
       scope: await StateScope.open(join(dir, 'scope'), WHOLE_TREE, () => 0),
       snapshots: await PendingSnapshots.open(dir),
