@@ -14,7 +14,10 @@ import type { ProbedSource } from './probed-source.ts';
 
 /** Puts that may wait for the source's answer at a time: a slow source is not flooded. */
 const MAX_IN_FLIGHT = 64;
-const POLL_MS = 20;
+/** Interval of checking whether the destination has deleted the probe's keys. */
+const POLL_MS = 100;
+/** The longest delay that a timer accepts. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Time that keys on their way get to arrive after the probe was told to end. */
 const LAST_WAIT_MS = 1_000;
 /** How long the destination may take to delete the probe's keys. */
@@ -76,7 +79,8 @@ class Run {
   readonly #sentAt = new Map<ByteString, number>();
   readonly #lags: number[] = [];
   readonly #writes: number[] = [];
-  readonly #answered = new Condition();
+  /** Notified when a put has ended, a key has arrived, or the watch has failed. */
+  readonly #changed = new Condition();
   #sent = 0;
   #inFlight = 0;
   #failure: SyncerError | undefined;
@@ -91,7 +95,12 @@ class Run {
     const { source, destination, destEndpoints } = this.#options;
     // The watch has no deadline and does not fail over, so first move the client to an endpoint that answers.
     await askEachEndpoint(destEndpoints, () => this.#isEmpty());
-    const arrivals = await Arrivals.open(destination, this.#target, key => this.#arrived(key));
+    const arrivals = await Arrivals.open(
+      destination,
+      this.#target,
+      key => this.#arrived(key),
+      () => this.#changed.notify(),
+    );
     try {
       await source.begin(this.#prefix, this.#seconds);
       try {
@@ -128,7 +137,7 @@ class Run {
       // Check the clock as well: the source may be slower than the interval, which may be 0.
       if (Math.max(dueMs, performance.now()) - begin >= durationMs) return;
       await this.#pause(dueMs - performance.now());
-      await this.#answered.until(() => this.#inFlight < MAX_IN_FLIGHT);
+      await this.#changed.until(() => this.#inFlight < MAX_IN_FLIGHT);
       if (this.#isOver) return;
       arrivals.throwIfBroken();
       void this.#put(i);
@@ -148,7 +157,7 @@ class Run {
       this.#failure ??= toSyncerError(error);
     } finally {
       this.#inFlight -= 1;
-      this.#answered.notify();
+      this.#changed.notify();
     }
   }
 
@@ -158,22 +167,27 @@ class Run {
     if (sentAt === undefined) return;
     this.#sentAt.delete(key);
     this.#lags.push(performance.now() - sentAt);
+    this.#changed.notify();
   }
 
   async #wait(arrivals: Arrivals): Promise<void> {
+    const { waitMs, signal } = this.#options;
     const begin = performance.now();
-    while (this.#sentAt.size > 0 && this.#failure === undefined) {
-      arrivals.throwIfBroken();
-      const { waitMs, signal } = this.#options;
-      const patience = signal.aborted ? Math.min(waitMs, LAST_WAIT_MS) : waitMs;
-      if (performance.now() - begin >= patience) return;
-      await sleep(POLL_MS);
+    const isPending = (): boolean => this.#sentAt.size > 0 && this.#failure === undefined;
+    const isOver = (): boolean => !isPending() || arrivals.isBroken;
+    try {
+      await this.#changed.until(isOver, { signal, timeoutMs: Math.min(waitMs, MAX_TIMER_MS) });
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      const leftMs = begin + Math.min(waitMs, LAST_WAIT_MS) - performance.now();
+      await this.#changed.until(isOver, { timeoutMs: Math.max(0, leftMs) });
     }
+    if (isPending()) arrivals.throwIfBroken();
   }
 
   /** Waits for the puts under way, whose keys the clean-up might otherwise miss. */
   async #settleWrites(): Promise<void> {
-    await this.#answered.until(() => this.#inFlight === 0);
+    await this.#changed.until(() => this.#inFlight === 0);
   }
 
   async #isClean(): Promise<boolean> {
@@ -181,7 +195,7 @@ class Run {
     for (;;) {
       if (await this.#isEmpty()) return true;
       if (performance.now() > deadline) return false;
-      await sleep(POLL_MS * 5);
+      await sleep(POLL_MS);
     }
   }
 
@@ -217,6 +231,7 @@ class Arrivals {
     stream: ClientDuplexStream<pb.WatchRequest.$Properties, pb.WatchResponse>,
     endpoint: string,
     onPut: (key: ByteString) => void,
+    onBroken: () => void,
   ) {
     this.#stream = stream;
     this.#created = new Promise((resolve, reject) => {
@@ -224,6 +239,7 @@ class Arrivals {
         if (this.#isClosed) return;
         this.#failure = new SyncerError('DEST_REFUSED', `${endpoint} Watch: ${text}`);
         reject(this.#failure);
+        onBroken();
       };
       stream.on('data', (response: pb.WatchResponse) => {
         if (response.canceled === true) fail(response.cancel_reason || 'it was cancelled');
@@ -243,11 +259,16 @@ class Arrivals {
     client: EtcdClient,
     prefix: ByteString,
     onPut: (key: ByteString) => void,
+    onBroken: () => void,
   ): Promise<Arrivals> {
     const stream = await client.watch(keysUnder(prefix));
-    const arrivals = new Arrivals(stream, client.endpoint, onPut);
+    const arrivals = new Arrivals(stream, client.endpoint, onPut, onBroken);
     await arrivals.#created;
     return arrivals;
+  }
+
+  get isBroken(): boolean {
+    return this.#failure !== undefined;
   }
 
   /** Errors: DEST_REFUSED when the watch has broken off. */

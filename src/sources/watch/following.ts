@@ -1,5 +1,6 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
+import { Condition } from '../../base/util/condition.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { PictureProgress, SourceConsumer } from '../../mirror/source/stream.ts';
 import { Comparison } from './comparison.ts';
@@ -12,8 +13,6 @@ import type { SourceAccess } from './source-access.ts';
 import type { Questions } from './source-queries.ts';
 import { isRangeUnchanged } from './unchanged-range.ts';
 import { WatchFeed } from './watch-feed.ts';
-
-const POLL_MS = 50;
 
 const GAP_TEXTS = {
   compacted: 'the source has compacted events that had not arrived yet',
@@ -31,6 +30,8 @@ export class Following {
   readonly #access: SourceAccess;
   readonly #consumer: SourceConsumer;
   readonly #questions: Questions;
+  /** Notified when a read of all keys begins, or turns out to be unnecessary, or has to wait for a later revision. */
+  readonly #gapAssessed = new Condition();
   #feed: WatchFeed | undefined;
   /** Ends the watches that run. */
   #epoch = new AbortController();
@@ -154,7 +155,7 @@ export class Following {
       worth.broken !== undefined &&
       this.#reading === undefined &&
       Math.max(revision, this.#needed) <= log.last;
-    while (isInDoubt()) await pause(POLL_MS, signal);
+    await this.#gapAssessed.until(() => !isInDoubt(), { signal });
     // The source's last writes may be of keys that we do not watch.
     this.#feed?.hurryTo(revision);
     return Math.max(revision, this.#needed);
@@ -208,6 +209,7 @@ export class Following {
       reached: () => this.#consumer.checkpoint()?.index ?? 0,
       onDifferent: (revision: number) => {
         this.#needed = revision + 1;
+        this.#gapAssessed.notify();
         const text =
           'keys differ from those of the source, which rests: write any key there to have them mended';
         errors.report(new SyncerError('SOURCE_EVENTS_LOST', text));
@@ -216,7 +218,10 @@ export class Following {
     const comparison = await Comparison.begin(this.#resources, this.#access, options);
     if (comparison === undefined) {
       this.#comparisons += 1;
-      await worth.mended(log.last, undefined);
+      // `mended` takes effect at once, even if its write to disk then fails.
+      const saved = worth.mended(log.last, undefined);
+      this.#gapAssessed.notify();
+      await saved;
       this.#commit(log.last);
     }
     return comparison;
@@ -285,6 +290,7 @@ export class Following {
     const { logger } = this.#resources.context;
     const reason = worth.broken;
     this.#reading = reading;
+    this.#gapAssessed.notify();
     try {
       const picture = await run();
       if (picture === undefined) return;

@@ -1,5 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import { Condition } from '../../base/util/condition.ts';
 import { epochOf, hex } from './packets.ts';
 import type { Transaction } from './transaction.ts';
 import { DataTree, type SeenNode, STAT_BYTES } from './tree.ts';
@@ -23,6 +24,8 @@ export class BrokenHistory extends SyncerError {
  * Outlives connections: a server that still has the later transactions goes on after `zxid`.
  */
 export class History {
+  /** Notified when a transaction or a reading was applied. The start of a snapshot does not count. */
+  readonly advanced = new Condition();
   #tree = new DataTree();
   #zxid = 0;
   #isSettled = false;
@@ -137,6 +140,7 @@ export class History {
     }
     this.#zxid = zxid;
     if (this.#isSettled) this.#committed = Math.max(this.#committed, zxid);
+    this.advanced.notify();
   }
 
   /**
@@ -153,6 +157,7 @@ export class History {
     if (isNew) this.#zxid = zxid;
     if (this.#isSettled) this.#compareDigest(transaction);
     if (this.#isLed) this.#committed = Math.max(this.#committed, zxid);
+    this.advanced.notify();
     return isNew;
   }
 

@@ -2,7 +2,6 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { pause } from '../../base/util/pause.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
 import { PictureFile } from '../../storage/snapshot/key-snapshot-file.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
@@ -17,7 +16,6 @@ import { EnsemblePicture } from './tree-snapshot.ts';
 
 /** How long an ensemble may be behind what we have before it counts as another one: a follower that serves us may lag. */
 const BEHIND_MS = 10_000;
-const LOOK_MS = 500;
 const FILE = 'zookeeper.db';
 
 export interface PictureIntakeOptions {
@@ -179,10 +177,8 @@ export class PictureIntake {
       return await findDivergence(snapshot, tree, known, scope.common());
     const met = await orAborted(checkpoint(), signal);
     if (met.index === 0) return undefined;
-    const untilMs = performance.now() + BEHIND_MS;
-    while (this.#history.zxid < met.index && performance.now() < untilMs)
-      await pause(LOOK_MS, signal);
-    if (this.#history.zxid < met.index) {
+    const hasCaughtUp = (): boolean => this.#history.zxid >= met.index;
+    if (!(await this.#history.advanced.until(hasCaughtUp, { signal, timeoutMs: BEHIND_MS }))) {
       return `it stands at transaction ${hex(this.#history.zxid)}, and the destination has had ${hex(met.index)} from it`;
     }
     return await this.#options.findForeign(snapshot, tree, met);

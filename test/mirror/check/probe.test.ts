@@ -5,12 +5,22 @@ import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { runProbe } from '../../../src/mirror/check/probe.ts';
+import { type ProbeReport, runProbe } from '../../../src/mirror/check/probe.ts';
 import { ProbedEtcd } from '../../../src/mirror/check/probed-source.ts';
 import { DEAD, fakeMember } from './fake-member.ts';
 
-/** Source and destination in one: what is put is seen at once. */
-async function cluster(): Promise<string> {
+/** Longer than a test may run: a probe that misses a notification fails its test. */
+const HOUR_MS = 3_600_000;
+/** Delay of an event after its put, so that the probe is already waiting. */
+const LATE_MS = 100;
+
+type Respond = (response: pb.WatchResponse.$Properties) => void;
+type OnPut = (key: Uint8Array, respond: Respond) => void;
+
+const deliver: OnPut = (key, respond) => respond({ events: [{ kv: { key } }] });
+
+/** Source and destination in one. By default, the watch reports each put at once. */
+async function cluster(onPut = deliver): Promise<string> {
   const watchers: ServerDuplexStream<Buffer, Uint8Array>[] = [];
   const tell = (response: pb.WatchResponse.$Properties): void => {
     for (const stream of watchers) stream.write(pb.WatchResponse.encode(response).finish());
@@ -22,7 +32,7 @@ async function cluster(): Promise<string> {
       'Lease/LeaseRevoke': () => new Uint8Array(0),
       'KV/Range': () => new Uint8Array(0),
       'KV/Put': request => {
-        tell({ events: [{ kv: { key: pb.PutRequest.decode(request).key } }] });
+        onPut(pb.PutRequest.decode(request).key, tell);
         return new Uint8Array(0);
       },
     },
@@ -36,8 +46,7 @@ async function cluster(): Promise<string> {
   );
 }
 
-test('the first members of both sides are down: the next ones are taken', async () => {
-  const endpoints = [DEAD, DEAD, await cluster()];
+function probe(endpoints: string[], signal = new AbortController().signal): Promise<ProbeReport> {
   const client = (side: 'source' | 'destination'): EtcdClient => {
     const opened = new EtcdClient({
       endpoints,
@@ -49,7 +58,7 @@ test('the first members of both sides are down: the next ones are taken', async 
     onTestFinished(() => opened.close());
     return opened;
   };
-  const report = await runProbe({
+  return runProbe({
     source: new ProbedEtcd(client('source'), endpoints),
     destination: client('destination'),
     destEndpoints: endpoints,
@@ -63,8 +72,28 @@ test('the first members of both sides are down: the next ones are taken', async 
     count: 3,
     intervalMs: 0,
     durationMs: undefined,
-    waitMs: 5_000,
-    signal: new AbortController().signal,
+    waitMs: HOUR_MS,
+    signal,
   });
+}
+
+test('the first members of both sides are down: the next ones are taken', async () => {
+  const report = await probe([DEAD, DEAD, await cluster()]);
   expect(report).toMatchObject({ sent: 3, visible: 3, isClean: true });
+});
+
+test('the wait ends when the last key arrives', async () => {
+  const endpoint = await cluster((key, respond) => setTimeout(deliver, LATE_MS, key, respond));
+  expect(await probe([endpoint])).toMatchObject({ sent: 3, visible: 3 });
+});
+
+test('the wait ends with an error when the watch is cancelled', async () => {
+  const endpoint = await cluster((_, respond) => setTimeout(respond, LATE_MS, { canceled: true }));
+  await expect(probe([endpoint])).rejects.toMatchObject({ code: 'DEST_REFUSED' });
+});
+
+test('a signal shortens the wait, and missing keys are reported', async () => {
+  const stop = new AbortController();
+  const endpoint = await cluster(() => setTimeout(() => stop.abort(), LATE_MS));
+  expect(await probe([endpoint], stop.signal)).toMatchObject({ sent: 3, visible: 0 });
 });

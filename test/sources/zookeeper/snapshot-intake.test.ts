@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { setImmediate } from 'node:timers/promises';
+import { expect, test, vi } from 'vitest';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 import { History } from '../../../src/sources/zookeeper/history.ts';
 import { StateScope, WHOLE_TREE } from '../../../src/sources/zookeeper/scope.ts';
@@ -80,4 +81,17 @@ test('nothing behind a picture of another history may be read', async () => {
     expect(intake.isComing).toBe(true);
   }, 'a key was never so');
   expect(failed).toHaveLength(1);
+});
+
+test('a snapshot that is behind the destination is accepted when the ensemble catches up', async () => {
+  const { pictures, failed } = await whileAway(async (intake, history, comes) => {
+    const until = vi.spyOn(history.advanced, 'until');
+    comes(AT_FIVE);
+    await take(intake, history, 4);
+    await vi.waitFor(() => expect(until).toHaveBeenCalled(), 10_000);
+    history.see({ zxid: 5, nodes: new Map() });
+    // Without a notification, the wait would still be pending until its timeout.
+    expect(await Promise.race([until.mock.results[0]?.value, setImmediate('pending')])).toBe(true);
+  });
+  expect([pictures, failed]).toEqual([[4], []]);
 });
