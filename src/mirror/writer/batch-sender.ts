@@ -1,8 +1,9 @@
 import { yieldTurn } from '../../base/util/yield-turn.ts';
 import { entryId } from '../../etcd/wire/entry-id.ts';
-import type { WritingParts } from './guarded-commits.ts';
+import type { GuardedCommits } from './guarded-commits.ts';
 import type { LeaseRecovery } from './lease-recovery.ts';
 import { partsOf } from './oversize.ts';
+import type { DestinationParts } from './parts.ts';
 import { type Batch, hasEffects, type OversizeEntry } from './planner/batch.ts';
 import type { Checkpoint } from './types.ts';
 
@@ -10,9 +11,10 @@ import type { Checkpoint } from './types.ts';
 const REFRESH_ENTRIES = 1_000;
 const REFRESH_MS = 60_000;
 
-interface BatchSenderOptions extends WritingParts {
+interface BatchSenderOptions {
+  readonly commits: GuardedCommits;
   readonly recovery: Pick<LeaseRecovery, 'count'>;
-  readonly onBatch?: (batch: Batch, seconds: number) => void;
+  readonly onBatch: ((batch: Batch, seconds: number) => void) | undefined;
 }
 
 /**
@@ -21,13 +23,15 @@ interface BatchSenderOptions extends WritingParts {
  * all methods: those of GuardedCommits.commit.
  */
 export class BatchSender {
+  readonly #parts: DestinationParts;
   readonly #options: BatchSenderOptions;
   /** The last batch that was not written because it had no effects. */
   #unwritten: Batch | undefined;
   #isSplitting = false;
   #splitEntries = 0;
 
-  constructor(options: BatchSenderOptions) {
+  constructor(parts: DestinationParts, options: BatchSenderOptions) {
+    this.#parts = parts;
     this.#options = options;
   }
 
@@ -43,7 +47,7 @@ export class BatchSender {
 
   /** The checkpoint that goes with a batch. */
   checkpointOf(batch: Batch): Checkpoint {
-    const { clusterId, writerName } = this.#options;
+    const { clusterId, writerName } = this.#parts;
     const { index, term } = batch.position;
     const id = batch.last === undefined ? 0n : entryId(batch.last);
     const known = id === 0n ? this.#checkpoint.known : { index, id };
@@ -62,7 +66,8 @@ export class BatchSender {
   }
 
   async send(batch: Batch): Promise<void> {
-    const { commits, leases } = this.#options;
+    const { leases } = this.#parts;
+    const { commits } = this.#options;
     if (hasEffects(batch) || this.#refreshIsDue(batch)) {
       await this.#write(batch, async () => {
         await this.#changeAuth(batch);
@@ -95,12 +100,15 @@ export class BatchSender {
    * parts.
    */
   async sendOversize(oversize: OversizeEntry): Promise<void> {
-    const { commits, logger } = this.#options;
+    const { logger } = this.#parts;
+    const { commits } = this.#options;
     const { entry, batch } = oversize;
     // The entry may have a hundred thousand keys: planning them and examining them each take a turn of the event loop.
     await yieldTurn();
-    const options = { ...this.#options, keepsForeign: this.#checkpoint.keepsForeign === true };
-    const parts = await commits.retry('compare keys', () => partsOf(oversize, options));
+    const keepsForeign = this.#checkpoint.keepsForeign === true;
+    const parts = await commits.retry('compare keys', () =>
+      partsOf(oversize, this.#parts, keepsForeign),
+    );
     const [whole = new Map()] = parts;
     await this.#write(batch, async () => {
       if (parts.length <= 1) {
@@ -131,7 +139,8 @@ export class BatchSender {
 
   /** Leases are granted before the batch that uses them, and revoked after the one that deletes their keys. */
   async #write(batch: Batch, write: () => Promise<void>): Promise<void> {
-    const { commits, leases, onBatch } = this.#options;
+    const { leases } = this.#parts;
+    const { commits, onBatch } = this.#options;
     const startedMs = performance.now();
     await commits.retry('grant leases', () => leases.grant(batch.grants));
     await write();
@@ -141,7 +150,8 @@ export class BatchSender {
   }
 
   async #changeAuth(batch: Batch): Promise<void> {
-    const { commits, auth } = this.#options;
+    const { auth } = this.#parts;
+    const { commits } = this.#options;
     if (auth === undefined || batch.auth.length === 0) return;
     // After a crash, a process that gets a snapshot in place of this entry has to compare users and roles.
     await commits.commit({ ...this.#checkpoint, isChangingAuth: true }, new Map());

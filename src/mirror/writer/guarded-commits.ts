@@ -39,12 +39,16 @@ export interface CommitStats {
   retries: number;
 }
 
-export interface CommitOptions
+/** The parts of a destination that transactions need. */
+export interface CommitParts
   extends Pick<
     DestinationParts,
     'limits' | 'clusterId' | 'checkpointKey' | 'writerName' | 'logger'
   > {
   readonly client: Pick<EtcdClient, 'txn' | 'range' | 'memberList'>;
+}
+
+export interface CommitOptions {
   readonly signal: AbortSignal;
   /** A transaction was refused because a lease of it is gone; resolves when it has been granted again. */
   readonly onLeaseMissing: (ops: ReadonlyMap<ByteString, TxnOp>) => Promise<void>;
@@ -56,9 +60,9 @@ export interface CommitOptions
   /** Returns the key that proves at this moment that we lead; undefined = one replica, nobody else may lead. */
   readonly fence?: (() => Fence) | undefined;
   /** Told of every failure that is followed by another attempt. */
-  readonly onRetry?: (error: SyncerError) => void;
+  readonly onRetry?: ((error: SyncerError) => void) | undefined;
   /** Told when an attempt succeeds after one that failed. */
-  readonly onRecovered?: () => void;
+  readonly onRecovered?: (() => void) | undefined;
   /** Waits between attempts; by the clock unless given. */
   readonly sleep?: RetryOptions['sleep'];
 }
@@ -101,6 +105,7 @@ export class GuardedCommits {
     guardFailures: 0,
     retries: 0,
   };
+  readonly #parts: CommitParts;
   readonly #options: CommitOptions;
   #version = 0;
   #scope: Scope & Lineage = {};
@@ -115,7 +120,8 @@ export class GuardedCommits {
   /** How many times the usual deadline a batch has: more than one where the link is slow. */
   #patience = 1;
 
-  constructor(options: CommitOptions) {
+  constructor(parts: CommitParts, options: CommitOptions) {
+    this.#parts = parts;
     this.#options = options;
   }
 
@@ -154,7 +160,7 @@ export class GuardedCommits {
   ): Promise<Checkpoint> {
     const { refuseReversed = async () => undefined } = local;
     return await this.retry('meet the destination', async () => {
-      const { client, checkpointKey, clusterId, writerName } = this.#options;
+      const { client, checkpointKey, clusterId, writerName } = this.#parts;
       const found = await readCheckpoint(client, checkpointKey);
       // Only who follows a source may give up another kind's position: a backup would take the destination back.
       const there = local.source ? checkpointFor(found.checkpoint, local.source) : found.checkpoint;
@@ -252,7 +258,7 @@ export class GuardedCommits {
    * may be under way, nor be committed after it.
    */
   async withdraw(): Promise<void> {
-    const { client, checkpointKey, logger } = this.#options;
+    const { client, checkpointKey, logger } = this.#parts;
     const writer = new Writer(256);
     writeVersionCompare(writer, checkpointKey, this.#version);
     writeDeleteOp(writer, checkpointKey, '' as ByteString);
@@ -280,7 +286,8 @@ export class GuardedCommits {
 
   /** Repeats an attempt while the destination is down or full. Errors: permanent ones, the signal's reason. */
   retry<T>(what: string, attempt: () => Promise<T>): Promise<T> {
-    const { logger, signal, sleep, onRetry, onRecovered } = this.#options;
+    const { logger } = this.#parts;
+    const { signal, sleep, onRetry, onRecovered } = this.#options;
     let hasFailed = false;
     const attemptAndTell = async (): Promise<T> => {
       const result = await attempt();
@@ -362,7 +369,8 @@ export class GuardedCommits {
   }
 
   async #send(request: Uint8Array): Promise<pb.TxnResponse> {
-    const { client, signal } = this.#options;
+    const { client } = this.#parts;
+    const { signal } = this.#options;
     const sentMs = performance.now();
     const response = await client.txn(request, this.#patience, signal);
     if (performance.now() - sentMs < QUICK_MS) this.#patience = 1;
@@ -423,7 +431,7 @@ export class GuardedCommits {
    * may be there, too. Errors: those of countLanded and the client.
    */
   async #landed(checkpoint: Checkpoint): Promise<boolean> {
-    const { client, checkpointKey, writerName } = this.#options;
+    const { client, checkpointKey, writerName } = this.#parts;
     const found = await readCheckpoint(client, checkpointKey);
     const isFirst = this.#ahead[0]?.checkpoint === checkpoint;
     const { history = 0, diverged } = this.#scope;
@@ -455,7 +463,8 @@ export class GuardedCommits {
     guardValue?: Uint8Array | undefined,
   ): Uint8Array {
     if (this.#checkpoint !== undefined) refusePromoted(this.#checkpoint);
-    const { checkpointKey, limits, fence } = this.#options;
+    const { checkpointKey, limits } = this.#parts;
+    const { fence } = this.#options;
     const guard = { checkpointKey, guardVersion, guardValue, fence: fence?.() };
     return encodeTxn({ ...guard, checkpoint, ops }, limits);
   }
@@ -472,9 +481,4 @@ function tooLarge(error: unknown, ops: ReadonlyMap<ByteString, TxnOp>): SyncerEr
     ? `${its}, more than ${String(error.details.endpoint)} takes in one request: raise --max-request-bytes of the destination's members above the source's`
     : `${its}: ${error.message}`;
   return new SyncerError('DEST_TOO_LARGE', text, error.details, { cause: error });
-}
-
-/** The parts of a destination together with the one way in which keys are written there. */
-export interface WritingParts extends DestinationParts {
-  readonly commits: GuardedCommits;
 }

@@ -1,6 +1,7 @@
 import type { AuthState } from '../../base/model/changes.ts';
 import { settleSubjects } from './auth/settle-held.ts';
-import type { WritingParts } from './guarded-commits.ts';
+import type { GuardedCommits } from './guarded-commits.ts';
+import type { DestinationParts } from './parts.ts';
 import type { Checkpoint } from './types.ts';
 
 /** Time from giving up a request to the first check of its user or role. */
@@ -8,7 +9,8 @@ const FIRST_MS = 30_000;
 /** The longest time between two checks. */
 const LAST_MS = 24 * 3_600_000;
 
-export interface LateAuthOptions extends WritingParts {
+export interface LateAuthOptions {
+  readonly commits: GuardedCommits;
   /** Aborted when nothing is written any more. */
   readonly signal: AbortSignal;
   /** FIRST_MS unless given. */
@@ -22,11 +24,13 @@ export interface LateAuthOptions extends WritingParts {
  * each check, so that a late change hardly stays for longer than it took to arrive.
  */
 export class LateAuth {
+  readonly #parts: DestinationParts;
   readonly #options: LateAuthOptions;
   readonly #timers = new Map<string, NodeJS.Timeout>();
   readonly #due = new Set<string>();
 
-  constructor(options: LateAuthOptions) {
+  constructor(parts: DestinationParts, options: LateAuthOptions) {
+    this.#parts = parts;
     this.#options = options;
     options.signal.addEventListener('abort', () => {
       for (const timer of this.#timers.values()) clearTimeout(timer);
@@ -52,7 +56,8 @@ export class LateAuth {
    * Errors: those of GuardedCommits and the client, DATA_DIR.
    */
   async settle(wanted: AuthState): Promise<void> {
-    const { client, auth, commits, logger } = this.#options;
+    const { client, auth, logger } = this.#parts;
+    const { commits } = this.#options;
     const subjects = new Set(this.#due);
     this.#due.clear();
     if (auth === undefined) return;

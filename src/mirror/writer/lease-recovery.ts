@@ -4,8 +4,9 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
 import { leaseTimes, visibleLeaseIds } from '../../etcd/client/leases.ts';
-import type { WritingParts } from './guarded-commits.ts';
+import type { GuardedCommits } from './guarded-commits.ts';
 import { LeaseScope } from './lease-scope.ts';
+import type { DestinationParts } from './parts.ts';
 import { type KeyOp, OpBuffer, splitOps, type TxnOp } from './planner/key-op.ts';
 import type { Checkpoint } from './types.ts';
 
@@ -18,7 +19,8 @@ export type ConfirmedState = StateReader & {
   leases(): Iterable<readonly [bigint, LeaseRecord]>;
 };
 
-interface LeaseRecoveryOptions extends WritingParts {
+interface LeaseRecoveryOptions {
+  readonly commits: GuardedCommits;
   /** TTL in seconds of a lease whose grant is not confirmed yet. */
   readonly queuedTtl: (id: bigint) => number | undefined;
   /** Resolves when the confirmed state has taken note of all that was confirmed. */
@@ -30,11 +32,13 @@ interface LeaseRecoveryOptions extends WritingParts {
  * under their IDs, and their keys put again in guarded transactions that leave the position as it is.
  */
 export class LeaseRecovery {
+  readonly #parts: DestinationParts;
   readonly #options: LeaseRecoveryOptions;
   #state: ConfirmedState | undefined;
   #count = 0;
 
-  constructor(options: LeaseRecoveryOptions) {
+  constructor(parts: DestinationParts, options: LeaseRecoveryOptions) {
+    this.#parts = parts;
     this.#options = options;
   }
 
@@ -69,7 +73,7 @@ export class LeaseRecovery {
    * @param state the state that the destination holds; read again in later recoveries
    */
   async reconcile(state: ConfirmedState): Promise<void> {
-    const { leases } = this.#options;
+    const { leases } = this.#parts;
     const scope = this.#scope;
     this.use(state);
     const there = await this.#leasesThere(() => leaseIdsOf(state));
@@ -87,16 +91,17 @@ export class LeaseRecovery {
   /** Revokes those of the leases that are at the destination, with no keys any more. */
   async revokeLeftOver(ids: readonly bigint[]): Promise<void> {
     if (ids.length === 0) return;
-    const { leases, commits } = this.#options;
+    const { leases } = this.#parts;
+    const { commits } = this.#options;
     await commits.retry('revoke left over leases', async () => {
-      const there = await visibleLeaseIds(this.#options.client, () => ids);
+      const there = await visibleLeaseIds(this.#parts.client, () => ids);
       await leases.revoke(new Set(ids.filter(id => there.has(id))));
     });
   }
 
   /** Finds the leases named by the operations that are gone at the destination, and recovers them. */
   async recoverOf(ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
-    const { client } = this.#options;
+    const { client } = this.#parts;
     const ids = new Set<bigint>();
     for (const op of ops.values()) if (op.kind !== 'delete' && op.lease !== 0n) ids.add(op.lease);
     const lost: bigint[] = [];
@@ -116,23 +121,25 @@ export class LeaseRecovery {
   }
 
   get #scope(): LeaseScope {
-    return new LeaseScope(this.#options.filter, this.#options.commits.checkpoint);
+    return new LeaseScope(this.#parts.filter, this.#options.commits.checkpoint);
   }
 
   #leasesThere(candidates: () => Iterable<bigint>): Promise<Set<bigint>> {
-    const { client, commits } = this.#options;
+    const { client } = this.#parts;
+    const { commits } = this.#options;
     return commits.retry('list leases', () => visibleLeaseIds(client, candidates));
   }
 
   #adoptOne(id: bigint, ttl: number, state: ConfirmedState, scope: LeaseScope): void {
-    const { leases } = this.#options;
+    const { leases } = this.#parts;
     leases.adopt(id, ttl);
     if (scope.needs(id, state)) leases.markInUse(id);
   }
 
   /** Retries each step separately: a retry of the whole would find the leases present, and never put their keys. */
   async #restore(ids: readonly bigint[], isNeeded: (id: bigint) => boolean): Promise<void> {
-    const { leases, logger, queuedTtl, stateNoted } = this.#options;
+    const { leases, logger } = this.#parts;
+    const { queuedTtl, stateNoted } = this.#options;
     await stateNoted();
     const grants = new Map<bigint, number>();
     for (const id of ids) {
@@ -158,7 +165,8 @@ export class LeaseRecovery {
   }
 
   async #putKeys(ids: Iterable<bigint>): Promise<number> {
-    const { commits, filter, limits } = this.#options;
+    const { filter, limits } = this.#parts;
+    const { commits } = this.#options;
     if (this.#state === undefined) return 0;
     let keys = 0;
     for (const ops of leasedKeys(ids, this.#state, filter, limits)) {

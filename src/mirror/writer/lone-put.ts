@@ -25,12 +25,12 @@ const LATE_MS = 15_000;
 const UNFENCED = Buffer.from('unfenced');
 const NOTHING: ReadonlyMap<ByteString, TxnOp> = new Map();
 
-interface LonePutOptions {
+interface LonePutParts {
   readonly client: Pick<EtcdClient, 'put' | 'range' | 'leaseGrant' | 'leaseRevoke'>;
-  readonly commits: Pick<GuardedCommits, 'checkpoint' | 'commit' | 'retry'>;
   readonly checkpointKey: ByteString;
 }
 
+type Commits = Pick<GuardedCommits, 'checkpoint' | 'commit' | 'retry'>;
 type Put = Extract<KeyOp, { readonly kind: 'put' }>;
 
 /**
@@ -43,13 +43,15 @@ type Put = Extract<KeyOp, { readonly kind: 'put' }>;
  * and sends the entry again.
  */
 export class LonePut {
-  readonly #options: LonePutOptions;
+  readonly #client: LonePutParts['client'];
+  readonly #commits: Commits;
   /** A key bound to the fence, by which the next process finds a fence that was left behind. */
   readonly #fenceKey: ByteString;
 
-  constructor(options: LonePutOptions) {
-    this.#options = options;
-    this.#fenceKey = (options.checkpointKey + utf8ToByteString('/fence')) as ByteString;
+  constructor(parts: LonePutParts, commits: Commits) {
+    this.#client = parts.client;
+    this.#commits = commits;
+    this.#fenceKey = (parts.checkpointKey + utf8ToByteString('/fence')) as ByteString;
   }
 
   /**
@@ -57,7 +59,7 @@ export class LonePut {
    * large even so, the checkpoint being as before; those of GuardedCommits.commit.
    */
   async write(checkpoint: Checkpoint, key: ByteString, op: Put): Promise<void> {
-    const { commits } = this.#options;
+    const commits = this.#commits;
     const before = commits.checkpoint as Checkpoint;
     const isWhole = before.partsDone === 0 && before.seeding === undefined;
     const partly = isWhole ? { ...before, partsDone: 1 } : before;
@@ -89,7 +91,8 @@ export class LonePut {
 
   /** Revokes the fence, if there is one, and with it the keys that an unfinished put left bound to it. */
   async end(): Promise<void> {
-    const { client, commits } = this.#options;
+    const client = this.#client;
+    const commits = this.#commits;
     await commits.retry('end a fence', async () => {
       const { kvs } = await client.range({ key: fromByteString(this.#fenceKey) });
       const lease = toBigInt(kvs?.[0]?.lease);
@@ -103,7 +106,7 @@ export class LonePut {
   async #grant(): Promise<bigint> {
     for (let id = 1n; ; id += 1n) {
       try {
-        await this.#options.client.leaseGrant(id, TTL_SECONDS);
+        await this.#client.leaseGrant(id, TTL_SECONDS);
         return id;
       } catch (error) {
         if (id === BigInt(MAX_SMALL_ID) || !isEtcdError(error, 'lease already exists')) throw error;
@@ -113,7 +116,8 @@ export class LonePut {
 
   /** Returns how many attempts it took. */
   async #put(key: ByteString, value: Uint8Array, fence: bigint): Promise<number> {
-    const { client, commits } = this.#options;
+    const client = this.#client;
+    const commits = this.#commits;
     const request = { key: fromByteString(key), value, lease: fence };
     let attempts = 0;
     await commits.retry('write a large value', () => {
@@ -135,7 +139,7 @@ export class LonePut {
   }
 
   async #isThere(key: ByteString, op: Put): Promise<boolean> {
-    const { kvs } = await this.#options.client.range({ key: fromByteString(key) });
+    const { kvs } = await this.#client.range({ key: fromByteString(key) });
     const found = kvs?.[0];
     const isSame =
       found !== undefined &&

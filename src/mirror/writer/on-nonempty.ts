@@ -1,11 +1,11 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { checkpointKey, filterMark, readCheckpoints } from './checkpoint.ts';
 import type { Scope } from './guarded-commits.ts';
 import { targetPages } from './key-pages.ts';
+import type { DestinationParts } from './parts.ts';
 import type { Checkpoint, Seeding } from './types.ts';
 import { toCompare } from './validate-checkpoint.ts';
 
@@ -13,13 +13,8 @@ import { toCompare } from './validate-checkpoint.ts';
 export type OnNonempty = 'refuse' | 'merge' | 'prune';
 
 interface ClaimOptions {
-  readonly client: EtcdClient;
-  readonly filter: KeyFilter;
   readonly onNonempty: OnNonempty;
-  /** True when users and roles are replicated. */
-  readonly replicatesAuth: boolean;
   readonly isSourceGone: boolean;
-  readonly logger: Logger;
 }
 
 /**
@@ -31,8 +26,10 @@ interface ClaimOptions {
  */
 export async function claimTerms(
   found: Checkpoint | undefined,
-  { client, filter, onNonempty, replicatesAuth, isSourceGone, logger }: ClaimOptions,
+  { client, filter, auth, logger }: DestinationParts,
+  { onNonempty, isSourceGone }: ClaimOptions,
 ): Promise<Scope & Pick<Checkpoint, 'seeding'>> {
+  const replicatesAuth = auth !== undefined;
   // Comparing needs the source: without it, at a promotion, changed prefixes are an error, and nothing is pruned.
   const mode = isSourceGone ? 'refuse' : onNonempty;
   const needed = await neededSeeding(found, client, filter, mode);

@@ -14,21 +14,22 @@ interface OversizeOptions {
   readonly client: Pick<EtcdClient, 'range'>;
   readonly limits: TxnLimits;
   readonly checkpointKey: ByteString;
-  /** True when keys that only the destination has must stay. */
-  readonly keepsForeign: boolean;
 }
 
 /**
  * Splits an entry that does not fit into one transaction of the destination into transactions that do, in order. A
  * single one is as atomic as the entry; several are not, for a reader can see the first without the last. Errors: those
  * of the client, when the destination's keys are read.
+ *
+ * @param keepsForeign true when keys that only the destination has must stay
  */
 export async function partsOf(
   { entry, batch: { ops } }: OversizeEntry,
   options: OversizeOptions,
+  keepsForeign: boolean,
 ): Promise<readonly Operations[]> {
   // A range delete that waits for the destination to come back would delete what others have put there meanwhile.
-  const range = options.keepsForeign ? undefined : await asRangeDelete(entry, ops, options);
+  const range = keepsForeign ? undefined : await asRangeDelete(entry, ops, options);
   return range === undefined ? splitOps(ops, options.limits) : [range];
 }
 

@@ -7,10 +7,11 @@ import { leaseKeys, leaseTimes } from '../../etcd/client/leases.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
 import { authDifference } from './auth/auth-difference.ts';
 import { isText } from './auth/auth-subject.ts';
-import type { WritingParts } from './guarded-commits.ts';
+import type { GuardedCommits } from './guarded-commits.ts';
 import { type ConfirmedState, type LeaseRecovery, leasedKeys } from './lease-recovery.ts';
 import { LeaseScope } from './lease-scope.ts';
 import { foreignAuth, isOfSession, type Ownership, ownershipOf } from './ownership.ts';
+import type { DestinationParts } from './parts.ts';
 import { type KeyOp, OpBuffer, opOf, splitOps } from './planner/key-op.ts';
 import type { HeldKey } from './planner/page-cursor.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
@@ -47,7 +48,8 @@ export interface RepairReport {
   kept: number;
 }
 
-export interface RepairOptions extends WritingParts {
+export interface RepairOptions {
+  readonly commits: GuardedCommits;
   readonly recovery: LeaseRecovery;
   /** The state at the destination's checkpoint, which the destination is to hold. */
   readonly state: ConfirmedState;
@@ -59,6 +61,7 @@ export interface RepairOptions extends WritingParts {
  * while nothing else is written.
  */
 export class Repair {
+  readonly #parts: DestinationParts;
   readonly #options: RepairOptions;
   readonly #report: RepairReport = {
     puts: 0,
@@ -72,9 +75,10 @@ export class Repair {
   };
   readonly #gathered: OpBuffer;
 
-  constructor(options: RepairOptions) {
+  constructor(parts: DestinationParts, options: RepairOptions) {
+    this.#parts = parts;
     this.#options = options;
-    this.#gathered = new OpBuffer(options.limits);
+    this.#gathered = new OpBuffer(parts.limits);
   }
 
   /** Errors: those of GuardedCommits and the client, DATA_DIR. */
@@ -87,12 +91,13 @@ export class Repair {
     await this.#repairKeys(keys);
     for (const id of leases) await this.#revokeUnwanted(id);
     await this.#repairAuth(users, roles);
-    this.#options.logger.warn({ ...this.#report }, 'repaired the destination');
+    this.#parts.logger.warn({ ...this.#report }, 'repaired the destination');
     return this.#report;
   }
 
   async #repairLease(id: bigint): Promise<void> {
-    const { state, recovery, leases } = this.#options;
+    const { leases } = this.#parts;
+    const { state, recovery } = this.#options;
     const ttl = state.getLease(id)?.ttl;
     if (ttl === undefined) return;
     const there = await this.#ttlThere(id);
@@ -106,7 +111,8 @@ export class Repair {
 
   /** A lease can't change its TTL, and takes its keys along when it goes: they are unbound before. */
   async #renew(id: bigint, ttl: number): Promise<void> {
-    const { commits, leases, state, filter, limits } = this.#options;
+    const { leases, filter, limits } = this.#parts;
+    const { commits, state } = this.#options;
     const keys = await this.#keysOf(id);
     if (keys === undefined) {
       this.#report.kept += 1;
@@ -124,7 +130,8 @@ export class Repair {
   }
 
   async #revokeUnwanted(id: bigint): Promise<void> {
-    const { state, leases, commits } = this.#options;
+    const { leases } = this.#parts;
+    const { state, commits } = this.#options;
     if (state.getLease(id) !== undefined) return;
     if ((await this.#ttlThere(id)) === undefined) {
       this.#report.right += 1;
@@ -145,7 +152,8 @@ export class Repair {
    * lease must stay then.
    */
   async #keysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
-    const { client, commits, logger, state } = this.#options;
+    const { client, logger } = this.#parts;
+    const { commits, state } = this.#options;
     const keys = await commits.retry('list the keys of a lease', () => leaseKeys(client, id));
     if (keys === undefined) {
       logger.warn({ lease: id.toString(16) }, 'kept a lease whose keys cannot be listed');
@@ -174,7 +182,8 @@ export class Repair {
   }
 
   async #repairKey(key: ByteString, there: HeldKey | undefined): Promise<void> {
-    const { filter, state } = this.#options;
+    const { filter } = this.#parts;
+    const { state } = this.#options;
     const was = there?.lease ?? 0n;
     const isOurs = isOfSession(was, filter, state);
     const op = isOurs ? { ...this.#opOf(key), was } : this.#opOf(key);
@@ -190,7 +199,8 @@ export class Repair {
   async #held(
     keys: readonly ByteString[],
   ): Promise<readonly (readonly [ByteString, HeldKey | undefined])[]> {
-    const { commits, client } = this.#options;
+    const { client } = this.#parts;
+    const { commits } = this.#options;
     const held = new Map<ByteString, HeldKey | undefined>();
     await inParallel(keys, READS_IN_FLIGHT, async key => {
       const request = { key: Buffer.from(key, 'latin1') };
@@ -202,7 +212,8 @@ export class Repair {
   }
 
   async #repairAuth(users: readonly ByteString[], roles: readonly ByteString[]): Promise<void> {
-    const { auth, client, commits, filter, state } = this.#options;
+    const { auth, client, filter } = this.#parts;
+    const { commits, state } = this.#options;
     if (users.length + roles.length === 0) return;
     if (auth === undefined) {
       this.#report.kept += users.length + roles.length;
@@ -230,27 +241,30 @@ export class Repair {
 
   /** The granted TTL of a lease at the destination in seconds; undefined when the lease is not there. */
   async #ttlThere(id: bigint): Promise<number | undefined> {
-    const { client, commits } = this.#options;
+    const { client } = this.#parts;
+    const { commits } = this.#options;
     const { granted, left } = await commits.retry('look for a lease', () => leaseTimes(client, id));
     return left <= 0 ? undefined : granted;
   }
 
   #mayWrite(key: ByteString): boolean {
-    return this.#options.filter.isTarget(key);
+    return this.#parts.filter.isTarget(key);
   }
 
   get #leaseScope(): LeaseScope {
-    return new LeaseScope(this.#options.filter, this.#options.commits.checkpoint);
+    return new LeaseScope(this.#parts.filter, this.#options.commits.checkpoint);
   }
 
   get #ownership(): Ownership {
-    const { filter, commits } = this.#options;
+    const { filter } = this.#parts;
+    const { commits } = this.#options;
     return ownershipOf(filter, commits.checkpoint);
   }
 
   /** Returns the operation that gives a key of the destination the value and lease that the state has for it. */
   #opOf(key: ByteString): KeyOp {
-    const { state, filter } = this.#options;
+    const { filter } = this.#parts;
+    const { state } = this.#options;
     const op = opOf(state.getKey(filter.unmap(key)), liveLeases(state));
     return filter.sharesKeys ? { ...op, was: op.kind === 'put' ? op.lease : 0n } : op;
   }
@@ -262,7 +276,7 @@ export class Repair {
 
   async #flush(): Promise<void> {
     const { ops } = this.#gathered.take();
-    for (const part of splitOps(ops, this.#options.limits)) await this.#commit(part);
+    for (const part of splitOps(ops, this.#parts.limits)) await this.#commit(part);
   }
 
   async #commit(ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {

@@ -7,11 +7,12 @@ import { visibleLeaseIds } from '../../etcd/client/leases.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
 import { authDifference } from './auth/auth-difference.ts';
 import { BatchesAhead } from './batches-ahead.ts';
-import type { WritingParts } from './guarded-commits.ts';
+import type { GuardedCommits } from './guarded-commits.ts';
 import { targetPages } from './key-pages.ts';
 import { type ConfirmedState, leasedKeys, leaseIdsOf } from './lease-recovery.ts';
 import { LeaseScope } from './lease-scope.ts';
 import { foreignAuth, isOfSession, type Ownership, ownershipOf } from './ownership.ts';
+import type { DestinationParts } from './parts.ts';
 import { type DifferencePiece, difference } from './planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, splitOps } from './planner/key-op.ts';
 import type { KeyPage } from './planner/page-cursor.ts';
@@ -30,7 +31,8 @@ const PIECES_MAPPED = 48;
  */
 const MARKED_BYTES = 512;
 
-interface SeedingOptions extends WritingParts {
+interface SeedingOptions {
+  readonly commits: GuardedCommits;
   readonly signal: AbortSignal;
   /** How often leases that the destination had lost were granted again. */
   readonly recoveries: () => number;
@@ -80,6 +82,7 @@ export interface SeedingReport {
  * restart goes on. At no moment is a key deleted that the snapshot has.
  */
 export class Seeding {
+  readonly #parts: DestinationParts;
   readonly #options: SeedingOptions;
   readonly #target: SeedingTarget;
   readonly #changedLeases = new Set<bigint>();
@@ -101,17 +104,19 @@ export class Seeding {
   #pieces = 0;
   readonly #ahead: BatchesAhead;
 
-  constructor(options: SeedingOptions, target: SeedingTarget) {
+  constructor(parts: DestinationParts, options: SeedingOptions, target: SeedingTarget) {
+    this.#parts = parts;
     this.#options = options;
     this.#target = target;
-    this.#gathered = new OpBuffer(options.limits);
+    this.#gathered = new OpBuffer(parts.limits);
     this.#ahead = new BatchesAhead(options.commits, options.signal);
     this.#mark = { ...target.position, reached: NONE, base: 'state' };
   }
 
   /** Errors: those of GuardedCommits and the client; the signal's reason. */
   async run(): Promise<void> {
-    const { commits, leases, filter, logger } = this.#options;
+    const { leases, filter, logger } = this.#parts;
+    const { commits } = this.#options;
     const known = this.#target.before();
     const { former, ours } = this.#target;
     this.#ours = known ?? former ?? (this.#isFirst ? undefined : ours?.());
@@ -149,7 +154,8 @@ export class Seeding {
   }
 
   async #leasesThere(): Promise<Set<bigint>> {
-    const { client, commits } = this.#options;
+    const { client } = this.#parts;
+    const { commits } = this.#options;
     const known = () => [...leaseIdsOf(this.#target.state), ...leaseIdsOf(this.#ours)];
     return await commits.retry('list leases', () => visibleLeaseIds(client, known));
   }
@@ -165,7 +171,8 @@ export class Seeding {
   }
 
   async #grantLeases(there: ReadonlySet<bigint>): Promise<void> {
-    const { leases, commits, signal } = this.#options;
+    const { leases } = this.#parts;
+    const { commits, signal } = this.#options;
     let missing = new Map<bigint, number>();
     const grant = async (): Promise<void> => {
       await commits.retry('grant leases', () => leases.grant(missing));
@@ -184,7 +191,7 @@ export class Seeding {
   }
 
   #adoptLease(id: bigint, ttl: number, isNeeded: boolean): void {
-    const { leases } = this.#options;
+    const { leases } = this.#parts;
     if (!leases.has(id)) leases.adopt(id, ttl);
     if (!isNeeded) return;
     leases.markInUse(id);
@@ -199,18 +206,19 @@ export class Seeding {
   }
 
   get #leaseScope(): LeaseScope {
-    return new LeaseScope(this.#options.filter, this.#options.commits.checkpoint);
+    return new LeaseScope(this.#parts.filter, this.#options.commits.checkpoint);
   }
 
   get #ownership(): Ownership {
-    const { filter, commits } = this.#options;
+    const { filter } = this.#parts;
+    const { commits } = this.#options;
     return ownershipOf(filter, commits.checkpoint);
   }
 
   /** Once merged, a key that the source lacks may be somebody else's, unless we know that it is ours. */
   #warnOfMerge(): void {
     if (this.#ownership.keys) return;
-    const { logger } = this.#options;
+    const { logger } = this.#parts;
     const { index } = this.#target.position;
     const begun = this.#begunElsewhere;
     if (begun !== undefined) {
@@ -235,8 +243,8 @@ export class Seeding {
 
   #mayDelete(key: ByteString, lease: bigint): boolean {
     if (this.#before !== undefined || this.#ownership.keys) return true;
-    if (isOfSession(lease, this.#options.filter, this.#target.state)) return true;
-    return this.#ours?.getKey(this.#options.filter.unmap(key)) !== undefined;
+    if (isOfSession(lease, this.#parts.filter, this.#target.state)) return true;
+    return this.#ours?.getKey(this.#parts.filter.unmap(key)) !== undefined;
   }
 
   /** Returns true when the operation's key is bound to a lease that no state of ours has. */
@@ -253,7 +261,8 @@ export class Seeding {
    * went with it. False = the keys have still to be compared.
    */
   async #fill(): Promise<boolean> {
-    const { filter, signal, recoveries } = this.#options;
+    const { filter } = this.#parts;
+    const { signal, recoveries } = this.#options;
     const { state, rows, onProgress } = this.#target;
     if (rows === undefined) return false;
     const before = recoveries();
@@ -285,7 +294,8 @@ export class Seeding {
   }
 
   async #writeKeys(): Promise<void> {
-    const { client, commits, filter, signal } = this.#options;
+    const { client, filter } = this.#parts;
+    const { commits, signal } = this.#options;
     const { state, onProgress } = this.#target;
     const { reached } = this.#mark;
     const held =
@@ -341,14 +351,15 @@ export class Seeding {
     const { ops, bytes } = this.#gathered.take();
     this.#mark = { ...this.#mark, reached };
     const checkpoint = this.#checkpoint(this.#mark);
-    if (fitsRequest(ops.size, bytes, this.#options.limits)) {
+    if (fitsRequest(ops.size, bytes, this.#parts.limits)) {
       await this.#ahead.send({ checkpoint, ops });
     } else await this.#commitInParts(checkpoint, ops);
   }
 
   /** All but the last part leave the mark where the batch before it left it. */
   async #commitInParts(done: Checkpoint, ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {
-    const { commits, limits } = this.#options;
+    const { limits } = this.#parts;
+    const { commits } = this.#options;
     await this.#ahead.settle();
     const before = {
       ...done,
@@ -372,7 +383,8 @@ export class Seeding {
   }
 
   async #renewLeases(): Promise<void> {
-    const { leases, commits, filter, limits } = this.#options;
+    const { leases, filter, limits } = this.#parts;
+    const { commits } = this.#options;
     const { state } = this.#target;
     for (const id of this.#changedLeases) {
       const ttl = state.getLease(id)?.ttl ?? 0;
@@ -389,7 +401,8 @@ export class Seeding {
   }
 
   async #writeAuth(): Promise<void> {
-    const { auth, client, commits, filter, logger } = this.#options;
+    const { auth, client, filter, logger } = this.#parts;
+    const { commits } = this.#options;
     if (auth === undefined) return;
     const wanted = renamedAuth(this.#target.state.auth, filter);
     const ours = this.#authBefore ?? this.#ours?.auth ?? NEW_AUTH_STATE;
@@ -420,7 +433,8 @@ export class Seeding {
    * one that we granted just before a crash: it is revoked if it looks like ours, unless others may have leases there.
    */
   async #revokeLeases(there: ReadonlySet<bigint>): Promise<void> {
-    const { leases, commits } = this.#options;
+    const { leases } = this.#parts;
+    const { commits } = this.#options;
     const ours = new Set<bigint>();
     const unknown = new Set<bigint>();
     for (const id of there) {
@@ -436,7 +450,8 @@ export class Seeding {
 
   /** With a mark, the position stays where it was; without, the destination has arrived. */
   #checkpoint(mark: SeedingMark | undefined): Checkpoint {
-    const { commits, writerName } = this.#options;
+    const { writerName } = this.#parts;
+    const { commits } = this.#options;
     const { position, state } = this.#target;
     const current = commits.checkpoint;
     if (current === undefined) throw new SyncerError('INTERNAL', 'seeding without a checkpoint');

@@ -87,8 +87,10 @@ export class DestinationWriter {
   constructor(options: WriterOptions) {
     this.#options = options;
     this.#compaction = new CompactionMirror(options.client, options.logger, options.onTrouble);
-    this.#commits = new GuardedCommits({
-      ...options,
+    this.#commits = new GuardedCommits(options, {
+      fence: options.fence,
+      onRetry: options.onRetry,
+      onRecovered: options.onRecovered,
       signal: this.#abort.signal,
       onLeaseMissing: ops => this.#recovery.recoverOf(ops),
       onTooLarge: (checkpoint, key, op) => this.#lonePut.write(checkpoint, key, op),
@@ -98,24 +100,23 @@ export class DestinationWriter {
         this.#compaction.confirmed(checkpoint.revision, revision);
       },
     });
-    this.#lonePut = new LonePut({ ...options, commits: this.#commits });
+    this.#lonePut = new LonePut(options, this.#commits);
     this.#paced = new PacedCommits(this.#commits);
-    this.#lateAuth = new LateAuth({
-      ...options,
+    this.#lateAuth = new LateAuth(options, {
+      lateAuthMs: options.lateAuthMs,
       commits: this.#commits,
       signal: this.#abort.signal,
       onDue: () => this.#wake?.(),
     });
-    this.#recovery = new LeaseRecovery({
-      ...options,
+    this.#recovery = new LeaseRecovery(options, {
       commits: this.#commits,
       queuedTtl: id => this.#queue.leaseTtl(id),
       stateNoted: () => this.#stateNoted,
     });
-    this.#sender = new BatchSender({
-      ...options,
+    this.#sender = new BatchSender(options, {
       commits: this.#commits,
       recovery: this.#recovery,
+      onBatch: options.onBatch,
     });
   }
 
@@ -162,13 +163,12 @@ export class DestinationWriter {
    * Errors: those of refuseSource and judgeCheckpoint, DEST_NOT_EMPTY, permanent ones of the client.
    */
   async open(local: LocalPosition): Promise<Checkpoint> {
-    const options = {
-      ...this.#options,
-      replicatesAuth: this.#options.auth !== undefined,
-      isSourceGone: local.isGone === true,
-    };
-    const claimed = await this.#commits.claim(local, found => claimTerms(found, options));
-    options.leases.setScope(new LeaseScope(options.filter, claimed));
+    const { leases, filter, onNonempty } = this.#options;
+    const options = { onNonempty, isSourceGone: local.isGone === true };
+    const claimed = await this.#commits.claim(local, found =>
+      claimTerms(found, this.#options, options),
+    );
+    leases.setScope(new LeaseScope(filter, claimed));
     // Nobody else writes from here on, but a request of before may still be on its way.
     if (claimed.partsDone > 0 || claimed.seeding !== undefined) await this.#lonePut.end();
     return claimed;
@@ -203,8 +203,8 @@ export class DestinationWriter {
   async seed(target: SeedingTarget): Promise<SeedingReport> {
     const { signal } = this.#abort;
     const recoveries = (): number => this.#recovery.count;
-    const options = { ...this.#options, commits: this.#commits, signal, recoveries };
-    const seeding = new Seeding(options, target);
+    const options = { commits: this.#commits, signal, recoveries };
+    const seeding = new Seeding(this.#options, options, target);
     await this.#exclusively('at-end', () => {
       // A lease that is lost from now on comes back with the keys of the snapshot.
       this.#recovery.use(target.state);
@@ -465,7 +465,7 @@ export class DestinationWriter {
       throw new SyncerError('REPAIR_NOT_NOW', text);
     }
     const recovery = this.#recovery;
-    const repair = new Repair({ ...this.#options, commits: this.#commits, recovery, state });
+    const repair = new Repair(this.#options, { commits: this.#commits, recovery, state });
     try {
       return await repair.run(request);
     } catch (error) {

@@ -11,6 +11,7 @@ import { CutOver } from '../../../src/mirror/promote/promotion.ts';
 import type { CutOverPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
 import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import { LateAuth, type LateAuthOptions } from '../../../src/mirror/writer/late-auth.ts';
+import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 import type { PromotionRequest } from '../../../src/server/promotion/types.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
@@ -156,10 +157,13 @@ test('users that a late request may have changed are looked at once more before 
   });
   const { writer, client } = replication.destination;
   const ended = new AbortController();
-  const late = new LateAuth({
-    signal: ended.signal,
-    onDue: () => undefined,
-  } as unknown as LateAuthOptions);
+  const late = new LateAuth(
+    {} as DestinationParts,
+    {
+      signal: ended.signal,
+      onDue: () => undefined,
+    } as unknown as LateAuthOptions,
+  );
   late.note('alice');
   const none = async () => [];
   const destination = {

@@ -23,13 +23,15 @@ function put(value: string): ReadonlyMap<ByteString, KeyOp> {
 }
 
 async function claimed(client: FakeDestination): Promise<GuardedCommits> {
-  const commits = new GuardedCommits({
+  const parts = {
     client,
     limits: txnLimits(128, 1_572_864),
     clusterId: 1n,
     checkpointKey: CHECKPOINT_KEY,
     writerName: 'w',
     logger: createLogger({ level: 'silent', format: 'json' }),
+  };
+  const commits = new GuardedCommits(parts, {
     signal,
     onLeaseMissing: () => Promise.reject(new Error('no leases here')),
     onCommitted: () => undefined,

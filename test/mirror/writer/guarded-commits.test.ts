@@ -5,7 +5,11 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import { type CommitOptions, GuardedCommits } from '../../../src/mirror/writer/guarded-commits.ts';
+import {
+  type CommitOptions,
+  type CommitParts,
+  GuardedCommits,
+} from '../../../src/mirror/writer/guarded-commits.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
 import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
@@ -13,10 +17,10 @@ import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.t
 const LOCAL = { clusterId: 1n, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };
 
 function commitsOf(client: FakeDestination, writerName: string): GuardedCommits {
-  return new GuardedCommits(optionsOf(client, writerName));
+  return new GuardedCommits(partsOf(client, writerName), usualOptions());
 }
 
-function optionsOf(client: FakeDestination, writerName: string): CommitOptions {
+function partsOf(client: FakeDestination, writerName: string): CommitParts {
   return {
     client,
     limits: txnLimits(128, 1_572_864),
@@ -24,6 +28,11 @@ function optionsOf(client: FakeDestination, writerName: string): CommitOptions {
     checkpointKey: CHECKPOINT_KEY,
     writerName,
     logger: createLogger({ level: 'silent', format: 'json' }),
+  };
+}
+
+function usualOptions(): CommitOptions {
+  return {
     signal: new AbortController().signal,
     onLeaseMissing: async () => {
       throw new Error('no leases here');
@@ -140,8 +149,8 @@ describe('guarded commits', () => {
       return await txn(request);
     };
     let unknown = 0;
-    const commits = new GuardedCommits({
-      ...optionsOf(destination, 'w'),
+    const commits = new GuardedCommits(partsOf(destination, 'w'), {
+      ...usualOptions(),
       fence: () => {
         if (unknown > 0) {
           unknown -= 1;

@@ -12,6 +12,7 @@ import { KeyFilter } from '../../../src/base/model/key-filter.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { AuthWriter } from '../../../src/mirror/writer/auth/auth-writer.ts';
+import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
 import { Repair, type RepairOptions } from '../../../src/mirror/writer/repair.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
@@ -50,18 +51,18 @@ async function repairAlice(version: string, password: User['password']): Promise
   const state = new MemoryState();
   const alice = { name: ALICE, password, roles: [bytes('reader')], noPassword: false };
   state.auth = { ...NEW_AUTH_STATE, users: new Map([[ALICE, alice]]) };
+  const parts = { client, auth, logger, filter };
   const options = {
-    client,
-    auth,
     state,
-    logger,
-    filter,
     commits: {
       commit: async () => undefined,
       retry: (_: string, attempt: () => Promise<unknown>) => attempt(),
     },
   };
-  const repair = new Repair(options as unknown as RepairOptions);
+  const repair = new Repair(
+    parts as unknown as DestinationParts,
+    options as unknown as RepairOptions,
+  );
   // New members refuse to read what is no text.
   const users = [ALICE, '\xff' as ByteString];
   const { auth: changes } = await repair.run({ keys: [], leases: [], users, roles: [] });
@@ -89,18 +90,20 @@ test('a lease that is to go: the values of its keys are read as they are written
     steps.push(`read ${key}`);
     return getKey(key);
   };
-  const options = {
+  const parts = {
     client: {
       leaseTimeToLive: async () => ({
         TTL: toLong(60n),
         keys: [...names, bytes('gone')].map(fromByteString),
       }),
     },
-    state,
     logger,
     filter,
     limits: { ...txnLimits(128, 1024 * 1024), batchOps: 2 },
     leases: { revoke: async (ids: Set<bigint>) => steps.push(`revoke ${[...ids]}`) },
+  };
+  const options = {
+    state,
     commits: {
       commit: async (_: unknown, ops: ReadonlyMap<ByteString, KeyOp>) => {
         if (ops.size > 0) steps.push([...ops].map(([key, { kind }]) => `${kind} ${key}`).join());
@@ -108,7 +111,10 @@ test('a lease that is to go: the values of its keys are read as they are written
       retry: (_: string, attempt: () => Promise<unknown>) => attempt(),
     },
   };
-  const repair = new Repair(options as unknown as RepairOptions);
+  const repair = new Repair(
+    parts as unknown as DestinationParts,
+    options as unknown as RepairOptions,
+  );
   const report = await repair.run({ keys: [], leases: [7n], users: [], roles: [] });
   expect(report.leasesRevoked).toBe(1);
   expect(steps).toEqual([

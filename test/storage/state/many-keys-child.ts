@@ -96,12 +96,12 @@ process.stdout.write(`${what}; left: ${key} keys, ${attachment} bindings\n`);
 async function send(entry: EntryEffects): Promise<string> {
   const planned = planBatch([entry], LIMITS);
   if (planned === undefined || !('oversize' in planned)) throw new Error('it fits');
-  const parts = await partsOf(planned.oversize, {
-    client: { range: async request => held(request) },
+  const destination = {
+    client: { range: async (request: RangeRequest) => held(request) },
     limits: LIMITS,
     checkpointKey: CHECKPOINT_PREFIX,
-    keepsForeign: false,
-  });
+  };
+  const parts = await partsOf(planned.oversize, destination, false);
   return `${planned.oversize.batch.ops.size} deletes in ${parts.length} part`;
 }
 

@@ -39,14 +39,15 @@ export async function settleHeld(
  * later than `wanted` is written.
  */
 export async function settleAtStart({
+  client,
+  auth,
+  wanted,
   logger,
-  ...options
 }: Omit<SettleHeldOptions, 'retry'> & { readonly logger: Logger }): Promise<void> {
-  const { auth } = options;
   const before = auth.held.length;
   if (before === 0) return;
   try {
-    await settleHeld({ ...options, retry: (_, attempt) => attempt() });
+    await settleHeld({ client, auth, wanted, retry: (_, attempt) => attempt() });
   } catch (error) {
     const { code, message } = toSyncerError(error);
     logger.warn({ code, reason: message }, 'held changes of users and roles were not tried again');
