@@ -133,7 +133,8 @@ export class ReplicaMode implements Mode {
 
   async #onSeat(parts: Parts, head: RecordHead | undefined): Promise<void> {
     const { signal } = this.#context;
-    const { source } = parts;
+    const { sourcePeers } = this.#context.config;
+    const { http } = parts.source;
     const identity = await this.#context.config.dataDir.identity.read();
     const known = identity && head && formerSeat(identity, head.members);
     if (known !== undefined && head?.hasEnded === true) {
@@ -146,15 +147,12 @@ export class ReplicaMode implements Mode {
     const former = head?.seat ?? identity?.memberId;
     if (former !== undefined) {
       // Places in the standby's log are counted from entries of the source: it has to have the same history as before.
-      await retry(
-        () => expectFormerSeat({ ...source, ...this.#context.config, seat, former, signal }),
-        {
-          logger: this.#context.logger,
-          signal,
-          what: 'ask whether the source had our former seat',
-          onRetry: this.#note,
-        },
-      );
+      await retry(() => expectFormerSeat({ http, sourcePeers, seat, former, signal }), {
+        logger: this.#context.logger,
+        signal,
+        what: 'ask whether the source had our former seat',
+        onRetry: this.#note,
+      });
     }
     await this.#feed({ ...parts, seat, isAlone: false, signal });
   }
@@ -196,7 +194,7 @@ export class ReplicaMode implements Mode {
     try {
       const signal = AbortSignal.any([this.#context.signal, seeking.signal]);
       const asked = { signal, onRetry, ready };
-      const seat = await takeSeat(this.#context.config, parts.source, this.#context.logger, asked);
+      const seat = await takeSeat(this.#context, parts.source, asked);
       await stopAlone();
       if (!isPromoted()) return seat;
     } catch (error) {

@@ -20,7 +20,6 @@ import { MembersWatch } from './members-watch.ts';
 import { ReplicaMonitor } from './monitor.ts';
 import type { LeaseResponse } from './peer/routes.ts';
 import { StandbyLink } from './peer/standby-link.ts';
-import type { ClientPortsOptions } from './promote/client-ports.ts';
 import { DirectWrites } from './promote/direct-writes.ts';
 import { PromotableStandby } from './promote/promotable-standby.ts';
 import { WatchReset } from './promote/watch-reset.ts';
@@ -65,7 +64,8 @@ export class FedStandby {
   readonly directWrites: DirectWrites;
   readonly promotable: PromotableStandby;
   readonly monitor: ReplicaMonitor;
-  readonly #options: RunContext & FedStandbyOptions;
+  readonly #context: RunContext;
+  readonly #options: FedStandbyOptions;
   readonly #lag = new LagClock();
   readonly #catchUp: CatchUp;
   readonly #end = new AbortController();
@@ -81,16 +81,24 @@ export class FedStandby {
   /** The error that ended the feeding; undefined = we were told to stop. */
   #failure: SyncerError | undefined;
 
-  private constructor(options: RunContext & FedStandbyOptions, record: LeaderRecord | undefined) {
-    const { config, logger, errors, source, storage, seat, cluster, signal } = options;
+  private constructor(
+    context: RunContext,
+    options: FedStandbyOptions,
+    record: LeaderRecord | undefined,
+  ) {
+    const { config, logger, errors } = context;
+    const { source, storage, seat, cluster, signal } = options;
     const { client } = source;
     if (client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
+    this.#context = context;
     this.#options = options;
     const until = AbortSignal.any([signal, this.#end.signal]);
     const fail = (error: SyncerError): void => this.#fail(error);
     this.#catchUp = new CatchUp(logger, () => undefined);
-    this.link = new SourceLink({
-      ...options,
+    this.link = new SourceLink(context, {
+      seat,
+      source,
+      storage,
       signal: until,
       snapshotOut: undefined,
       isCaughtUp: () => true,
@@ -185,8 +193,9 @@ export class FedStandby {
       signal: until,
     });
     const file = config.dataDir.standbySnapshot;
-    const watchReset = new WatchReset({
-      ...this.#portOptions,
+    const clientPorts = { members: cluster.real, http, peerTls: options.standbyTls };
+    const watchReset = new WatchReset(context, {
+      clientPorts,
       file,
       dir,
       sender: new SnapshotSender(sending, 'watch-reset'),
@@ -222,7 +231,7 @@ export class FedStandby {
       onFailed: fail,
       signal: until,
     });
-    this.monitor = new ReplicaMonitor(options, {
+    this.monitor = new ReplicaMonitor(context, {
       client,
       log: storage.log,
       link: this.link,
@@ -231,7 +240,7 @@ export class FedStandby {
       sender,
       signal: until,
     });
-    this.promotable = new PromotableStandby(options, {
+    this.promotable = new PromotableStandby(context, {
       source,
       seat,
       cluster,
@@ -242,7 +251,7 @@ export class FedStandby {
       hashes: this.hashes,
       directWrites: this.directWrites,
       watchReset,
-      clientPorts: this.#portOptions,
+      clientPorts,
       forwarders: this.#forwarders,
       ended: this.#end.signal,
       removed: this.#removed.signal,
@@ -250,15 +259,15 @@ export class FedStandby {
   }
 
   /** Errors: DATA_DIR, STANDBY_MEMBERS. */
-  static async open(context: RunContext, parts: FedStandbyOptions): Promise<FedStandby> {
-    const options = { ...context, ...parts };
-    const { config, seat, cluster } = options;
+  static async open(context: RunContext, options: FedStandbyOptions): Promise<FedStandby> {
+    const { config } = context;
+    const { seat, cluster } = options;
     const of = { source: seat.clusterId, standby: cluster.clusterId };
     const record = await readRecord(config.dataDir.standby, of);
     // Our members may be removed already when the standby is being given away.
     if (record?.ended === undefined) requireMajority(cluster);
     if (config.forwardWrites) refuseEqualIds(cluster, seat.others);
-    return new FedStandby(options, record);
+    return new FedStandby(context, options, record);
   }
 
   /** The standby with its new members, when they have changed: it is to be fed anew. */
@@ -285,21 +294,16 @@ export class FedStandby {
   }
 
   get isSourceLost(): boolean {
-    const timeoutMs = this.#options.config.sourceElectionTimeout * 1_000;
+    const timeoutMs = this.#context.config.sourceElectionTimeout * 1_000;
     return this.link.waitingMs > LOST_ELECTION_TIMEOUTS * timeoutMs;
   }
 
   get forwardsWrites(): boolean {
-    return this.#options.config.forwardWrites;
+    return this.#context.config.forwardWrites;
   }
 
   get hasEnded(): boolean {
     return this.node.leader.hasEnded;
-  }
-
-  get #portOptions(): ClientPortsOptions {
-    const { config, environment, cluster, standbyTls: peerTls, logger } = this.#options;
-    return { config, environment, members: cluster.real, http: this.#http, peerTls, logger };
   }
 
   /** The members whose clients' writes reach the source through us. */
@@ -314,7 +318,8 @@ export class FedStandby {
 
   /** Feeds the standby until told to stop. Errors: any failure that ends the feeding earlier. */
   async run(onConnected: () => void): Promise<void> {
-    const { signal, logger, isAlone } = this.#options;
+    const { logger } = this.#context;
+    const { signal, isAlone } = this.#options;
     let comparing: Promise<void> | undefined;
     const watching = setInterval(() => this.#releases.compare(), VERSIONS_MS);
     const looking = setInterval(() => void this.#lookAtMembers(), CHANGED_MS);
@@ -383,7 +388,7 @@ export class FedStandby {
       await this.directWrites.scan();
     } catch (error) {
       // The log was trimmed or replaced during the scan. The next one covers what is left of it.
-      this.#options.logger.debug({ reason: errorText(error) }, 'could not scan for direct writes');
+      this.#context.logger.debug({ reason: errorText(error) }, 'could not scan for direct writes');
     }
   }
 

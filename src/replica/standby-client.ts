@@ -18,7 +18,7 @@ export interface DestinationAccess extends Disposable {
  * is enough for `check` and `probe`.
  */
 export async function openStandbyClient(context: Context): Promise<DestinationAccess> {
-  const { config, environment, logger } = context;
+  const { config, logger } = context;
   if (config.standbyPeers.length === 0) {
     throw new SyncerError(
       'CONFIG_INVALID',
@@ -35,7 +35,7 @@ export async function openStandbyClient(context: Context): Promise<DestinationAc
   };
   try {
     const { real: members } = await meetStandby(http, config.standbyPeers, undefined, true);
-    const ports = new ClientPorts({ config, environment, logger, members, http, peerTls });
+    const ports = new ClientPorts(context, { members, http, peerTls });
     opened.push(ports);
     const readable = utf8ToByteString(config.checkpointPrefix);
     const client = await atAnyPort((await ports.find()).flat(), async (trial, port) => {

@@ -88,11 +88,12 @@ export class StandbyNode {
   #handOver: HandOver | undefined;
 
   constructor(options: StandbyNodeOptions) {
-    const { id, others, members, record } = options;
+    const { id, others, members, record, log, guardsOf, onCompaction } = options;
     this.#options = options;
     const ids = members.map(member => member.id);
     this.leader = new Leader({ id, members: ids, record, chance: Math.random });
-    this.#runs = new RunReader({ ...options, memberIds: [id, ...others, ...ids] });
+    const memberIds = [id, ...others, ...ids];
+    this.#runs = new RunReader({ log, memberIds, guardsOf, onCompaction });
     this.#databases = new DatabaseSupply(options, this.leader, {
       take: ready => this.#take(ready),
       isChanging: () => this.isChanging,

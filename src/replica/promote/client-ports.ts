@@ -8,7 +8,7 @@ import { MemberMetrics } from '../../mirror/source/member-metrics.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 
-export interface ClientPortsOptions extends Context {
+export interface ClientPortsOptions {
   /** The real members of the standby. */
   readonly members: readonly Member[];
   /** Client of the standby's peer ports, and its certificates. */
@@ -30,16 +30,19 @@ export interface ClientPort {
  * certificate if the standby has its own CA, the source's client certificate if both share one.
  */
 export class ClientPorts implements Disposable {
+  readonly #context: Context;
   readonly #options: ClientPortsOptions;
   #sourceTls: TlsSource | undefined;
 
-  constructor(options: ClientPortsOptions) {
+  constructor(context: Context, options: ClientPortsOptions) {
+    this.#context = context;
     this.#options = options;
   }
 
   /** Returns the ways to reach each member, in the order of `members`. An unreachable member has none. */
   async find(): Promise<readonly (readonly ClientPort[])[]> {
-    const { config, members, peerTls, logger } = this.#options;
+    const { config, logger } = this.#context;
+    const { members, peerTls } = this.#options;
     this.#sourceTls ??= await TlsSource.open(tlsFilesOf('source', config), logger);
     const both = [this.#sourceTls, peerTls];
     const identities = (url: string): readonly TlsSource[] => (isSecure(url) ? both : [peerTls]);
@@ -58,7 +61,8 @@ export class ClientPorts implements Disposable {
 
   /** A member publishes its client URLs only after it has joined, so they are read each time. */
   async #clientUrls({ id, peerUrls: [url = ''] }: Member): Promise<readonly string[]> {
-    const { http, logger } = this.#options;
+    const { logger } = this.#context;
+    const { http } = this.#options;
     try {
       const { members } = await fetchMembers(http, url);
       return members.find(member => member.id === id)?.clientUrls ?? [];
@@ -74,14 +78,14 @@ export class ClientPorts implements Disposable {
       // An advertised URL may lead to another server from here, which must not get the password.
       if ((await metrics()).memberId !== id) return undefined;
     } catch (error) {
-      this.#options.logger.debug({ url, reason: errorText(error) }, 'client port is unreachable');
+      this.#context.logger.debug({ url, reason: errorText(error) }, 'client port is unreachable');
       return undefined;
     }
     return { metrics, connect: () => this.#connect(url, tls) };
   }
 
   #connect(url: string, tls: TlsSource): EtcdClient {
-    const { config, environment } = this.#options;
+    const { config, environment } = this.#context;
     // A password that is otherwise protected by TLS is not sent in the clear.
     const isDowngrade = !isSecure(url) && config.sourceEndpoints.some(isSecure);
     const anonymous = { user: undefined, password: undefined };

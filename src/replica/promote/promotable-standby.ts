@@ -162,7 +162,7 @@ export class PromotableStandby implements LedStandby {
   }
 
   async hasCorruptAlarm(): Promise<boolean> {
-    using ports = new ClientPorts(this.#parts.clientPorts);
+    using ports = new ClientPorts(this.#context, this.#parts.clientPorts);
     return await hasCorruptAlarm((await ports.find()).flat());
   }
 

@@ -5,6 +5,7 @@ import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { syncDirectory } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
+import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
@@ -22,7 +23,8 @@ const POLL_MS = 50;
 /** A member that applies nothing for this long, or sends nothing of its snapshot, is not waited for. */
 const STALLED_MS = 10_000;
 
-export interface WatchResetOptions extends ClientPortsOptions {
+export interface WatchResetOptions {
+  readonly clientPorts: ClientPortsOptions;
   /** Where the standby's snapshot is kept until the promotion is complete. */
   readonly file: string;
   /** The folder for downloads, on the same file system. */
@@ -40,10 +42,12 @@ export interface WatchResetOptions extends ClientPortsOptions {
  * compacted at a higher revision.
  */
 export class WatchReset {
+  readonly #context: Context;
   readonly #options: WatchResetOptions;
   #failure: string | undefined;
 
-  constructor(options: WatchResetOptions) {
+  constructor(context: Context, options: WatchResetOptions) {
+    this.#context = context;
     this.#options = options;
   }
 
@@ -59,9 +63,9 @@ export class WatchReset {
    * @param index the standby's last entry, which compacts it. No write may follow until the snapshot is installed.
    */
   async prepare(index: number, signal: AbortSignal): Promise<boolean> {
-    const { logger } = this.#options;
+    const { logger } = this.#context;
     try {
-      using ports = new ClientPorts(this.#options);
+      using ports = new ClientPorts(this.#context, this.#options.clientPorts);
       const byMember = await ports.find();
       const watchers = await Promise.all(
         byMember.map(([port]) => watchersAt(port, index, signal).catch(() => undefined)),

@@ -1,9 +1,6 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { retry } from '../../base/util/retry.ts';
-import type { SeatConfig } from '../../config/options/learner.ts';
-import type { ProgramConfig } from '../../config/options/program.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
+import type { Context } from '../../config/context.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
 import { refuseLeft } from '../../storage/data-dir/learner-notes.ts';
@@ -25,9 +22,8 @@ interface TakeSeatOptions {
  * Errors: those of findSeat, SEAT_REMOVED; with --join SEAT_LEFT and SEAT_PROMOTED. Unreachable is retried.
  */
 export async function takeSeat(
-  config: SourceConfig & SeatConfig & ProgramConfig,
+  { config, logger }: Context,
   source: SourceAccess,
-  logger: Logger,
   { signal, onRetry, ready }: TakeSeatOptions,
 ): Promise<Seat> {
   const before = await config.dataDir.identity.read();

@@ -27,13 +27,13 @@ export class RaftDriver implements SourceDriver<Storage> {
   }
 
   passive({ clusterId }: Election): PassiveRole<Storage> {
-    const { config, logger, errors } = this.#context;
+    const { config } = this.#context;
     return {
       heardEachMs: config.sourceElectionTimeout * 1_000,
       standBy: async () => {
         this.#session = undefined;
         const storage = await openLearnerStorage(this.#context, clusterId);
-        return new Standby({ config, storage, logger, errors });
+        return new Standby(this.#context, storage);
       },
       close: closeStorage,
       meetSource: () => meetLeader(this.#context),

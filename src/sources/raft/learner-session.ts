@@ -129,25 +129,15 @@ export class LearnerSession implements SourceSession {
     storage: Storage | undefined,
     signal: AbortSignal,
   ): Promise<Seat> {
-    const { config, environment, logger } = this.#context;
     const { lead } = this.#options;
     const onRetry = this.#note;
     const ready = async (clusterId: bigint): Promise<void> => {
-      await readyForSeat({
-        config,
-        environment,
-        logger,
-        source,
-        storage,
-        signal,
-        onRetry,
-        clusterId,
-      });
+      await readyForSeat(this.#context, { source, storage, signal, onRetry, clusterId });
       // One of the clusters may not have answered before.
       await start.refuseReversed();
     };
     if (lead === undefined || storage === undefined) {
-      return takeSeat(config, source, logger, { signal, onRetry, ready });
+      return takeSeat(this.#context, source, { signal, onRetry, ready });
     }
     const [lostSeat, isHurried] = [this.#lostLearner, start.isUrgent];
     return lead.takeSeat({ signal, onRetry, ready, source, storage, lostSeat, isHurried });
@@ -162,7 +152,8 @@ export class LearnerSession implements SourceSession {
   ): Promise<void> {
     const { config, logger } = this.#context;
     const { sourcePeers } = config;
-    await retry(() => expectFormerSeat({ ...source, sourcePeers, seat, former, signal }), {
+    const { http } = source;
+    await retry(() => expectFormerSeat({ http, sourcePeers, seat, former, signal }), {
       logger,
       signal,
       what: 'ask whether the source had our former seat',
@@ -187,7 +178,8 @@ export class LearnerSession implements SourceSession {
       expectSeat: async former => {
         if (former === start.checkpoint?.seat) return;
         const { sourcePeers } = config;
-        await expectFormerSeat({ ...source, sourcePeers, seat, former, signal }).catch(error => {
+        const { http } = source;
+        await expectFormerSeat({ http, sourcePeers, seat, former, signal }).catch(error => {
           // A source that has died meanwhile sends nothing, and the entries already here must not wait for it.
           if (!isRetried(toSyncerError(error).code)) throw error;
         });

@@ -24,14 +24,12 @@ export class RaftLeftOver implements LeftOver {
   #committed: number;
 
   private constructor(options: LeftOverOptions, storage: Storage) {
-    const { config, logger } = options;
+    const { logger } = options;
     const { state, log, settled } = storage;
     this.#options = options;
     this.kept = storage;
     const voters = [...state.membership.members.values()].filter(({ isLearner }) => !isLearner);
-    this.#versions = new SourceVersions({
-      config,
-      logger,
+    this.#versions = new SourceVersions(options, {
       voters: () => Math.max(1, voters.length),
       // No leader can tell since when the members run their versions: any entry here may be older.
       sourceIndex: async () => undefined,
@@ -82,7 +80,8 @@ export class RaftLeftOver implements LeftOver {
 
   async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
     const memberId = await seatLeft(this.#options);
-    return await giveUpSeat({ ...this.#options, memberId, heard: undefined, end, signal });
+    const { clusterId } = this.#options;
+    return await giveUpSeat(this.#options, { clusterId, memberId, heard: undefined, end, signal });
   }
 
   async close(): Promise<void> {

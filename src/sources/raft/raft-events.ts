@@ -1,9 +1,5 @@
-import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import type { Metrics } from '../../base/metrics.ts';
-import type { SeatConfig } from '../../config/options/learner.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
+import type { RunContext } from '../../config/context.ts';
 import type { RaftEvent } from '../../raft/types.ts';
 import type { ReadIndex } from './read-index.ts';
 
@@ -15,10 +11,6 @@ const HISTORY_MS = 10_000;
 const OUTDATED_MS = 1_000;
 
 interface RaftEventsOptions {
-  readonly config: SourceConfig & SeatConfig;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-  readonly errors: ErrorLog;
   readonly lastIndex: () => number;
   /** True when a member has reached us on this seat. */
   readonly isDialed: () => boolean;
@@ -32,16 +24,19 @@ interface RaftEventsOptions {
 
 /** Turns the learner's events into log lines, metrics, or the end of the replication. */
 export class RaftEvents {
+  readonly #context: RunContext;
   readonly #options: RaftEventsOptions;
   #lostLogTimer: NodeJS.Timeout | undefined;
   #isComparing = false;
 
-  constructor(options: RaftEventsOptions) {
+  constructor(context: RunContext, options: RaftEventsOptions) {
+    this.#context = context;
     this.#options = options;
   }
 
   handle(event: RaftEvent): void {
-    const { logger, metrics, readIndex, onLeader, onFailed } = this.#options;
+    const { logger, metrics } = this.#context;
+    const { readIndex, onLeader, onFailed } = this.#options;
     switch (event.kind) {
       case 'leader-changed':
         onLeader(event.leader);
@@ -107,7 +102,7 @@ export class RaftEvents {
    * kept while no member reaches us: none would reach us on a new seat either.
    */
   #logLost(acknowledged: number, last: number): void {
-    const { config, errors } = this.#options;
+    const { config, errors } = this.#context;
     const text = `the leader counts on entry ${acknowledged}, our log ends at ${last}`;
     const error = new SyncerError('LOG_LOST', text);
     errors.report(error);

@@ -83,7 +83,9 @@ export class RaftNode {
     this.#options = options;
     this.#sealing = new PasswordSealing(options.hashPasswords, message => this.#step(message));
     this.#firstAppends = new FirstAppends({
-      ...options,
+      learner: options.learner,
+      log: options.log,
+      checkpoint: options.checkpoint,
       deliver: message => this.#step(message),
       onFailed: error => this.#fail(error),
     });

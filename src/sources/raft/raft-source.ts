@@ -62,9 +62,12 @@ export class RaftSource implements SourceStream {
     this.#consumer = consumer;
     this.#storage = storage;
     this.v2Keys = new V2Keys(error => errors.report(error));
-    this.#link = new SourceLink({
-      ...context,
-      ...options,
+    this.#link = new SourceLink(context, {
+      seat: options.seat,
+      source,
+      storage,
+      snapshotOut: options.snapshotOut,
+      onPromoted: options.onPromoted,
       signal: consumer.signal,
       isCaughtUp: consumer.isCaughtUp,
       checkpoint: consumer.checkpoint,
@@ -192,7 +195,7 @@ export class RaftSource implements SourceStream {
       writesAfter: index => this.writesAfter(index),
       leave: (timeoutMs, until) => link.leave(timeoutMs, until),
     };
-    return await giveUpSeat({ ...this.#context, clusterId, memberId, heard, end, signal });
+    return await giveUpSeat(this.#context, { clusterId, memberId, heard, end, signal });
   }
 
   async writesAfter(index: number): Promise<number | undefined> {

@@ -10,7 +10,7 @@ const LEAVE_MS = 5_000;
 const ARRIVE_MS = 2_000;
 const POLL_MS = 20;
 
-interface GiveUpOptions extends Context {
+interface GiveUpOptions {
   readonly clusterId: bigint;
   /** undefined = there is no seat. */
   readonly memberId: bigint | undefined;
@@ -31,13 +31,14 @@ export interface HeardSource extends Pick<SourceStream, 'barrier' | 'writesAfter
  * Gives up our seat if the source can be reached, and otherwise says what is left to do: a promotion must not wait for
  * the source.
  */
-export async function giveUpSeat(options: GiveUpOptions): Promise<GivenUp> {
-  const { config, logger, memberId } = options;
+export async function giveUpSeat(context: Context, options: GiveUpOptions): Promise<GivenUp> {
+  const { config, logger } = context;
+  const { memberId } = options;
   if (memberId === undefined) return { text: 'there is none', missed: undefined };
   const id = memberId.toString(16);
   if (config.sourceEndpoints.length === 0) return await proposeLeaving(id, options);
   try {
-    return { text: `${id} is given up`, missed: await removeByClient(memberId, options) };
+    return { text: `${id} is given up`, missed: await removeByClient(context, memberId, options) };
   } catch (error) {
     const { code, message } = toSyncerError(error);
     logger.warn(
@@ -53,11 +54,12 @@ export async function giveUpSeat(options: GiveUpOptions): Promise<GivenUp> {
 
 /** Returns how many writes the source has taken after `end`; undefined = not known. Errors: those of removeSeat. */
 async function removeByClient(
+  context: Context,
   memberId: bigint,
   options: GiveUpOptions,
 ): Promise<number | undefined> {
   const { clusterId, end } = options;
-  const { revision } = await removeSeat(options, { clusterId, memberId });
+  const { revision } = await removeSeat(context, { clusterId, memberId });
   // A source with a revision before `end` was restored or set up anew: it no longer knows which writes it had taken.
   return revision < end.revision ? undefined : revision - end.revision;
 }

@@ -1,13 +1,8 @@
 import { firstReading } from '../../apply/readings.ts';
 import type { SourceProfile } from '../../apply/types.ts';
-import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import type { Metrics } from '../../base/metrics.ts';
 import type { Member } from '../../base/model/changes.ts';
-import type { SeatConfig } from '../../config/options/learner.ts';
-import type { ProgramConfig } from '../../config/options/program.ts';
-import type { SourceConfig } from '../../config/options/source.ts';
+import type { RunContext } from '../../config/context.ts';
 import { AskedStand } from '../../mirror/source/polled-progress.ts';
 import type { Checkpoint } from '../../mirror/writer/types.ts';
 import { Learner } from '../../raft/learner.ts';
@@ -38,10 +33,6 @@ const ASK_MS = 60_000;
 const REMOVAL_MS = 15_000;
 
 export interface SourceLinkOptions {
-  readonly config: SourceConfig & SeatConfig & ProgramConfig;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-  readonly errors: ErrorLog;
   readonly seat: Seat;
   readonly source: SourceAccess;
   readonly storage: Storage;
@@ -65,7 +56,7 @@ export interface SourceLinkOptions {
   /** An append was dropped, since the log has no room. */
   readonly onLogFull: () => void;
   /** Somebody has made a voter of our seat, which removes itself. */
-  readonly onPromoted?: () => void;
+  readonly onPromoted?: (() => void) | undefined;
   /** Nothing more will come on this seat. */
   readonly onFailed: (error: SyncerError) => void;
 }
@@ -81,6 +72,7 @@ export class SourceLink {
   readonly leaderCommit: AskedStand;
   /** undefined without --publish-name. */
   readonly publisher: Publisher | undefined;
+  readonly #context: RunContext;
   readonly #options: SourceLinkOptions;
   readonly #membership: Membership;
   readonly #versions: SourceVersions;
@@ -99,9 +91,11 @@ export class SourceLink {
   #arrivedMs = Number.NEGATIVE_INFINITY;
   #publishing: Promise<void> | undefined;
 
-  constructor(options: SourceLinkOptions) {
-    const { config, logger, errors, seat, storage, signal, onFailed } = options;
+  constructor(context: RunContext, options: SourceLinkOptions) {
+    const { config, logger, errors } = context;
+    const { seat, storage, signal, onFailed } = options;
     const { log } = storage;
+    this.#context = context;
     this.#options = options;
     // Entries that the destination has confirmed are committed, even if the log's commit index had not reached the disk.
     const commit = Math.max(log.hardState.commit, storage.state.confirmed.index);
@@ -116,9 +110,7 @@ export class SourceLink {
       ({ index }) => firstReading(this.profileAt(index).readings).semantics,
       () => storage.state.membership.removed,
     );
-    this.#versions = new SourceVersions({
-      config,
-      logger,
+    this.#versions = new SourceVersions(context, {
       voters: () => this.voters,
       // Entries that came before the answer may already have been applied.
       sourceIndex: async () => {
@@ -155,7 +147,7 @@ export class SourceLink {
       membership: this.#membership,
       propose: message => this.node.propose(message),
       report: error => {
-        options.errors.report(error);
+        errors.report(error);
         options.onPromoted?.();
       },
       onEnd: onFailed,
@@ -173,12 +165,13 @@ export class SourceLink {
       onAnswer: () => this.#leaderAnswered(),
       signal,
     });
-    this.#events = new RaftEvents({
-      ...options,
+    this.#events = new RaftEvents(context, {
       lastIndex: () => log.lastIndex,
       isDialed: () => this.transport.isDialed,
       onLeader: leader => this.transport.setLeader(leader),
       readIndex: this.#readIndex,
+      signal,
+      onFailed,
     });
     this.#intake = new SnapshotIntake({
       pending: storage.snapshots,
@@ -204,7 +197,7 @@ export class SourceLink {
       askCommitted: timeoutMs => this.readIndex(timeoutMs, signal),
       signal,
       sinceLevelMs: () => this.leaderCommit.sinceLevelMs,
-      report: error => options.errors.report(error),
+      report: error => errors.report(error),
     });
     this.publisher = config.publishName ? this.#buildPublisher() : undefined;
   }
@@ -235,7 +228,7 @@ export class SourceLink {
 
   /** True while the leader is heard within the source's election timeout. */
   get isLeaderHeard(): boolean {
-    const timeoutMs = this.#options.config.sourceElectionTimeout * 1_000;
+    const timeoutMs = this.#context.config.sourceElectionTimeout * 1_000;
     return (this.silentMs ?? Number.POSITIVE_INFINITY) < timeoutMs;
   }
 
@@ -316,7 +309,8 @@ export class SourceLink {
   }
 
   #leaderAnswered(): void {
-    const { seat, errors, onLeaderCommit } = this.#options;
+    const { errors } = this.#context;
+    const { seat, onLeaderCommit } = this.#options;
     const { sinceLevelMs, isMissing } = this.leaderCommit;
     if (sinceLevelMs !== undefined) this.#level.note(sinceLevelMs, this.leaderCommit.rate);
     const wasCutOff = this.#isCutOff;
@@ -327,7 +321,8 @@ export class SourceLink {
   }
 
   async #endWithSeat(): Promise<void> {
-    const { config, logger, seat, source, signal, onFailed } = this.#options;
+    const { config, logger } = this.#context;
+    const { seat, source, signal, onFailed } = this.#options;
     const { sourcePeers, name } = config;
     const { memberId, clusterId, peerUrls: advertiseUrls } = seat;
     const asked = { http: source.http, source: source.client, sourcePeers, clusterId };
@@ -347,12 +342,13 @@ export class SourceLink {
   }
 
   #dialed(others: readonly Member[]): readonly Member[] {
-    return dialedMembers(others, this.#options.config.sourcePeers);
+    return dialedMembers(others, this.#context.config.sourcePeers);
   }
 
   /** Stores the members' URLs for the next start, when they may have no leader to list them because they lack our vote. */
   async #keepPeers(others: readonly Member[]): Promise<void> {
-    const { config, seat, logger } = this.#options;
+    const { config, logger } = this.#context;
+    const { seat } = this.#options;
     try {
       await config.dataDir.identity.write(identityOf({ ...seat, others }));
     } catch (error) {
@@ -361,7 +357,8 @@ export class SourceLink {
   }
 
   #buildTransport(): Transport {
-    const { config, logger, seat, source, errors, storage } = this.#options;
+    const { config, logger, errors } = this.#context;
+    const { seat, source, storage } = this.#options;
     const heard = config.dataDir.sourceHeard;
     return new Transport({
       identity: seat,
@@ -407,7 +404,8 @@ export class SourceLink {
   }
 
   #buildPublisher(): Publisher {
-    const { config, logger, seat, source, errors, storage, isCaughtUp } = this.#options;
+    const { config, logger, errors } = this.#context;
+    const { seat, source, storage, isCaughtUp } = this.#options;
     return new Publisher({
       memberId: seat.memberId,
       name: config.name,

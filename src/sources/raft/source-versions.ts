@@ -1,9 +1,8 @@
 import { byWeight, releasesOfLines, sourceProfile } from '../../apply/semantics.ts';
 import type { SourceProfile } from '../../apply/types.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { compareVersions } from '../../base/model/versions.ts';
-import type { ProgramConfig } from '../../config/options/program.ts';
+import type { Context } from '../../config/context.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
 import { isSupported, patchFirst } from '../../etcd/client/supported-releases.ts';
 import type { KnownVersions, VersionEra } from '../../storage/data-dir/known-versions.ts';
@@ -12,8 +11,6 @@ import type { KnownVersions, VersionEra } from '../../storage/data-dir/known-ver
 const MAX_ERAS = 20;
 
 interface SourceVersionsOptions {
-  readonly config: SourceConfig & ProgramConfig;
-  readonly logger: Logger;
   /** How many members vote at the moment. */
   readonly voters: () => number;
   /** Where the source stands, as its leader says when it is asked; undefined when we end before. */
@@ -26,6 +23,7 @@ interface SourceVersionsOptions {
 
 /** Which versions the source's members run, and so what its entries do. */
 export class SourceVersions {
+  readonly #context: Context;
   readonly #options: SourceVersionsOptions;
   #profile: SourceProfile;
   /** Cached profile for older entries, derived from `#profile` for one cluster version and one era. */
@@ -45,9 +43,10 @@ export class SourceVersions {
   #changes = 0;
   #keeping: Promise<void> = Promise.resolve();
 
-  constructor(options: SourceVersionsOptions) {
+  constructor(context: Context, options: SourceVersionsOptions) {
+    this.#context = context;
     this.#options = options;
-    this.#profile = profileOf(options.config, [], options.voters());
+    this.#profile = profileOf(context.config, [], options.voters());
   }
 
   /** Loads the stored versions, and returns those that the members ran last. Call before `learned`. */
@@ -59,7 +58,7 @@ export class SourceVersions {
 
   /** Reads the stored versions; an unreadable file counts as none. */
   async #recalled(): Promise<KnownVersions> {
-    const { sourceVersions } = this.#options.config.dataDir;
+    const { sourceVersions } = this.#context.config.dataDir;
     return (await sourceVersions.read().catch(() => undefined)) ?? { now: [], eras: [] };
   }
 
@@ -74,7 +73,8 @@ export class SourceVersions {
     if (index > this.#since) return this.#profile;
     const era = this.#eras.find(({ until = Number.POSITIVE_INFINITY }) => index <= until);
     if (this.#earlier?.clusterVersion !== clusterVersion || this.#earlier.era !== era) {
-      const { config, voters } = this.#options;
+      const { config } = this.#context;
+      const { voters } = this.#options;
       const releases = releasesOfLines([clusterVersion, ...this.#known]);
       const { readings } = profileOf(config, [...this.#known, ...releases], voters());
       const then =
@@ -105,7 +105,8 @@ export class SourceVersions {
    * @param eras the earlier versions, as a writer tells its standbys: all replicas must read an entry alike
    */
   learned(versions: readonly string[], eras?: readonly VersionEra[]): void {
-    const { config, voters, onRefused, onDoubt } = this.#options;
+    const { config } = this.#context;
+    const { voters, onRefused, onDoubt } = this.#options;
     const refused = versions.find(version => !isSupported(version));
     if (refused !== undefined) {
       const text = `a member of the source runs ${refused}`;
@@ -134,7 +135,7 @@ export class SourceVersions {
   }
 
   #keep(): void {
-    const { config, logger } = this.#options;
+    const { config, logger } = this.#context;
     const known = { now: this.#known, eras: this.#eras };
     // One after the other: two at once would take each other's temporary file.
     this.#keeping = this.#keeping

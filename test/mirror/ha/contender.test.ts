@@ -69,7 +69,8 @@ test.each([
   });
   await http.listen();
   const config = loadConfig({ dataDir, httpTokenFile, haLeaseTtl: `${LEASE_SECONDS}s` }, {});
-  const errors = new ErrorLog(logger, new Metrics());
+  const metrics = new Metrics();
+  const errors = new ErrorLog(logger, metrics);
   const destination = new Destination();
   destination.leader = `http://127.0.0.1:${http.port}`;
   const replica = new Contender({
@@ -82,7 +83,7 @@ test.each([
     signal: new AbortController().signal,
     standBy: async () => {
       const storage = await openStorage(new DataDir(dataDir), CLUSTER, 2 ** 20, () => undefined);
-      return new Standby({ config, storage, logger, errors });
+      return new Standby({ config, environment: {}, logger, errors, metrics }, storage);
     },
     close: closeStorage,
     heardEachMs: 1_000,
@@ -103,7 +104,8 @@ test.each([
 
 test('nobody leads while the source has another history; whoever is asked to promote does', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-replica-'));
-  const errors = new ErrorLog(logger, new Metrics());
+  const metrics = new Metrics();
+  const errors = new ErrorLog(logger, metrics);
   const destination = new Destination();
   const ours = { clusterId: CLUSTER, index: 0, term: 0, revision: 1, writer: 'w', partsDone: 0 };
   destination.checkpoint = encodeCheckpoint({ ...ours, diverged: 'entry 5 differs from ours' });
@@ -118,7 +120,8 @@ test('nobody leads while the source has another history; whoever is asked to pro
     signal: new AbortController().signal,
     standBy: async () => {
       const storage = await openStorage(new DataDir(dataDir), CLUSTER, 2 ** 20, () => undefined);
-      return new Standby({ config: loadConfig({ dataDir }, {}), storage, logger, errors });
+      const config = loadConfig({ dataDir }, {});
+      return new Standby({ config, environment: {}, logger, errors, metrics }, storage);
     },
     close: closeStorage,
     heardEachMs: 1_000,

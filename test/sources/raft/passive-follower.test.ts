@@ -100,8 +100,9 @@ function follow(
 ): { standby: Standby; errors: ErrorLog } {
   const given = loadConfig({ dataDir, httpTokenFile: join(dataDir, 'token') }, {});
   const config = { ...given, logMaxSize };
-  const errors = new ErrorLog(logger, new Metrics());
-  const standby = new Standby({ config, storage, logger, errors });
+  const metrics = new Metrics();
+  const errors = new ErrorLog(logger, metrics);
+  const standby = new Standby({ config, environment: {}, logger, errors, metrics }, storage);
   cleanUps.push(() => standby.stop());
   standby.start();
   standby.follow(url);

@@ -17,11 +17,10 @@ test('a seat whose log is lost is given up only where members reach us', () => {
   const metrics = new Metrics();
   const failures: SyncerError[] = [];
   let isDialed = false;
-  const events = new RaftEvents({
-    config: loadConfig({ join: true, sourceEndpoints: ['10.0.0.1:2379'] }, {}),
-    logger,
-    metrics,
-    errors: new ErrorLog(logger, metrics),
+  const config = loadConfig({ join: true, sourceEndpoints: ['10.0.0.1:2379'] }, {});
+  const errors = new ErrorLog(logger, metrics);
+  const context = { config, environment: {}, logger, metrics, errors };
+  const events = new RaftEvents(context, {
     lastIndex: () => 0,
     isDialed: () => isDialed,
     onLeader: () => undefined,

@@ -8,10 +8,9 @@ import { giveUpSeat, type HeardSource } from '../../../src/sources/raft/retire-l
 /** Of a source that only its peers reach, which has said that it stands at entry 5. */
 async function giveUp(heard: Partial<HeardSource>, flags: GivenFlags = {}): Promise<GivenUp> {
   const usual = { received: 5, barrier: async () => 5, writesAfter: async () => 0 };
-  return await giveUpSeat({
-    config: loadConfig(flags, {}),
-    environment: {},
-    logger: createLogger({ level: 'fatal', format: 'json' }),
+  const logger = createLogger({ level: 'fatal', format: 'json' });
+  const context = { config: loadConfig(flags, {}), environment: {}, logger };
+  return await giveUpSeat(context, {
     clusterId: 1n,
     memberId: 9n,
     heard: { ...usual, ...heard } as HeardSource,

@@ -6,6 +6,7 @@ import { applyPayload } from '../../../src/apply/apply-entry.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { EMPTY_BYTES, utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import type { Applied, AuthState } from '../../../src/base/model/changes.ts';
+import { contextOf } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import type { RequestOp, TxnRequest } from '../../../src/etcd/wire/types.ts';
 import { SourceVersions } from '../../../src/sources/raft/source-versions.ts';
@@ -66,9 +67,8 @@ afterEach(async () => {
 });
 
 function newVersions(): SourceVersions {
-  return new SourceVersions({
-    config: loadConfig({ dataDir: dir }, {}),
-    logger: createLogger({ level: 'fatal', format: 'json' }),
+  const logger = createLogger({ level: 'fatal', format: 'json' });
+  return new SourceVersions(contextOf(loadConfig({ dataDir: dir }, {}), logger), {
     voters: () => 3,
     sourceIndex: () => new Promise(resolve => answers.push(resolve)),
     onRefused: () => undefined,

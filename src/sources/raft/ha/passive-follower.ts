@@ -1,11 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ErrorLog } from '../../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
-import type { Logger } from '../../../base/logger.ts';
-import type { HttpConfig } from '../../../config/options/http.ts';
-import type { ProgramConfig } from '../../../config/options/program.ts';
-import type { SourceConfig } from '../../../config/options/source.ts';
+import type { RunContext } from '../../../config/context.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
 import type { Follower } from '../../../mirror/ha/follower.ts';
 import { HeldAuthFiles } from '../../../mirror/writer/auth/held-auth.ts';
@@ -30,19 +26,13 @@ const COPY_RETRY_MS = 5_000;
 /** The pause before another attempt when somebody first has to free disk space or repair the writer. */
 const MENDED_MS = 60_000;
 
-interface StandbyOptions {
-  readonly config: SourceConfig & HttpConfig & ProgramConfig;
-  readonly storage: Storage;
-  readonly logger: Logger;
-  readonly errors: ErrorLog;
-}
-
 /**
  * Follows the replica that writes: keeps its log, and the state up to what the destination has confirmed. Where
  * entries are gone it takes a copy of the writer's state. Nothing of it ever reaches source or destination.
  */
 export class Standby implements Follower<Storage> {
-  readonly #options: StandbyOptions;
+  readonly #context: RunContext;
+  readonly #storage: Storage;
   readonly #abort = new AbortController();
   readonly #heldAuth: HeldAuthFiles;
   readonly #settler: Settler;
@@ -65,16 +55,15 @@ export class Standby implements Follower<Storage> {
   /** How long this writer is left alone, because a copy of its state has failed. */
   #restMs = 0;
 
-  constructor(options: StandbyOptions) {
-    this.#options = options;
-    this.#heldAuth = new HeldAuthFiles(options.config.dataDir.heldAuth);
-    this.#heard = options.config.dataDir.sourceHeard;
-    this.#level = options.config.dataDir.sourceLevel;
-    const { config, storage, logger } = options;
+  constructor(context: RunContext, storage: Storage) {
+    const { config, logger } = context;
+    this.#context = context;
+    this.#storage = storage;
+    this.#heldAuth = new HeldAuthFiles(config.dataDir.heldAuth);
+    this.#heard = config.dataDir.sourceHeard;
+    this.#level = config.dataDir.sourceLevel;
     this.#settler = new Settler({ reference: undefined, settled: storage.settled, logger });
-    this.#versions = new SourceVersions({
-      config,
-      logger,
+    this.#versions = new SourceVersions(context, {
       voters: () => this.#positions?.voters ?? 1,
       sourceIndex: async () => this.#positions?.commit,
       onRefused: () => undefined,
@@ -100,16 +89,16 @@ export class Standby implements Follower<Storage> {
 
   /** The number of the source's history that the log and the state belong to. */
   get state(): State {
-    return this.#options.storage.state;
+    return this.#storage.state;
   }
 
   get history(): number {
-    return this.#options.storage.history;
+    return this.#storage.history;
   }
 
   /** Drops what was kept of a former history, now that the destination holds one history completely. */
   async compared(): Promise<void> {
-    await this.#options.storage.former.drop();
+    await this.#storage.former.drop();
   }
 
   /** True when the writer says that it does not hear the source, or has no log to offer: it may lack a seat. */
@@ -127,7 +116,7 @@ export class Standby implements Follower<Storage> {
   }
 
   get status(): StandbyStatus {
-    const { log, state } = this.#options.storage;
+    const { log, state } = this.#storage;
     return {
       warm: this.isWarm,
       durable: log.durableIndex,
@@ -146,8 +135,8 @@ export class Standby implements Follower<Storage> {
     this.#stream.abort();
     this.#wake();
     await this.#running;
-    if (this.#failure === undefined) await this.#options.storage.log.sync();
-    return this.#options.storage;
+    if (this.#failure === undefined) await this.#storage.log.sync();
+    return this.#storage;
   }
 
   get #lag(): number | undefined {
@@ -187,7 +176,7 @@ export class Standby implements Follower<Storage> {
   }
 
   #noteFailure(error: SyncerError): void {
-    const { logger, errors } = this.#options;
+    const { logger, errors } = this.#context;
     errors.note(error);
     this.#doubtsWriter = error.code === 'STANDBY_EARLY';
     logger.info({ code: error.code, reason: error.message }, 'does not follow the writer');
@@ -195,7 +184,8 @@ export class Standby implements Follower<Storage> {
   }
 
   async #followWriter(url: string, signal: AbortSignal): Promise<void> {
-    const { config, logger, storage } = this.#options;
+    const { config, logger } = this.#context;
+    const storage = this.#storage;
     using writer = await openRemote(config, logger, url);
     const { log, state } = storage;
     if (log.base.index > state.confirmed.index) await this.#copyState(writer, signal);
@@ -209,13 +199,13 @@ export class Standby implements Follower<Storage> {
   }
 
   async #followLog(writer: RunningSyncer, signal: AbortSignal): Promise<void> {
-    const { log, state } = this.#options.storage;
+    const { log, state } = this.#storage;
     // Entries after the commit index were never known to be committed: the writer sends them again.
     const commit = Math.min(log.hardState.commit, log.lastIndex);
     const from = Math.max(commit, state.confirmed.index, log.base.index);
     const position = { index: from, term: log.termAt(from) ?? 0 };
     const stream = await openLog(writer, position, SILENT_MS, signal);
-    this.#options.logger.info({ index: from, url: writer.url }, 'following the writer');
+    this.#context.logger.info({ index: from, url: writer.url }, 'following the writer');
     this.#next = from + 1;
     this.#shared = from;
     this.#isFull = false;
@@ -229,7 +219,7 @@ export class Standby implements Follower<Storage> {
 
   /** Returns only when the frames are durable, so entries that we can't keep up with wait at the writer. */
   async #takeFrames(frames: readonly FeedFrame[]): Promise<void> {
-    const { log } = this.#options.storage;
+    const { log } = this.#storage;
     let positions: FeedPositions | undefined;
     let hasEntries = false;
     for (const frame of frames) {
@@ -243,14 +233,14 @@ export class Standby implements Follower<Storage> {
   }
 
   #append(entries: readonly Entry[]): boolean {
-    const { log } = this.#options.storage;
+    const { log } = this.#storage;
     for (const { index } of entries) {
       if (index !== this.#next) throw broken(`entry ${index} in place of ${this.#next}`);
       this.#next += 1;
     }
     // A tail that is not the writer's is replaced even in a full log: nothing else would ever free its room.
     const hasOwnTail = log.lastIndex > this.#shared;
-    if (log.sizeBytes >= this.#options.config.logMaxSize && !hasOwnTail) this.#isFull = true;
+    if (log.sizeBytes >= this.#context.config.logMaxSize && !hasOwnTail) this.#isFull = true;
     // Entries are dropped, but positions are still followed: they let the log be trimmed.
     if (this.#isFull) return false;
     log.append(entries);
@@ -259,7 +249,8 @@ export class Standby implements Follower<Storage> {
   }
 
   async #followPositions(positions: FeedPositions): Promise<void> {
-    const { storage, config } = this.#options;
+    const { config } = this.#context;
+    const storage = this.#storage;
     const { log, state } = storage;
     this.#positions = positions;
     this.#doubtsWriter = positions.isDeaf === true;
@@ -289,7 +280,7 @@ export class Standby implements Follower<Storage> {
 
   /** Stores the writer's settled readings durably before their entries are applied: we may have to apply them again. */
   async #learnSettled(entries: SettledEntries): Promise<void> {
-    const { state, settled } = this.#options.storage;
+    const { state, settled } = this.#storage;
     if (state.confirmed.index < entries.forgotten) {
       const text = `the writer has forgotten how it settled entries up to ${entries.forgotten}`;
       throw new SyncerError('STANDBY_BEHIND', text);
@@ -298,7 +289,7 @@ export class Standby implements Follower<Storage> {
   }
 
   async #apply(limit: number): Promise<void> {
-    const { log, state } = this.#options.storage;
+    const { log, state } = this.#storage;
     while (state.resolved.index < limit && !this.#abort.signal.aborted) {
       for (const entry of await log.read(state.resolved.index + 1, limit, READ_BYTES)) {
         const profile = this.#versions.profileAt(entry.index, state.membership.clusterVersion);
@@ -322,7 +313,8 @@ export class Standby implements Follower<Storage> {
 
   /** Replaces our state by the writer's, and begins the log behind it. */
   async #copyState(writer: RunningSyncer, signal: AbortSignal): Promise<void> {
-    const { config, storage, logger } = this.#options;
+    const { config, logger } = this.#context;
+    const storage = this.#storage;
     const { log, state, snapshots } = storage;
     const dir = config.dataDir.stateReceived;
     await rm(dir, { recursive: true, force: true });

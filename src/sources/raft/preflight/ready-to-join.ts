@@ -16,7 +16,7 @@ import type { Storage } from '../../../storage/data-dir/storage.ts';
 import { proveOwnUrls } from '../../../transport/own-url.ts';
 import type { SourceAccess } from '../source-access.ts';
 
-interface ReadinessOptions extends Context {
+interface ReadinessOptions {
   readonly source: SourceAccess;
   /** Cluster ID of the source. */
   readonly clusterId: bigint;
@@ -35,15 +35,16 @@ interface ReadinessOptions extends Context {
  * DEST_PROMOTED,
  * DEST_LIMITS, SAME_CLUSTER ...
  */
-export async function readyForSeat(options: ReadinessOptions): Promise<void> {
-  const { config, logger, source, storage, signal, onRetry } = options;
+export async function readyForSeat(context: Context, options: ReadinessOptions): Promise<void> {
+  const { config, logger } = context;
+  const { source, storage, signal, onRetry } = options;
   if (storage === undefined) await lookAtDisk(config);
   const { listenPeerUrls: listenUrls } = config;
   const { http, peerTls: tls } = source;
   const urls = { listenUrls, advertiseUrls: advertiseUrls(config) };
   await proveOwnUrls({ ...urls, http, tls, logger, signal });
-  using client = await openDestinationClient(options);
-  await retry(() => meetDestination(client, options), {
+  using client = await openDestinationClient(context);
+  await retry(() => meetDestination(context, client, options), {
     logger,
     signal,
     what: 'meet the destination before a seat is taken',
@@ -56,8 +57,9 @@ export async function readyForSeat(options: ReadinessOptions): Promise<void> {
  * too.
  */
 async function meetDestination(
+  { config }: Context,
   client: EtcdClient,
-  { config, clusterId, source, storage }: ReadinessOptions,
+  { clusterId, source, storage }: ReadinessOptions,
 ): Promise<void> {
   const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
   const { checkpoint, answeredBy } = await readCheckpoint(client, key);
