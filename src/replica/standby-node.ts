@@ -95,6 +95,7 @@ export class StandbyNode {
     const memberIds = [id, ...others, ...ids];
     this.#runs = new RunReader({ log, memberIds, guardsOf, onCompaction });
     this.#databases = new DatabaseSupply(options, this.leader, {
+      stepped: this.stepped,
       take: ready => this.#take(ready),
       isChanging: () => this.isChanging,
       fail: error => this.#fail(error),

@@ -312,6 +312,11 @@ export class Leader {
     return this.#ready();
   }
 
+  /** True when the source's entry `source` has a position in the standby's log, which `install` requires. */
+  isAssigned(source: number): boolean {
+    return source <= this.#assigned;
+  }
+
   /**
    * Notes that a database with the source's state at entry `source` is about to be sent to a member. Returns its
    * position; undefined when a newer one is needed, since the member has committed more, or our log begins after it.

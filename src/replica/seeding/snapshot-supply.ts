@@ -3,6 +3,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
+import type { Condition } from '../../base/util/condition.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import type { Leader } from '../core/leader.ts';
 import type { LeaderReady } from '../core/types.ts';
@@ -40,6 +41,8 @@ export interface DatabaseSupplyOptions {
 
 /** The shell that drives the leader. */
 interface Host {
+  /** Notified after each step of the leader. */
+  readonly stepped: Condition;
   readonly take: (ready: LeaderReady) => void;
   /** Returns true while a change of members may be under way, which a database would not have. */
   readonly isChanging: () => boolean;
@@ -225,8 +228,11 @@ export class DatabaseSupply {
     const joinsOn = newest >= log.base.index && !isAhead;
     const position = joinsOn ? this.#leader.install(id, newest) : undefined;
     if (position === undefined) {
+      const isAssigned = (): boolean => this.#leader.isAssigned(newest);
       if (newest < floor && !isAhead) await this.#save(floor);
-      else await sleep(AGAIN_MS);
+      // Each attempt sends the source a request, so one that has no event to wait for pauses.
+      else if (isAssigned()) await sleep(AGAIN_MS);
+      else await this.#host.stepped.until(isAssigned, { timeoutMs: AGAIN_MS });
       return;
     }
     logger.info(

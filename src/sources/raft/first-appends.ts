@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { Condition } from '../../base/util/condition.ts';
 import { entryId, entryOfId } from '../../etcd/wire/entry-id.ts';
 import type { Entry, Message } from '../../etcd/wire/types.ts';
 import type { Checkpoint, KnownEntry } from '../../mirror/writer/types.ts';
@@ -12,7 +12,6 @@ const STEP = 16;
 const MAX_WAITING = 16;
 /** How long a destination may take to tell its checkpoint: one that is away must not keep entries from our disk. */
 const CLAIM_MS = 5_000;
-const POLL_MS = 50;
 
 export interface FirstAppendsOptions {
   readonly learner: Learner;
@@ -30,6 +29,7 @@ export interface FirstAppendsOptions {
  */
 export class FirstAppends {
   readonly #options: FirstAppendsOptions;
+  readonly #claim = new Condition();
   #met = { from: 0n, term: 0 };
   #waiting: Message[] = [];
   #reading: Promise<void> = Promise.resolve();
@@ -54,6 +54,11 @@ export class FirstAppends {
   tookSnapshot(): void {
     const { leader, term } = this.#options.learner;
     this.#met = { from: leader, term };
+  }
+
+  /** Ends the wait for the destination's checkpoint. */
+  checkpointClaimed(): void {
+    this.#claim.notify();
   }
 
   /** Resolves when the log is no longer being read. */
@@ -106,9 +111,7 @@ export class FirstAppends {
    */
   async #knownThere(): Promise<KnownEntry | undefined> {
     const { checkpoint, log } = this.#options;
-    for (let waitedMs = 0; checkpoint() === undefined && waitedMs < CLAIM_MS; waitedMs += POLL_MS) {
-      await sleep(POLL_MS, undefined, { ref: false });
-    }
+    await this.#claim.until(() => checkpoint() !== undefined, { timeoutMs: CLAIM_MS });
     const { index = 0, known } = checkpoint() ?? {};
     const isThere = index >= log.base.index;
     return isThere && known !== undefined && known.index <= log.base.index ? known : undefined;

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Position } from '../../base/model/position.ts';
+import { Condition } from '../../base/util/condition.ts';
 import type { Entry, Message } from '../../etcd/wire/types.ts';
 import { EntryType, MessageType } from '../../etcd/wire/types.ts';
 import type { Learner } from '../../raft/learner.ts';
@@ -67,6 +68,8 @@ export class RaftNode {
   readonly #sealing: PasswordSealing;
   readonly #firstAppends: FirstAppends;
   readonly #confChanges: Entry[] = [];
+  /** Notified when `received` has changed. */
+  readonly #arrival = new Condition();
   #commit: number;
   #syncing = false;
   #dirty = false;
@@ -111,6 +114,16 @@ export class RaftNode {
   /** Appends dropped because the log had reached its configured size, or the disk hung. */
   get droppedAppends(): number {
     return this.#droppedAppends;
+  }
+
+  /** Waits until `received` reaches `index`; false at the timeout. Rejects when the signal is aborted. */
+  untilReceived(index: number, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    return this.#arrival.until(() => this.#received >= index, { timeoutMs, signal });
+  }
+
+  /** Releases the appends that wait for the destination's checkpoint: see FirstAppends. */
+  checkpointClaimed(): void {
+    this.#firstAppends.checkpointClaimed();
   }
 
   /** Collects the conf changes that the log holds beyond the commit index, then starts the ticks. */
@@ -167,6 +180,7 @@ export class RaftNode {
     }
     this.#confChanges.length = 0;
     this.#received = log.lastIndex;
+    this.#arrival.notify();
     this.#firstAppends.tookSnapshot();
     this.#handle(learner.snapshotInstalled(log.terms));
   }
@@ -233,6 +247,7 @@ export class RaftNode {
         log.append(ready.entries);
         this.#ignored.untilMs = 0;
         this.#received = Math.max(this.#received, log.lastIndex);
+        this.#arrival.notify();
         this.#trackConfChanges(ready.entries);
       }
       if (ready.hardState !== undefined) log.setHardState(ready.hardState);

@@ -169,6 +169,7 @@ export class RaftSource implements SourceStream {
   }
 
   async verify({ index, seat }: Checkpoint): Promise<void> {
+    this.#link.node.checkpointClaimed();
     if (seat !== undefined) await this.#options.expectSeat(seat);
     // Not waited for: the source may be dead.
     void this.#link.expectHistory(index);
@@ -191,6 +192,7 @@ export class RaftSource implements SourceStream {
       get received() {
         return link.node.received;
       },
+      untilReceived: (index, timeoutMs, until) => link.node.untilReceived(index, timeoutMs, until),
       barrier: (timeoutMs, until) => this.barrier(timeoutMs, until),
       writesAfter: index => this.writesAfter(index),
       leave: (timeoutMs, until) => link.leave(timeoutMs, until),

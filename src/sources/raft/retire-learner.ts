@@ -1,5 +1,4 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
-import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import type { End, GivenUp, SourceStream } from '../../mirror/source/stream.ts';
 import { removeSeat } from './remove-learner.ts';
@@ -8,7 +7,6 @@ const ASK_MS = 5_000;
 const LEAVE_MS = 5_000;
 /** How long to wait for the entries up to the barrier, which are already on their way. */
 const ARRIVE_MS = 2_000;
-const POLL_MS = 20;
 
 interface GiveUpOptions {
   readonly clusterId: bigint;
@@ -23,6 +21,8 @@ interface GiveUpOptions {
 export interface HeardSource extends Pick<SourceStream, 'barrier' | 'writesAfter'> {
   /** The last index that has arrived. */
   readonly received: number;
+  /** Waits until `received` reaches `index`; false at the timeout. */
+  untilReceived(index: number, timeoutMs: number, signal: AbortSignal): Promise<boolean>;
   /** Asks the source to remove the seat, without its client API; false when it was not seen to do so in time. */
   leave(timeoutMs: number, signal: AbortSignal): Promise<boolean>;
 }
@@ -68,10 +68,7 @@ async function removeByClient(
 async function proposeLeaving(id: string, { heard, end, signal }: GiveUpOptions): Promise<GivenUp> {
   const barrier = await heard?.barrier(ASK_MS, signal);
   if (heard === undefined || barrier === undefined) return { text: remains(id), missed: undefined };
-  const untilMs = performance.now() + ARRIVE_MS;
-  while (heard.received < barrier && performance.now() < untilMs) {
-    await pause(POLL_MS, signal);
-  }
+  await heard.untilReceived(barrier, ARRIVE_MS, signal);
   // A source that does not let us go may be written to, and be out of our reach by now.
   if (!(await heard.leave(LEAVE_MS, signal))) return { text: remains(id), missed: undefined };
   const text = `${id} is given up`;

@@ -24,6 +24,7 @@ interface SnapshotGuardOptions {
   /** How many entries the source has committed, as far as is known. */
   readonly committed: () => number;
   readonly received: () => number;
+  readonly untilReceived: BacklogOptions['untilReceived'];
   /** When part of an append came last, by performance.now(). */
   readonly arrivedMs: () => number;
   /** An index that was committed when this was called; undefined = none was told in time. */
@@ -67,11 +68,11 @@ export class SnapshotGuard {
 
   /** The last snapshot was taken whole. Resolves when the leader need not keep its log for us any more. */
   async taken(): Promise<void> {
-    const { askCommitted, received, arrivedMs, signal } = this.#options;
+    const { askCommitted, received, untilReceived, arrivedMs, signal } = this.#options;
     this.#rounds += 1;
     this.#takenMs = performance.now();
     const committed = (): Promise<number | undefined> => askCommitted(ASK_MS);
-    await backlogReceived({ committed, received, arrivedMs, signal });
+    await backlogReceived({ committed, received, untilReceived, arrivedMs, signal });
   }
 
   #wasLevel(nowMs: number): boolean {
@@ -162,7 +163,6 @@ export function snapshotRefused(cause: unknown, waitMs: number): SyncerError {
 /** Snapshots in a row that are nothing unusual: the leader may have changed, or the log was short. */
 const USUAL_ROUNDS = 2;
 const MAX_REST_MS = 60 * 60_000;
-const POLL_MS = 100;
 /** Longest time that we keep the leader from trimming its log, which it holds in memory. */
 const MAX_HOLD_MS = 20 * 60_000;
 /**
@@ -184,6 +184,12 @@ interface BacklogOptions {
   /** An index that was committed when this was called; undefined = no leader tells. */
   readonly committed: () => Promise<number | undefined>;
   readonly received: () => number;
+  /** Waits until `received` reaches `index`; false at the timeout. Rejects when the signal is aborted. */
+  readonly untilReceived: (
+    index: number,
+    timeoutMs: number,
+    signal: AbortSignal,
+  ) => Promise<boolean>;
   /** When part of an append came last, by performance.now(): entries may wait long for one that was lost before them. */
   readonly arrivedMs: () => number;
   readonly signal: AbortSignal;
@@ -216,16 +222,14 @@ export async function backlogReceived(options: BacklogOptions): Promise<void> {
 }
 
 async function hasCome(target: number, options: BacklogOptions): Promise<boolean> {
-  const { received, arrivedMs, signal } = options;
-  let last = received();
+  const { received, untilReceived, arrivedMs, signal } = options;
   let lastMs = performance.now();
   while (received() < target) {
-    if (signal.aborted || performance.now() - Math.max(lastMs, arrivedMs()) > STALL_MS)
-      return false;
-    await new Promise(resolve => setTimeout(resolve, POLL_MS));
-    if (received() === last) continue;
-    last = received();
-    lastMs = performance.now();
+    const leftMs = Math.max(lastMs, arrivedMs()) + STALL_MS - performance.now();
+    if (signal.aborted || leftMs <= 0) return false;
+    // The wait rejects only on abort, which the next round checks.
+    const hasAdvanced = await untilReceived(received() + 1, leftMs, signal).catch(() => false);
+    if (hasAdvanced) lastMs = performance.now();
   }
   return true;
 }

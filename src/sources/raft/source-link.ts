@@ -193,6 +193,7 @@ export class SourceLink {
       members: () => this.#membership.others,
       committed: () => Math.max(this.node.commit, this.leaderCommit.index),
       received: () => this.node.received,
+      untilReceived: (index, timeoutMs, until) => this.node.untilReceived(index, timeoutMs, until),
       arrivedMs: () => this.#arrivedMs,
       askCommitted: timeoutMs => this.readIndex(timeoutMs, signal),
       signal,

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { message } from '../../../src/etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 import { Learner } from '../../../src/raft/learner.ts';
@@ -182,4 +182,42 @@ test.each([
   await other.node.stop();
   expect(log.lastIndex).toBe(outcome === 'taken' ? 6 : 5);
   expect(events.includes('diverged')).toBe(outcome === 'diverged');
+});
+
+test('a wait for an entry ends when it arrives, at the timeout, or on abort', async () => {
+  await using setup = await started({});
+  const { node } = setup;
+  const abort = new AbortController();
+  const first = node.untilReceived(1, Number.POSITIVE_INFINITY, abort.signal);
+  const second = node.untilReceived(2, Number.POSITIVE_INFINITY, abort.signal);
+  node.receive(append(1));
+  expect(await first).toBe(true);
+  expect(await node.untilReceived(2, 1, abort.signal)).toBe(false);
+  abort.abort(new Error('stopped'));
+  await expect(second).rejects.toThrow('stopped');
+});
+
+test('appends that wait for the checkpoint are released when it is claimed', async () => {
+  await using setup = await started({});
+  const { log } = setup;
+  await log.reset({ index: 5, term: 1 });
+  const hardState = { term: 1, vote: 0n, commit: 5 };
+  const learner = new Learner({ id: 9n, terms: log.terms, hardState, electionTimeoutMs: 1_000 });
+  const checkpoint = vi.fn<RaftNodeOptions['checkpoint']>();
+  const send = vi.fn();
+  await using other = await started({ learner, log, checkpoint, send });
+  // With the timeout disabled, only the notification can end the wait.
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  try {
+    other.node.receive(append(6));
+    while (checkpoint.mock.calls.length === 0) await new Promise(setImmediate);
+    expect(send).not.toHaveBeenCalled();
+    const claimed = { clusterId: 1n, index: 5, term: 1, revision: 4, writer: 'w', partsDone: 0 };
+    checkpoint.mockReturnValue({ ...claimed, known: { index: 5, id: 77n } });
+    other.node.checkpointClaimed();
+    await other.node.stop();
+  } finally {
+    vi.useRealTimers();
+  }
+  expect(send).toHaveBeenCalledWith([expect.objectContaining({ reject: true, rejectHint: 4 })]);
 });

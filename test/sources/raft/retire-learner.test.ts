@@ -7,7 +7,12 @@ import { giveUpSeat, type HeardSource } from '../../../src/sources/raft/retire-l
 
 /** Of a source that only its peers reach, which has said that it stands at entry 5. */
 async function giveUp(heard: Partial<HeardSource>, flags: GivenFlags = {}): Promise<GivenUp> {
-  const usual = { received: 5, barrier: async () => 5, writesAfter: async () => 0 };
+  const usual = {
+    received: 5,
+    untilReceived: async () => true,
+    barrier: async () => 5,
+    writesAfter: async () => 0,
+  };
   const logger = createLogger({ level: 'fatal', format: 'json' });
   const context = { config: loadConfig(flags, {}), environment: {}, logger };
   return await giveUpSeat(context, {

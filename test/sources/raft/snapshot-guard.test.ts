@@ -32,6 +32,7 @@ function guard(): SnapshotGuard {
     members: () => members,
     committed: () => committed,
     received: () => 0,
+    untilReceived: async () => false,
     arrivedMs: () => 0,
     askCommitted: async () => 0,
     signal: new AbortController().signal,

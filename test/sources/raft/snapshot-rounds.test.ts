@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Condition } from '../../../src/base/util/condition.ts';
 import { backlogReceived, restBefore } from '../../../src/sources/raft/snapshot-guard.ts';
 
 beforeEach(() => {
@@ -20,16 +21,24 @@ async function heldFor(
   const startMs = performance.now();
   const seconds = (): number => (performance.now() - startMs) / 1_000;
   const committed = (): number => Math.floor(missing + writes * seconds());
+  const received = (): number =>
+    isWhole(seconds()) ? Math.min(committed(), Math.floor(link * seconds())) : 0;
+  const arrival = new Condition();
   let isDone = false;
   const holding = backlogReceived({
     committed: async () => (isAnswered(seconds()) ? committed() : undefined),
-    received: () => (isWhole(seconds()) ? Math.min(committed(), Math.floor(link * seconds())) : 0),
+    received,
+    untilReceived: (index, timeoutMs) => arrival.until(() => received() >= index, { timeoutMs }),
     arrivedMs: () => (link > 0 ? performance.now() : startMs),
     signal: new AbortController().signal,
   }).then(() => {
     isDone = true;
   });
-  while (!isDone) await vi.advanceTimersByTimeAsync(100);
+  while (!isDone) {
+    await vi.advanceTimersByTimeAsync(100);
+    arrival.notify();
+    await vi.advanceTimersByTimeAsync(0);
+  }
   await holding;
   return Math.round(seconds());
 }

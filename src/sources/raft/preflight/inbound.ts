@@ -1,14 +1,13 @@
 import { createServer, type Server } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ErrorCode } from '../../../base/errors/error-codes.ts';
 import { errorText, systemCode } from '../../../base/errors/errors.ts';
 import { type Finding, ok, unknown, warning } from '../../../base/errors/finding.ts';
+import { Condition } from '../../../base/util/condition.ts';
 
 /** The name of the check, and the code to report when nobody dials. */
 const OF_SOURCE = { check: 'source reaches us', code: 'PEER_NOT_DIALED' } as const;
 /** Members dial a learner that does not answer ten times a second; the prober every five. */
 const WAIT_MS = 5_000;
-const POLL_MS = 50;
 
 /**
  * Checks that members of the source, or of a standby that we lead, reach our peer port: opens it for a moment and notes
@@ -25,13 +24,15 @@ export async function lookAtInbound(
     return unknown(check, `members dial ${advertised} only when the seat is there`);
   }
   const addresses = new Set<string>();
+  const dialed = new Condition();
+  const onDialed = (address: string): void => {
+    addresses.add(address);
+    dialed.notify();
+  };
   const servers: Server[] = [];
   try {
-    for (const url of listenUrls) servers.push(await listen(new URL(url), addresses));
-    const deadline = performance.now() + WAIT_MS;
-    while (addresses.size === 0 && performance.now() < deadline) {
-      await sleep(POLL_MS, undefined, { signal });
-    }
+    for (const url of listenUrls) servers.push(await listen(new URL(url), onDialed));
+    await dialed.until(() => addresses.size > 0, { signal, timeoutMs: WAIT_MS });
   } catch (error) {
     if (systemCode(error) !== 'EADDRINUSE') throw error;
     const text = `the peer port is in use, as it is while \`run\` runs: look at the streams in \`status\` (${errorText(error)})`;
@@ -45,9 +46,9 @@ export async function lookAtInbound(
   return ok(check, `${[...addresses].join(', ')} dialed ${advertised}`);
 }
 
-async function listen(url: URL, addresses: Set<string>): Promise<Server> {
+async function listen(url: URL, onDialed: (address: string) => void): Promise<Server> {
   const server = createServer(socket => {
-    if (socket.remoteAddress !== undefined) addresses.add(socket.remoteAddress);
+    if (socket.remoteAddress !== undefined) onDialed(socket.remoteAddress);
     socket.destroy();
   });
   const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80));
