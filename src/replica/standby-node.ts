@@ -2,12 +2,12 @@ import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { Condition } from '../base/util/condition.ts';
 import { type Entry, EntryType, type Message } from '../etcd/wire/types.ts';
 import { Leader } from './core/leader.ts';
-import { HandOver, removalOf } from './core/leadership-transfer.ts';
+import { HandOver } from './core/leadership-transfer.ts';
 import { flawOfChange, refusalOfChange } from './core/member-change.ts';
 import { judgeProposal, publishedBy } from './core/proposal.ts';
 import { Refusals } from './core/refusals.ts';
-import { leadershipOf } from './core/terms.ts';
 import type { LeaderEvent, LeaderReady, LeaderRecord } from './core/types.ts';
+import { LeaderSteps } from './promote/leader-steps.ts';
 import { RunReader, type RunReaderOptions } from './run-reader.ts';
 import { DatabaseSupply, type DatabaseSupplyOptions, READ_MS } from './seeding/snapshot-supply.ts';
 
@@ -18,8 +18,6 @@ const MAX_READS_IN_FLIGHT = 8;
 /** Writes wait this long for the source to elect a leader: etcd's request timeout, after which no client waits for them. */
 const LEADERLESS_MS = 7_000;
 const MAX_LEADERLESS_BYTES = 16 * 1024 * 1024;
-/** How long members that lack something are waited for when the others have all. */
-const STRAGGLER_MS = 3_000;
 /** Time that members may need to apply a change of members. */
 const CHANGE_MS = 10_000;
 /** Shares of --log-max-size: above the first, entries go that all members have; above the second, those that a majority has. */
@@ -62,6 +60,7 @@ export class StandbyNode {
   readonly leader: Leader;
   /** Notified after each step of the leader, and so at least with every tick. */
   readonly stepped = new Condition();
+  readonly promotion: LeaderSteps;
   readonly #options: StandbyNodeOptions;
   readonly #runs: RunReader;
   readonly #databases: DatabaseSupply;
@@ -99,6 +98,14 @@ export class StandbyNode {
       take: ready => this.#take(ready),
       isChanging: () => this.isChanging,
       fail: error => this.#fail(error),
+    });
+    this.promotion = new LeaderSteps(options, this.leader, {
+      stepped: this.stepped,
+      snapshots: this.#databases,
+      take: ready => this.#take(ready),
+      holdWrites: () => this.holdWrites(),
+      isHandingOver: () => this.#handOver !== undefined,
+      beginHandOver: successor => this.#beginHandOver(successor),
     });
   }
 
@@ -163,99 +170,6 @@ export class StandbyNode {
     const held = this.#held ?? [];
     this.#held = undefined;
     for (const entry of held) this.#write(entry);
-  }
-
-  /**
-   * Stops following the source for good; what clients write from now on is the standby's own.
-   *
-   * @param owed revisions to leave out before that: see `leaveOut`
-   */
-  async end(owed: number, signal: AbortSignal): Promise<void> {
-    this.#take(this.leader.close(owed));
-    await this.stepped.until(() => this.leader.hasEnded, { signal });
-  }
-
-  /** Leaves out the revisions that are owed. Clients' writes wait for it. */
-  async leaveOut(
-    entries: (count: number) => Promise<readonly Uint8Array[]>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    while (this.leader.owed > 0 && this.#handOver === undefined) {
-      await this.#untilLevel(signal);
-      const { owed } = this.leader;
-      if (owed > 0) this.#take(this.leader.pay(await entries(owed)));
-    }
-    if (this.leader.owed === 0) return;
-    const text =
-      'the standby leads itself already, and no revisions were left out: start anew what keeps them';
-    this.#options.logger.warn(text);
-  }
-
-  /** After `leaveOut`, cancels the watches that are open at the members. Clients' writes wait for it. */
-  async resetWatches(signal: AbortSignal): Promise<void> {
-    if (!this.leader.isResetDue) return;
-    this.holdWrites();
-    await this.#untilLevel(signal);
-    if (this.#handOver !== undefined) return;
-    const hasSnapshot = await this.#options.watchReset.prepare(this.leader.end, signal);
-    this.#take(this.leader.settleReset(hasSnapshot));
-    const isSettled = (): boolean => !this.leader.isResetDue || this.#handOver !== undefined;
-    await this.stepped.until(isSettled, { signal });
-  }
-
-  /**
-   * Removes all our members of the standby but the one that speaks, and has a real member lead. The hand-over is
-   * complete when our last member was removed, too.
-   *
-   * @param lastRequests returns requests that members apply before that; they may be applied more than once
-   */
-  async giveAway(lastRequests: () => readonly Uint8Array[], signal: AbortSignal): Promise<void> {
-    const { requestId, others } = this.#options;
-    // With writes going on, members would never be level. They are passed on to the member that leads next.
-    this.holdWrites();
-    let asked: number | undefined;
-    while (this.#handOver === undefined) {
-      await this.#untilLevel(signal);
-      const { isLeading, term } = this.leader;
-      if (!isLeading) continue;
-      if (asked === leadershipOf(term)) break;
-      // Removals that a former leadership has added may not have reached the members.
-      asked = leadershipOf(term);
-      this.#take(this.leader.add(lastRequests()));
-      this.#take(this.leader.leave(others.map(id => removalOf(id, requestId()))));
-    }
-    const { members, end } = this.leader;
-    this.#beginHandOver(members.find(({ match }) => match === end)?.id);
-  }
-
-  /**
-   * Waits until all members have all entries, or a majority has them and the others don't catch up in time: their disks
-   * hang, or nobody can give them a database.
-   */
-  async #untilLevel(signal: AbortSignal): Promise<void> {
-    for (let safeMs: number | undefined; this.#handOver === undefined; ) {
-      if (this.leader.isEven) return;
-      this.#refuseBehind();
-      const nowMs = performance.now();
-      safeMs = this.leader.isSafe ? (safeMs ?? nowMs) : undefined;
-      if (safeMs !== undefined && nowMs - safeMs >= STRAGGLER_MS) return;
-      await this.stepped.next(signal);
-    }
-  }
-
-  /** Errors: PROMOTE_INCONSISTENT when half of the members or more need a database, which none is given after the end. */
-  #refuseBehind(): void {
-    const { members } = this.leader;
-    const { suppliesReset, resetFailure } = this.#databases;
-    if (suppliesReset) return;
-    if (resetFailure !== undefined) {
-      const text = `the members did not take the snapshot that cancels their watches (${resetFailure.message}): remove the cause and restart etcd-syncer, which continues the promotion. Or start one member with \`etcd --force-new-cluster\``;
-      throw new SyncerError('PROMOTE_INCONSISTENT', text);
-    }
-    if (members.filter(({ state }) => state === 'behind').length < members.length / 2) return;
-    const text =
-      'no majority of the standby can be given what it lacks: make the member with the highest revision (`etcdctl endpoint status`) a cluster of its own, with `etcd --force-new-cluster`';
-    throw new SyncerError('PROMOTE_INCONSISTENT', text);
   }
 
   /** Begins the hand-over: real members lead, or are about to, and we only vote until our last member is removed. */

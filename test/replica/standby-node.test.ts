@@ -212,9 +212,9 @@ test('a failover fails with the reason when the members cannot store its snapsho
   });
   const { node, signal } = standby;
   await until(() => node.leader.isEven, 'the member to follow');
-  await node.end(1_000, signal);
-  await node.resetWatches(signal);
-  await expect(node.giveAway(() => [], signal)).rejects.toMatchObject({
+  await node.promotion.end(1_000, signal);
+  await node.promotion.resetWatches(signal);
+  await expect(node.promotion.giveAway(() => [], signal)).rejects.toMatchObject({
     code: 'PROMOTE_INCONSISTENT',
     message: expect.stringContaining('no space left'),
   });

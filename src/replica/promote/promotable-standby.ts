@@ -181,7 +181,10 @@ export class PromotableStandby implements LedStandby {
   async end(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined> {
     if (isSourceLost && !this.isLeading) await this.#disconnect();
     const lost = isSourceLost ? await this.#lostRevisions() : undefined;
-    await this.#parts.node.end(lost?.skipped ?? 0, AbortSignal.any([signal, this.#parts.ended]));
+    await this.#parts.node.promotion.end(
+      lost?.skipped ?? 0,
+      AbortSignal.any([signal, this.#parts.ended]),
+    );
     return lost;
   }
 
@@ -195,9 +198,9 @@ export class PromotableStandby implements LedStandby {
       const what = 'leave out revisions';
       const skip = (count: number): Promise<readonly Uint8Array[]> =>
         retry(() => this.#skipRevisions(count), { logger, signal: until, what });
-      await node.leaveOut(skip, until);
-      await node.resetWatches(until);
-      await node.giveAway(() => clearNoSpace(this.#alarms), until);
+      await node.promotion.leaveOut(skip, until);
+      await node.promotion.resetWatches(until);
+      await node.promotion.giveAway(() => clearNoSpace(this.#alarms), until);
       await untilAborted(until);
       if (!removed.aborted) running.throwIfAborted();
     } catch (error) {
