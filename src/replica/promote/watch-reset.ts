@@ -22,6 +22,7 @@ import { MOST_SKIPPED } from './raise-revision.ts';
 const POLL_MS = 50;
 /** A member that applies nothing for this long, or sends nothing of its snapshot, is not waited for. */
 const STALLED_MS = 10_000;
+const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
 
 export interface WatchResetOptions {
   readonly clientPorts: ClientPortsOptions;
@@ -64,11 +65,13 @@ export class WatchReset {
    */
   async prepare(index: number, signal: AbortSignal): Promise<boolean> {
     const { logger } = this.#context;
+    const { clientPorts } = this.#options;
+    const { members } = clientPorts;
     try {
-      using ports = new ClientPorts(this.#context, this.#options.clientPorts);
+      using ports = new ClientPorts(this.#context, clientPorts);
       const byMember = await ports.find();
       const watchers = await Promise.all(
-        byMember.map(([port]) => watchersAt(port, index, signal).catch(() => undefined)),
+        members.map((member, i) => this.#countWatches(member, byMember[i]?.[0], index, signal)),
       );
       // Under a CORRUPT alarm members have refused the entries that raise the revision. The snapshot raises it regardless.
       const isIdle = watchers.every(count => count === 0);
@@ -107,6 +110,23 @@ export class WatchReset {
     await this.#options.sender.clear();
   }
 
+  /** undefined = the count is not known, and the reason is logged. */
+  async #countWatches(
+    member: Member,
+    port: ClientPort | undefined,
+    index: number,
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
+    try {
+      return await watchersAt(port, index, signal);
+    } catch (error) {
+      if (signal.aborted) return undefined;
+      const facts = { member: member.id.toString(16), reason: errorText(error) };
+      this.#context.logger.warn(facts, 'could not count the open watches of a standby member');
+      return undefined;
+    }
+  }
+
   async #save(client: EtcdClient, index: number, signal: AbortSignal): Promise<void> {
     const { file, dir } = this.#options;
     await requireRoom(dir, 2 * Number((await client.status()).dbSize ?? 0));
@@ -142,23 +162,30 @@ export class WatchReset {
   }
 }
 
-/** Counts a member's watches once it has applied entry `index`; undefined = not known. */
+/** Counts a member's watches once it has applied entry `index`. */
 async function watchersAt(
   port: ClientPort | undefined,
   index: number,
   signal: AbortSignal,
-): Promise<number | undefined> {
-  if (port === undefined) return undefined;
+): Promise<number> {
+  if (port === undefined) {
+    throw new SyncerError('STANDBY_UNREACHABLE', 'none of its client URLs is reachable');
+  }
   let [progress, advancedMs] = [0, performance.now()];
   while (performance.now() - advancedMs < STALLED_MS) {
     const metrics = await port.metrics();
     const applied = metrics.value('etcd_server_proposals_applied_total') ?? 0;
-    // One page is not a consistent view: the count has to be read after the index.
-    if (applied >= index) return (await port.metrics()).value('etcd_debugging_mvcc_watcher_total');
+    if (applied >= index) {
+      // One page is not a consistent view: the count has to be read after the index.
+      const count = (await port.metrics()).value(WATCHERS_METRIC);
+      if (count !== undefined) return count;
+      throw new SyncerError('STANDBY_UNREACHABLE', `its /metrics page has no ${WATCHERS_METRIC}`);
+    }
     // The index moves only after a whole batch of entries, the revision with each.
     const now = applied + (metrics.value('etcd_debugging_mvcc_current_revision') ?? 0);
     if (now > progress) [progress, advancedMs] = [now, performance.now()];
     await pause(POLL_MS, signal);
   }
-  return undefined;
+  const text = `it has not applied entry ${index}, and made no progress for ${STALLED_MS / 1_000} s`;
+  throw new SyncerError('STANDBY_UNREACHABLE', text);
 }
