@@ -1,4 +1,6 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import type { Reporter } from 'vitest/node';
 
@@ -14,41 +16,63 @@ const firstFailures: Reporter = {
 
 const WITH_SERVERS = ['test/**/*.etcd.test.ts'];
 
-/** The files with servers that `npm test` runs: each part once along its main path, in what two cores do in minutes. */
+/** The files with servers that `npm test` runs: the main path of each configuration, and the oracle. */
 const QUICK = [
-  '{base,cli,deploy,faults,kit,oracle,server}/*',
-  'etcd/{client,wal}/*',
-  'mirror/{pipeline,promote,writer}/*',
-  'mirror/check/{bindings,promotion-check}',
-  'mirror/ha/{leadership,takeover}',
-  'replica/{follow,tls}',
-  'replication/{auth-held,both-ways,grpc-proxy,matrix,place,put-back,snapshot,v2-keys}',
-  'sources/raft/*',
-  'sources/watch/{first-copy,follow}',
+  'mirror/ha/takeover',
+  'mirror/writer/writer',
+  'oracle/oracle',
+  'replica/follow',
+  'replication/{matrix,snapshot}',
+  'sources/watch/follow',
   'sources/zookeeper/follow',
-  'storage/snapshot/*',
-  'transport/source-safety-*',
 ].map(files => `test/${files}.etcd.test.ts`);
+
+/** The files without servers that `npm test` leaves to `test:rest`: each needs over five seconds of CPU. */
+const SLOW = [
+  'deploy/package',
+  'etcd/wire/{captured,redact-passwords}',
+  'replication/tls',
+  'sources/raft/password-memory',
+  'storage/state/many-keys',
+  'surface',
+  'transport/fake-leader',
+].map(files => `test/${files}.test.ts`);
+
+/** The files that mock a module. Each needs a process of its own; all others share loaded modules. */
+const MOCKING = readdirSync(join(import.meta.dirname, 'test'), {
+  recursive: true,
+  encoding: 'utf8',
+})
+  .filter(file => file.endsWith('.test.ts'))
+  .map(file => join('test', file))
+  .filter(file => readFileSync(join(import.meta.dirname, file), 'utf8').includes('vi.mock('));
 
 /** `quick` for `npm test`, `rest` for `npm run test:rest`; without it both run. */
 const PART = process.env.TEST_PART;
 
-/** Files ending in .etcd.test.ts start real servers and mostly wait for them: more of them at a time than a machine has cores. */
+const WITHOUT_SERVERS = {
+  sequence: { groupOrder: 0 },
+  // Some files wait for sockets and timers.
+  maxWorkers: availableParallelism() + 1,
+  // Generous, because the machine may be busy with other work.
+  testTimeout: 60_000,
+};
+
 export default defineConfig({
   test: {
     reporters: ['default', firstFailures],
     projects: [
       {
         test: {
+          ...WITHOUT_SERVERS,
           name: 'pure',
-          include: PART === 'rest' ? [] : ['test/**/*.test.ts'],
-          exclude: WITH_SERVERS,
-          sequence: { groupOrder: 0 },
-          // Vitest leaves one processor free unless told.
-          maxWorkers: availableParallelism(),
-          // Nothing here waits for long, but the machine may have much else to do.
-          testTimeout: 60_000,
+          include: PART === 'rest' ? SLOW : ['test/**/*.test.ts'],
+          exclude: [...WITH_SERVERS, ...MOCKING, ...(PART === 'quick' ? SLOW : [])],
+          isolate: false,
         },
+      },
+      {
+        test: { ...WITHOUT_SERVERS, name: 'pure-mocked', include: PART === 'rest' ? [] : MOCKING },
       },
       {
         test: {
@@ -61,13 +85,13 @@ export default defineConfig({
           include: PART === 'quick' ? QUICK : WITH_SERVERS,
           exclude: PART === 'rest' ? QUICK : [],
           sequence: { groupOrder: 1 },
+          // These files mostly wait for real servers, so more run at once than there are cores.
           maxWorkers: 6,
-          // Nothing is mocked there, and to load the modules anew for each file takes a second.
           isolate: false,
           maxConcurrency: 3,
           testTimeout: 240_000,
           hookTimeout: 120_000,
-          // Thirty processes share a few cores there; a test that needed it is named in the report.
+          // Thirty processes share a few cores. The report names each test that needed its retry.
           retry: process.env.CI === undefined ? 0 : 1,
         },
       },

@@ -235,6 +235,20 @@ export class EtcdCluster {
     return cluster;
   }
 
+  /** Starts two clusters in parallel. If one fails to start, the other is stopped. */
+  static async startBoth(
+    first: ClusterOptions,
+    second: ClusterOptions,
+  ): Promise<[EtcdCluster, EtcdCluster]> {
+    const starts = [EtcdCluster.start(first), EtcdCluster.start(second)] as const;
+    try {
+      return await Promise.all(starts);
+    } catch (error) {
+      await Promise.allSettled(starts.map(async start => (await start)[Symbol.asyncDispose]()));
+      throw error;
+    }
+  }
+
   get endpoints(): string[] {
     return this.members.map(member => member.clientUrl);
   }

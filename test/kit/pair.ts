@@ -39,24 +39,25 @@ export class Pair {
   static async start(options: PairOptions): Promise<Pair> {
     const { sourceSize = 1, sourceFlags = [], destinationFlags = [], syncerArgs = [] } = options;
     const { sourceTls = {}, destinationTls = {}, ctlFlags = [], advertiseSourcePeer } = options;
-    const source = await EtcdCluster.start({
-      programs: options.source,
-      size: sourceSize,
-      flags: sourceFlags,
-      tls: sourceTls,
-      ctlFlags,
-      ...(advertiseSourcePeer === undefined ? {} : { advertisePeer: advertiseSourcePeer }),
-    });
-    const started: AsyncDisposable[] = [source];
-    try {
-      const destination = await EtcdCluster.start({
+    const [source, destination] = await EtcdCluster.startBoth(
+      {
+        programs: options.source,
+        size: sourceSize,
+        flags: sourceFlags,
+        tls: sourceTls,
+        ctlFlags,
+        ...(advertiseSourcePeer === undefined ? {} : { advertisePeer: advertiseSourcePeer }),
+      },
+      {
         programs: options.destination,
         size: options.destinationSize ?? 1,
         flags: destinationFlags,
         tls: destinationTls,
         ctlFlags,
-      });
-      started.push(destination);
+      },
+    );
+    const started: AsyncDisposable[] = [source, destination];
+    try {
       const args = [
         `--source-endpoints=${source.endpoints.join(',')}`,
         `--dest-endpoints=${destination.endpoints.join(',')}`,
