@@ -14,7 +14,7 @@ import type { FaultRig, LinkedCluster } from './rig.ts';
 /** Something that goes wrong for a while. */
 export interface Fault {
   readonly name: string;
-  /** Part of `npm test`. */
+  /** Whether CI runs it. */
   readonly isShort?: boolean;
   /** Only with a replica that stands by. */
   readonly needsStandby?: boolean;

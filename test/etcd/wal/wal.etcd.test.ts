@@ -15,7 +15,7 @@ import { MemberClient } from '../../oracle/client.ts';
 const releases = await availableReleases();
 if (releases.length === 0) throw new Error('no etcd could be had: see `npm run etcd`');
 
-/** Every line's log is read in test/oracle, too; in `npm test` two lines are enough for two files. */
+/** Every line's log is read in test/oracle, too; in CI two minor versions are enough for two files. */
 const chosen = RUNS_ALL_LINES
   ? releases
   : releases.filter((_, i) => i === 0 || i === releases.length - 1);
