@@ -10,7 +10,7 @@ import { type MadePicture, makePicture } from './snapshot.ts';
 import type { SourceAccess } from './source-access.ts';
 import { unprovenGap } from './source-history.ts';
 
-/** Pause between two looks at something that a comparison waits for. */
+/** Interval of asking an idle source for its revision. */
 const LOOK_MS = 500;
 const VERIFY = "verify the source's history";
 
@@ -65,7 +65,8 @@ export class Comparison {
   /** Waits while the first copy is on its way into the state: keys are compared with it, and its users are kept. */
   async #untilLoaded(): Promise<void> {
     const { state } = this.#resources.kept;
-    while (state.confirmed.index === 0 && !this.#isBlank) await pause(LOOK_MS, this.#signal);
+    const isLoaded = (): boolean => state.confirmed.index > 0 || this.#isBlank;
+    await state.confirmedAdvanced.until(isLoaded, { signal: this.#signal });
   }
 
   /** Waits until the source has a newer revision than we have. False = it is idle, and the state equals it. */
@@ -144,8 +145,9 @@ export class Comparison {
       if (state.confirmedReader.getKeyHead(key) !== undefined) survivors += 1;
     };
     // Deletions can be counted only against a state that no longer moves.
-    while (!this.#isContinuous && state.confirmed.index < gapAfter) {
-      await pause(LOOK_MS, this.#signal);
+    if (!this.#isContinuous) {
+      const isAtGap = (): boolean => state.confirmed.index >= gapAfter;
+      await state.confirmedAdvanced.until(isAtGap, { signal: this.#signal });
     }
     return await makePicture(this.#resources, {
       ranges: this.#resources.ranges,

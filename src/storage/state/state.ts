@@ -4,6 +4,7 @@ import { authBytes } from '../../base/model/auth.ts';
 import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Change, KeyHead, KeyRecord, LeaseRecord } from '../../base/model/changes.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
+import { Condition } from '../../base/util/condition.ts';
 import { Generations } from './generations.ts';
 import { LiveAhead, type ManyKeys } from './live-ahead.ts';
 import { countUpTo, OverlayTable } from './overlay-table.ts';
@@ -76,6 +77,8 @@ export class State extends TableReader {
 
   /** Reads only the confirmed entries: the state that the destination holds. */
   readonly confirmedReader: TableReader;
+  /** Notified when `confirmed` has advanced. */
+  readonly confirmedAdvanced = new Condition();
 
   private constructor(
     store: Store,
@@ -262,6 +265,7 @@ export class State extends TableReader {
     this.#held.store = next;
     this.#current.meta = next.meta;
     this.#durable = next.meta.position;
+    this.confirmedAdvanced.notify();
     await before.close();
     await this.#generations.removeOthers();
   }
@@ -398,6 +402,7 @@ export class State extends TableReader {
     await lease.drop(leases);
     await attachment.drop(attachments);
     this.#flushSoon();
+    this.confirmedAdvanced.notify();
   }
 
   *#writes(keys: number, leases: number, attachments: number): Generator<TableWrite> {
