@@ -1,31 +1,33 @@
 import type { ByteString } from '../src/base/model/bytes.ts';
 import { benchKey, benchValue } from './raw-client.ts';
 
-/** Prime to every number of keys that the bench has, so that its multiples are spread over all of them. */
+/**
+ * Coprime to every key count that the benchmarks use, so its multiples are spread over all keys.
+ */
 export const STRIDE = 7_919_999;
-/** Of operations that meet keys which are there, every third deletes. */
+/** Every third operation on an existing key is a delete. */
 const DELETES_EVERY = 3;
 
-/** One request of a backlog; without a value it deletes. */
+/** One request of a backlog: a put, or a delete if `value` is undefined. */
 export interface Operation {
   readonly key: ByteString;
   readonly value: Uint8Array | undefined;
 }
 
-/** Requests with one operation each, by number: so many entries in the source's log. */
+/** A numbered sequence of single-operation requests. Each becomes one entry in the source's log. */
 export interface Backlog {
   readonly entries: number;
-  /** Where what follows needs all before it to be there. */
+  /** Operation numbers at which all earlier operations must have completed. */
   readonly borders: readonly number[];
   readonly operation: (number: number) => Operation;
-  /** Put by the first, and by the last entry alone. */
+  /** The key put by the first entry, and the key that only the last entry puts. */
   readonly first: ByteString;
   readonly last: ByteString;
-  /** How many keys there are at the end. */
+  /** The number of keys after the last entry. */
   readonly keys: number;
 }
 
-/** As many new keys as entries. */
+/** A backlog in which every entry puts a new key. */
 export function putsOnly(entries: number, valueBytes?: number): Backlog {
   return {
     entries,
@@ -37,7 +39,9 @@ export function putsOnly(entries: number, valueBytes?: number): Backlog {
   };
 }
 
-/** New keys, then each of them overwritten or deleted, all over the place, then one more. */
+/**
+ * Puts new keys, overwrites or deletes each of them in scattered order, then puts one final key.
+ */
 export function putsThenMixed(keys: number): Backlog {
   const puts = putsOnly(keys);
   const operation = (number: number): Operation => {

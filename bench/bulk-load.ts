@@ -9,11 +9,17 @@ import { forEachNumber, RawClient } from './raw-client.ts';
 const { childOps } = txnLimits(128, 1.5 * 1024 ** 2);
 const LOAD_OPS = 1_000;
 const LOAD_IN_FLIGHT = 2;
-/** Keys of a page that is compared, and the most pages: of more than a million keys, pages at even distances. */
+/**
+ * Keys per compared page. With more than PAGES pages (a million keys), evenly spaced pages are
+ * sampled.
+ */
 const PAGE_KEYS = 5_000;
 const PAGES = 200;
 
-/** Request bytes of the operations from..to, which meet no key twice, nested as the limits of a stock server allow. */
+/**
+ * Encodes operations [from, to) as one Txn request, nested to fit etcd's default limits. No key may
+ * occur twice in the range.
+ */
 export function txnOf({ operation }: Backlog, from: number, to: number): Uint8Array {
   const whole = new Writer(64 * 1024);
   const child = new Writer(64 * 1024);
@@ -31,7 +37,7 @@ export function txnOf({ operation }: Backlog, from: number, to: number): Uint8Ar
   return whole.finish();
 }
 
-/** Puts so many keys into a cluster in few entries. */
+/** Loads keys into a cluster with large transactions, which take few log entries. */
 export async function loadInBulk(
   endpoint: string,
   keys: number,
@@ -46,7 +52,10 @@ export async function loadInBulk(
   client.close();
 }
 
-/** Ensures that a destination has what loadInBulk has put into its source, in bounded memory. */
+/**
+ * Verifies, in bounded memory, that the destination has the keys that loadInBulk wrote to the
+ * source.
+ */
 export async function expectCopied(
   source: EtcdCluster,
   destination: EtcdCluster,

@@ -1,10 +1,9 @@
 import { EtcdCluster } from '../test/kit/cluster.ts';
 import type { ScenarioOptions } from './types.ts';
 
-/** For 10,000,000 keys; etcd's default is 2 GiB, beyond which it takes no writes. */
+/** Enough for 10,000,000 keys. etcd rejects writes above its quota, which defaults to 2 GiB. */
 export const ROOMY = `--quota-backend-bytes=${16 * 1024 ** 3}`;
 
-/** A source of as many members as the bench is asked for. */
 export function startSource(
   { source, members }: Pick<ScenarioOptions, 'source' | 'members'>,
   flags: readonly string[] = [],
@@ -12,7 +11,6 @@ export function startSource(
   return EtcdCluster.start({ programs: source, size: members, flags: [ROOMY, ...flags] });
 }
 
-/** A destination of as many members as the bench is asked for. */
 export function startDestination({
   destination,
   members,
@@ -20,7 +18,7 @@ export function startDestination({
   return EtcdCluster.start({ programs: destination, size: members, flags: [ROOMY] });
 }
 
-/** What a meter takes of a cluster: all of its members. */
+/** The process IDs of all members, for a Meter. */
 export function pidsOf(cluster: EtcdCluster): readonly number[] {
   return cluster.members.map(({ pid }) => pid);
 }

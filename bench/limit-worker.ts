@@ -1,6 +1,6 @@
-// A loader that knows its data beforehand and has nothing else to do: what it reaches is what the destination
-// takes. Writes a backlog of --keys keys in transactions of --ops operations, nested as the limits of a stock server
-// allow.
+// Measures the destination's maximum write rate, with requests that are encoded in advance. Writes
+// a backlog of --keys keys in transactions of --ops operations, nested to fit etcd's default
+// limits.
 import { performance } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
 import { putsOnly, putsThenMixed } from './backlog.ts';

@@ -1,6 +1,7 @@
-// A client of the source in a process of its own, so that its work delays nobody's clock. Puts --rate keys a second
-// from --from on, or as many as --in-flight at once give when the rate is 0, for --ms milliseconds; prints when each
-// was answered.
+// A load generator that runs in its own process, so that it does not distort the benchmark's
+// timing. For --ms milliseconds it puts --rate keys per second, starting at key --from. At rate 0
+// it keeps --in-flight puts outstanding instead. Prints the time at which each put was
+// acknowledged.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Http2Puts } from './http2-puts.ts';
@@ -25,7 +26,7 @@ async function put(number: number): Promise<void> {
   answeredMs[number] = nowMs();
 }
 
-/** Each put is sent on time, however long the answers take. */
+/** Sends each put on schedule, however long the responses take. */
 async function putAtRate(puts: number): Promise<void> {
   const underWay = new Set<Promise<void>>();
   for (let number = 0; number < puts; number += 1) {

@@ -68,7 +68,7 @@ const scale = positive('scale', values.scale);
 const members = positive('members', values.members);
 if (unknown.length > 0) {
   throw new Error(
-    `no such scenario: ${unknown.join()}; there are ${SCENARIOS.map(({ name }) => name).join()}`,
+    `unknown scenario: ${unknown.join()}; available scenarios: ${SCENARIOS.map(({ name }) => name).join()}`,
   );
 }
 const [source, destination] = [
@@ -106,7 +106,7 @@ for (const scenario of SCENARIOS.filter(({ name }) => wanted.includes(name))) {
       record: sample => samples.push(sample),
     });
   } finally {
-    // Also what was measured before something failed: it took long enough.
+    // Print partial results after a failure too, because they are slow to reproduce.
     process.stdout.write(`${table(scenario, samples)}\n`);
   }
   const { name, what, ratio } = scenario;

@@ -1,29 +1,29 @@
 import { readFileSync } from 'node:fs';
 import type { Figures } from './types.ts';
 
-/** Ticks of utime and stime a second (USER_HZ, which is 100 on every Linux that Node.js runs on). */
+/** utime and stime ticks per second (USER_HZ, which is 100 on every Linux that Node.js runs on). */
 const TICKS_PER_SECOND = 100;
 
-/** Milliseconds by a clock that all processes of a machine share. */
+/** Milliseconds on a monotonic clock that all processes on the machine share. */
 export function nowMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
-/** A process has ended: nothing can be read of it any more. */
+/** The process has exited, so its /proc entries can no longer be read. */
 export class ProcessGone extends Error {}
 
-/** CPU seconds that a process has used, of all its threads. Errors: ProcessGone. */
+/** CPU seconds used by all threads of a process. Throws ProcessGone if it has exited. */
 export function cpuSeconds(pid: number): number {
   const stat = readOf(pid, 'stat');
-  // The program's name is in brackets and may hold blanks.
+  // The command name is in parentheses and may contain spaces.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }
 
-/** Most memory that a process has had resident, in bytes. Errors: ProcessGone. */
+/** Peak resident memory of a process, in bytes. Throws ProcessGone if it has exited. */
 export function peakRssBytes(pid: number): number {
   const line = /^VmHWM:\s+(\d+) kB$/m.exec(readOf(pid, 'status'));
-  // One that has ended and whose parent does not know yet has no memory any more.
+  // A zombie process has no memory statistics.
   if (line === null) throw new ProcessGone(`process ${pid} has no VmHWM`);
   return Number(line[1]) * 1024;
 }
@@ -34,14 +34,17 @@ function readOf(pid: number, file: 'stat' | 'status'): string {
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
     if (!['ENOENT', 'ESRCH'].includes(code)) throw error;
-    throw new ProcessGone(`process ${pid} has ended`);
+    throw new ProcessGone(`process ${pid} has exited`);
   }
 }
 
-/** Process IDs by name; several are one thing together. */
+/** Process IDs by name. Processes that share a name are measured together. */
 export type Metered = Readonly<Record<string, number | readonly number[]>>;
 
-/** CPU that named processes use from now on, and their peak memory: of several the sum, and the most that one has. */
+/**
+ * Measures the CPU time (since construction) and peak memory of named processes. For a group it
+ * reports the total CPU time and the largest peak.
+ */
 export class Meter {
   readonly #pids: ReadonlyMap<string, readonly number[]>;
   readonly #before = new Map<string, number>();
@@ -51,7 +54,7 @@ export class Meter {
     for (const [name, pids] of this.#pids) this.#before.set(name, sumOf(pids.map(cpuSeconds)));
   }
 
-  /** undefined once one of the processes has ended. */
+  /** Like `read`, but returns undefined once any of the processes has exited. */
   readIfAlive(): Figures | undefined {
     try {
       return this.read();
@@ -61,7 +64,7 @@ export class Meter {
     }
   }
 
-  /** While the processes are still there. Errors: ProcessGone. */
+  /** Throws ProcessGone if any of the processes has exited. */
   read(): Figures {
     const figures: Record<string, number> = {};
     for (const [name, pids] of this.#pids) {
@@ -76,7 +79,7 @@ function sumOf(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0);
 }
 
-/** The value below which this share of the values lies; NaN of none. */
+/** The nearest-rank quantile, with `share` from 0 to 1. NaN if there are no values. */
 export function quantile(values: readonly number[], share: number): number {
   if (values.length === 0) return Number.NaN;
   const sorted = values.toSorted((a, b) => a - b);
@@ -84,7 +87,7 @@ export function quantile(values: readonly number[], share: number): number {
   return sorted[Math.max(0, at)] ?? Number.NaN;
 }
 
-/** The middle value, or the mean of both in the middle; NaN of none. */
+/** NaN if there are no values. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   const upper = sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;

@@ -3,12 +3,12 @@ import { join } from 'node:path';
 
 const MOUNT = '/sys/fs/cgroup/memory';
 
-/** The machine does not offer a memory cgroup to this process. */
+/** This process cannot create a memory cgroup on this machine. */
 export class NoCgroup extends Error {}
 
 /**
- * A memory limit as a container has it: a cgroup (v1) below that of this process. Unlike `ulimit`, it counts mapped files and
- * the page cache, and the kernel has to reclaim them.
+ * A container-style memory limit: a child of this process's cgroup (v1). Unlike `ulimit`, it counts
+ * mapped files and the page cache, and forces the kernel to reclaim them.
  */
 export class MemoryLimit implements Disposable {
   readonly #dir: string;
@@ -42,7 +42,7 @@ export class MemoryLimit implements Disposable {
     return Number(readFileSync(join(this.#dir, 'memory.max_usage_in_bytes'), 'utf8'));
   }
 
-  /** The group's processes must have ended. */
+  /** All processes in the group must have exited. */
   [Symbol.dispose](): void {
     if (existsSync(this.#dir)) rmdirSync(this.#dir);
   }

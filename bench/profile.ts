@@ -1,4 +1,5 @@
-// tsx bench/profile.ts FILE.cpuprofile: self time by function, most first.
+// Usage: tsx bench/profile.ts FILE.cpuprofile
+// Prints self time by function, in descending order.
 import { readFileSync } from 'node:fs';
 
 interface Profile {
@@ -16,7 +17,7 @@ interface Profile {
 
 const SHOWN = 45;
 const [path] = process.argv.slice(2);
-if (path === undefined) throw new Error('which profile?');
+if (path === undefined) throw new Error('usage: profile.ts FILE.cpuprofile');
 const { nodes, samples, timeDeltas } = JSON.parse(readFileSync(path, 'utf8')) as Profile;
 const names = new Map(
   nodes.map(({ id, callFrame: { functionName, url, lineNumber } }) => {
@@ -32,7 +33,7 @@ for (const [i, id] of samples.entries()) {
   self.set(name, (self.get(name) ?? 0) + time);
   total += name.startsWith('(idle)') ? 0 : time;
 }
-console.log(`${(total / 1e6).toFixed(2)} s without idling`);
+console.log(`${(total / 1e6).toFixed(2)} s, excluding idle time`);
 for (const [name, time] of [...self].toSorted((a, b) => b[1] - a[1]).slice(0, SHOWN)) {
   console.log(
     `${(time / 1e3).toFixed(0).padStart(7)} ms ${((100 * time) / total).toFixed(1).padStart(5)} %  ${name}`,

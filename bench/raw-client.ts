@@ -7,19 +7,19 @@ import { etcdserverpb as pb } from '../src/etcd/wire/generated/rpc.js';
 const VALUE_BYTES = 128;
 const FILLING = 'v'.repeat(256);
 
-/** Keys all begin with this. */
+/** The prefix of all benchmark keys. */
 export const PREFIX = 'bench/';
 
 export function benchKey(number: number): ByteString {
   return `${PREFIX}${String(number).padStart(8, '0')}` as ByteString;
 }
 
-/** Up to 256 bytes that differ from key to key. */
+/** A value of up to 256 bytes that is different for each key. */
 export function benchValue(number: number, bytes = VALUE_BYTES): Uint8Array {
   return Buffer.from(`${number}:${FILLING}`.slice(0, bytes), 'latin1');
 }
 
-/** gRPC calls with request and answer as bytes: the load costs as little as it can. */
+/** A gRPC client that sends and receives raw bytes, to keep the cost of generating load low. */
 export class RawClient {
   readonly #client: Client;
 
@@ -39,7 +39,7 @@ export class RawClient {
     await this.#call('KV/Put', request);
   }
 
-  /** Any call, with the bytes of its request. */
+  /** Calls any method with an encoded request, and discards the response. */
   async call(method: string, request: Uint8Array): Promise<void> {
     await this.#call(method, request);
   }
@@ -48,19 +48,19 @@ export class RawClient {
     await this.#call('KV/Txn', request);
   }
 
-  /** Whether this member itself has the key, without asking others. */
+  /** Whether this member has the key (a serializable read). */
   async has(key: ByteString): Promise<boolean> {
     const request = { key: Buffer.from(key, 'latin1'), serializable: true, keys_only: true };
     return (await this.#range(request)).kvs.length > 0;
   }
 
-  /** The revision of this member itself. */
+  /** This member's own revision (a serializable read). */
   async revision(): Promise<number> {
     const { header } = await this.#range({ key: Buffer.of(0), serializable: true });
     return Number(String(header?.revision));
   }
 
-  /** How many keys of the bench this member has. */
+  /** The number of benchmark keys on this member. */
   async count(): Promise<number> {
     const key = Buffer.from(PREFIX);
     const range_end = Buffer.from(PREFIX);
@@ -69,7 +69,7 @@ export class RawClient {
     return Number(String(answer.count));
   }
 
-  /** SHA-256 of the keys and values with numbers from `from` to before `to`. */
+  /** SHA-256 of the keys and values numbered [from, to). */
   async digest(from: number, to: number): Promise<string> {
     const range = { key: Buffer.from(benchKey(from)), range_end: Buffer.from(benchKey(to)) };
     const hash = createHash('sha256');
@@ -98,7 +98,10 @@ export class RawClient {
   }
 }
 
-/** Does `work` for each number from `from` to before `to`, so many at a time, unless it is over before. */
+/**
+ * Runs `work` for each number in [from, to), `inFlight` at a time. Stops early when `isDone`
+ * returns true.
+ */
 export async function forEachNumber(
   from: number,
   to: number,

@@ -16,15 +16,18 @@ import { ROOMY } from './clusters.ts';
 import type { Build } from './types.ts';
 
 const SEAT_TRIES = 60;
-/** What is kept of what a program said, for errors. */
+/** How many characters of a process's output are quoted in errors. */
 const SAID = 2_000;
 
-/** Somebody who copies a source, as a process of its own. */
+/**
+ * A process under test that replicates a source: etcd-syncer in either mode, an etcd learner or
+ * another tool. Its figures are named `replica_*`.
+ */
 export interface Replica extends AsyncDisposable {
   readonly pid: number;
-  /** Client URL where what was copied can be read: the destination's, or the learner's own. */
+  /** The client URL that serves the replicated data: the destination's, or the learner's own. */
   readonly readAt: string;
-  /** True for a learner of etcd, which serves no watches. */
+  /** True for a native etcd learner, which does not serve watches. */
   readonly isLearner?: true;
 }
 
@@ -32,7 +35,7 @@ interface OurReplica extends Replica {
   readonly syncer: Syncer;
 }
 
-/** How etcd-syncer is reached and reaches others, where that is not directly. */
+/** Optional proxies on etcd-syncer's connections. */
 export interface Detours {
   /** In front of the destination. */
   readonly destination?: FaultLink;
@@ -40,7 +43,9 @@ export interface Detours {
   readonly peer?: FaultLink;
 }
 
-/** etcd-syncer between the two, with a seat of its own that is given up at the end. */
+/**
+ * Starts etcd-syncer in mirror mode as a learner of the source. The learner is removed on disposal.
+ */
 export async function startSyncer(
   source: EtcdCluster,
   destination: EtcdCluster,
@@ -65,7 +70,7 @@ export async function startSyncer(
     readAt: destination.endpoints[0] ?? '',
     async [Symbol.asyncDispose]() {
       mayEnd();
-      // A profile is written by a process that ends by itself.
+      // The CPU profile is only written on a graceful exit.
       if (syncer.isRunning) await syncer.kill('SIGTERM');
       await syncer[Symbol.asyncDispose]();
       await source.etcdctl(['member', 'remove', id]);
@@ -73,13 +78,13 @@ export async function startSyncer(
   };
 }
 
-/** etcd-syncer that watches the source, without a seat there. */
+/** Starts etcd-syncer with --source=watch, which needs no learner. */
 export function startWatcher(source: EtcdCluster, destination: EtcdCluster): Promise<OurReplica> {
   const from = ['--source=watch', `--source-endpoints=${source.endpoints.join(',')}`];
   return startSeatless(from, destination);
 }
 
-/** etcd-syncer as an observer of a ZooKeeper ensemble. */
+/** Starts etcd-syncer as an observer of a ZooKeeper ensemble. */
 export function startObserver(ensemble: Ensemble, destination: EtcdCluster): Promise<OurReplica> {
   return startSeatless([...ensemble.flags(), '--prefix=/dubbo'], destination);
 }
@@ -100,21 +105,24 @@ async function startSeatless(args: readonly string[], to: EtcdCluster): Promise<
   };
 }
 
-/** Starts etcd-syncer. Its end fails the bench, until the returned function is called. */
+/** Starts etcd-syncer. If it exits before the returned function is called, the benchmark fails. */
 function startWatched(syncer: Syncer): () => void {
   syncer.start();
   return watchOver(() =>
-    syncer.isRunning ? undefined : `etcd-syncer has ended:\n${syncer.output.slice(-SAID)}`,
+    syncer.isRunning ? undefined : `etcd-syncer has exited:\n${syncer.output.slice(-SAID)}`,
   );
 }
 
-/** Options by which etcd-syncer writes a CPU profile into a folder, if there is one. */
+/** Options that make etcd-syncer write a CPU profile to `dir`, if given. */
 function profiling(dir: string | undefined): SyncerOptions {
   const command = `exec "$0" --cpu-prof --cpu-prof-dir='${dir}' "$@"`;
   return dir === undefined ? {} : { launcher: ['/bin/sh', '-c', command] };
 }
 
-/** etcd-syncer with --mode=replica, and a standby of its own with as many members as the source. */
+/**
+ * Starts etcd-syncer with --mode=replica, and a dedicated standby with as many members as the
+ * source.
+ */
 export async function startReplicaMode(
   source: EtcdCluster,
   programs: EtcdBinaries,
@@ -140,7 +148,7 @@ export async function startReplicaMode(
   };
 }
 
-/** `etcdctl make-mirror` of the source's release. */
+/** Starts `etcdctl make-mirror` from the source's etcd release. */
 export function startMirror(
   source: EtcdCluster,
   destination: EtcdCluster,
@@ -151,7 +159,9 @@ export function startMirror(
   return startRival('make-mirror', source.programs.etcdctl, args, destination);
 }
 
-/** zk2etcd 1.3.0 for /dubbo, by itself: without Kubernetes, Redis and a later full comparison. */
+/**
+ * Starts zk2etcd 1.3.0 for /dubbo, standalone: without Kubernetes, Redis or periodic full syncs.
+ */
 export function startZk2etcd(
   program: string,
   ensemble: Ensemble,
@@ -184,7 +194,7 @@ async function startRival(
   const mayEnd = watchOver(() =>
     child.exitCode === null && child.signalCode === null
       ? undefined
-      : `${name} has ended:\n${said}`,
+      : `${name} has exited:\n${said}`,
   );
   return {
     get pid() {
@@ -198,7 +208,7 @@ async function startRival(
   };
 }
 
-/** A member of etcd itself, as a learner of the source. */
+/** Starts a native etcd member as a learner of the source. */
 export async function startLearner(
   source: EtcdCluster,
   flags: readonly string[],
@@ -232,7 +242,10 @@ export async function startLearner(
   };
 }
 
-/** A young cluster refuses members for its first seconds ("unhealthy cluster"). Returns the ID in hex. */
+/**
+ * Returns the member ID in hex. Retries, because a new cluster rejects members for its first few
+ * seconds ("unhealthy cluster").
+ */
 async function addSeat(source: EtcdCluster, peerUrl: string): Promise<string> {
   for (let attempt = 0; ; attempt += 1) {
     try {

@@ -1,7 +1,7 @@
 import { median } from './measure.ts';
 import type { Sample, Scenario } from './types.ts';
 
-/** Median, least and most of one figure over the rounds. */
+/** The median, minimum and maximum of one figure across rounds. */
 export interface Summary {
   readonly median: number;
   readonly min: number;
@@ -10,7 +10,7 @@ export interface Summary {
 
 export type Summaries = Readonly<Record<string, Readonly<Record<string, Summary>>>>;
 
-/** By variant and figure. */
+/** Summarises the samples by variant and figure. */
 export function summarise(samples: readonly Sample[]): Summaries {
   const variants = [...new Set(samples.map(({ variant }) => variant))];
   return Object.fromEntries(
@@ -23,8 +23,8 @@ export function summarise(samples: readonly Sample[]): Summaries {
 }
 
 /**
- * The ratio of two variants round by round, since what else runs on the machine hits neighbours alike. Rounds
- * that one of them lacks are left out.
+ * Compares each variant with the baseline `of` round by round, because background load affects
+ * consecutive runs alike. Rounds that either variant lacks are skipped.
  */
 export function pairedRatios(samples: readonly Sample[], figure: string, of: string): Summaries {
   const base = new Map(
@@ -38,7 +38,7 @@ export function pairedRatios(samples: readonly Sample[], figure: string, of: str
   return summarise(ratios);
 }
 
-/** A table for people: variants as rows, `median (min-max)` as cells. */
+/** Formats a table with one row per variant and `median (min-max)` in each cell. */
 export function table({ name, what, ratio }: Scenario, samples: readonly Sample[]): string {
   const summaries = summarise(samples);
   const ratios = ratio === undefined ? {} : pairedRatios(samples, ratio.figure, ratio.of);

@@ -1,6 +1,8 @@
 import type { Figures, ScenarioOptions } from './types.ts';
 
-/** Runs each wanted variant once a round, so that neighbours meet the same machine. */
+/**
+ * Runs each selected variant once per round, so that all variants see similar machine conditions.
+ */
 export async function rounds(
   options: ScenarioOptions,
   variants: Readonly<Record<string, () => Promise<Figures>>>,

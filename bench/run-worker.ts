@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 
 /**
- * Runs a program of the bench in a process of its own and returns what it prints, which is JSON.
+ * Runs a benchmark script in a child process, and returns its output parsed as JSON.
  *
  * @param args `{ rate: 5 }` becomes `--rate=5`
  */
@@ -19,6 +19,6 @@ export async function runWorker<T>(
     said += chunk.toString('utf8');
   });
   const [code, signal] = (await once(child, 'close')) as [number | null, string | null];
-  if (code !== 0) throw new Error(`${file} ended with ${code ?? signal}`);
+  if (code !== 0) throw new Error(`${file} exited with ${code ?? signal}`);
   return JSON.parse(said) as T;
 }

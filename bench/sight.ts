@@ -5,16 +5,19 @@ import { benchKey, PREFIX, RawClient } from './raw-client.ts';
 
 const POLL_MS = 1;
 
-/** When each key of the bench, which are put once each and in their order, was first seen at a copy. */
+/**
+ * Records when each benchmark key is first seen in the replicated cluster. Keys must be put once
+ * each, in order.
+ */
 export interface Sight {
-  /** How many were seen. */
+  /** The number of keys seen so far. */
   readonly count: number;
-  /** By `nowMs`; NaN = not yet. */
+  /** On the `nowMs` clock; NaN = not seen yet. */
   seenMs(number: number): number;
   close(): Promise<void>;
 }
 
-/** By a watch. */
+/** Records arrivals with a watch. */
 export async function watchKeys(endpoints: string[]): Promise<Sight> {
   const seen = new Map<string, number>();
   const client = new Etcd3({ hosts: endpoints });
@@ -26,7 +29,8 @@ export async function watchKeys(endpoints: string[]): Promise<Sight> {
     },
     seenMs: number => seen.get(benchKey(number)) ?? Number.NaN,
     async close() {
-      // One that is left open dials its destination again and again when that is gone, and keeps this process alive.
+      // An open watcher keeps reconnecting after the destination has stopped, which keeps this
+      // process alive.
       await watcher.cancel();
       client.close();
     },
@@ -34,9 +38,9 @@ export async function watchKeys(endpoints: string[]): Promise<Sight> {
 }
 
 /**
- * By asking a member for its own revision, every millisecond: a learner serves no watches (etcd api/v3rpc
- * interceptor.go). The n-th revision is taken for the n-th key, though some that are under way together may have
- * changed places.
+ * Records arrivals by polling a member's own revision every millisecond, because a learner does not
+ * serve watches (etcd api/v3rpc interceptor.go). The n-th revision is attributed to the n-th key,
+ * although concurrent puts may have been reordered.
  */
 export async function askForRevision(endpoint: string): Promise<Sight> {
   const client = new RawClient(endpoint);

@@ -1,6 +1,7 @@
-// Compares lmdb with other embedded stores on what the state does (src/storage/state). `npm run bench:state [-- KEYS
-// [MODULES]]`. Candidates that are no dependency are installed into a temporary folder, which is removed at the end,
-// or taken from the folder MODULES where they are installed.
+// Compares lmdb with other embedded stores on the workload of src/storage/state.
+// Usage: `npm run bench:state [-- KEYS [MODULES]]`
+// Stores that are not dependencies are loaded from the folder MODULES if given. Otherwise they are
+// installed into a temporary folder, which is removed at the end.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { cpus, tmpdir } from 'node:os';
@@ -19,7 +20,10 @@ const here = import.meta.dirname;
 const say = (text: string): boolean => process.stdout.write(`${text}\n`);
 const MIB = 1024 * 1024;
 
-/** How it came to be there: whether a compiler or a download beside the registry was needed. */
+/**
+ * Installs a package, and reports whether it needed its install script (a compiler, or a download
+ * from outside the registry).
+ */
 function install(modules: string, spec: string): string {
   if (modules === INSTALLED) return 'before';
   mkdirSync(modules);
@@ -33,15 +37,15 @@ function install(modules: string, spec: string): string {
   npm('--ignore-scripts');
   try {
     execFileSync(process.execPath, ['-e', probe(spec)], { cwd: modules, stdio: 'ignore' });
-    return `as it is, ${elapsed(started)}`;
+    return `without scripts, ${elapsed(started)}`;
   } catch {
     rmSync(join(modules, 'node_modules'), { recursive: true, force: true });
     npm();
-    return `by its install script, ${elapsed(started)}`;
+    return `with its install script, ${elapsed(started)}`;
   }
 }
 
-/** Opens a store, since a native part may be loaded no sooner. */
+/** Returns a script that opens the store, because a native addon may be loaded lazily. */
 function probe(spec: string): string {
   return spec.startsWith('better-sqlite3')
     ? "new (require('better-sqlite3'))(':memory:')"
@@ -78,14 +82,14 @@ try {
     `${cpus().length} cores, Node.js ${process.version}, ${KEYS} keys with values of 256 bytes\n`,
   );
   say(
-    '| Store | Installs | CPU of a put, 1000 a commit | Commit p50 / p99 | CPU of a get, random | CPU of a key in a scan | Memory, not mapped, of RSS | Disk |',
+    '| Store | Installs | CPU per put, 1000 per commit | Commit p50 / p99 | CPU per random get | CPU per scanned key | Anonymous memory of RSS | Disk |',
   );
   say('|---|---|---|---|---|---|---|---|');
   for (const { name, install: spec } of CANDIDATES) {
     const dir = join(root, name);
     mkdirSync(dir);
     const modules = INSTALLED ?? join(root, `${name}-modules`);
-    const how = spec === undefined ? 'as it is' : install(modules, spec);
+    const how = spec === undefined ? 'without scripts' : install(modules, spec);
     const version = versionOf(spec === undefined ? join(here, '..') : modules, name);
     const printed = execFileSync(
       process.execPath,

@@ -3,31 +3,36 @@ import { join } from 'node:path';
 import { open } from 'lmdb';
 
 /**
- * What the state asks of a store. `scan` of the whole range is read; a store that can't do it at once returns a
- * promise.
+ * The operations that the state needs from a store. `scan` reads the whole range, and returns a
+ * promise if the store cannot do so synchronously.
  */
 export interface BenchStore {
-  /** One transaction with these puts, visible when it resolves. */
+  /** Writes the puts in one transaction, which is visible when the promise resolves. */
   commit(batch: readonly (readonly [Buffer, Buffer])[]): Promise<void>;
-  /** The value's length; 0 when it is not there. */
+  /** Returns the value's length, or 0 if the key does not exist. */
   get(key: Buffer): number;
-  /** Bytes of up to `limit` values from `from` on, ascending. */
+  /**
+   * Reads up to `limit` values in ascending order, starting at `from`. Returns their total size in
+   * bytes.
+   */
   scan(from: Buffer, limit: number): number | Promise<number>;
   close(): Promise<void>;
 }
 
 type Require = (name: string) => unknown;
 
-/** Opens a store in `dir`; candidates that are no dependency come from the folder `modules`. */
+/**
+ * Opens a store in `dir`. Stores that are not dependencies are loaded from the folder `modules`.
+ */
 export async function openStore(name: string, dir: string, modules: string): Promise<BenchStore> {
   const load: Require = createRequire(join(modules, 'index.js'));
   if (name === 'lmdb') return openLmdb(dir);
   if (name === 'better-sqlite3') return openSqlite(load, dir);
   if (name === 'classic-level') return await openLevel(load, dir);
-  throw new Error(`no store ${name}`);
+  throw new Error(`unknown store: ${name}`);
 }
 
-/** As src/storage/state/store.ts opens it. */
+/** Uses the same options as src/storage/state/store.ts. */
 function openLmdb(dir: string): BenchStore {
   const env = open<Buffer, Buffer>({
     path: dir,
@@ -113,7 +118,9 @@ interface Level {
   close(): Promise<void>;
 }
 
-/** It reads single keys synchronously since version 3, ranges never. */
+/**
+ * Since version 3, classic-level reads single keys synchronously. Ranges are always asynchronous.
+ */
 async function openLevel(load: Require, dir: string): Promise<BenchStore> {
   const { ClassicLevel } = load('classic-level') as {
     ClassicLevel: new (path: string, options: Record<string, unknown>) => Level;

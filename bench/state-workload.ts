@@ -1,35 +1,40 @@
-// Runs one store's share of bench/state-store.ts in a process of its own and prints what it measured as JSON.
+// Runs the workload of bench/state-store.ts on one store, in its own process, and prints the
+// results as JSON.
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BenchStore, openStore } from './state-stores.ts';
 
 /**
- * CPU times are those of all threads of the process, in microseconds: other load on the machine hardly changes them.
+ * CPU times are in microseconds and cover all threads of the process, so other load on the machine
+ * barely affects them.
  */
 export interface Measured {
   readonly putCpu: number;
-  /** Milliseconds of a commit of BATCH puts into the full store. */
+  /** Milliseconds to commit BATCH puts to the full store. */
   readonly commitP50: number;
   readonly commitP99: number;
   readonly getCpu: number;
-  /** Of one key in a range. */
+  /** Per key of a range scan. */
   readonly scanCpu: number;
   readonly isScanSync: boolean;
   readonly rssBytes: number;
-  /** Of it, memory that is no mapped file. */
+  /** The part of the RSS that is not a mapped file. */
   readonly anonBytes: number;
   readonly diskBytes: number;
 }
 
 const VALUE = Buffer.alloc(256, 0x76);
-/** The fill is not measured. */
+/** The batch size of the initial fill, which is not measured. */
 const FILL = 20_000;
 const BATCH = 1_000;
 const OVERWRITES = 100;
 const GETS = 500_000;
 const SCANS = 500;
 const SCANNED = 1_000;
-/** Odd, so that multiples of it reach every key of a power of two; with modulo, nearly every one of others. */
+/**
+ * Odd, so its multiples reach every key if the key count is a power of two, and nearly every key
+ * otherwise.
+ */
 const STRIDE = 7_919_999;
 
 function keyOf(i: number): Buffer {
@@ -91,7 +96,7 @@ function microseconds(started: NodeJS.CpuUsage): number {
   return user + system;
 }
 
-/** RssAnon of Linux; elsewhere it is not told apart. */
+/** RssAnon on Linux; undefined on other systems. */
 function anonymousBytes(): number | undefined {
   try {
     const kib = /RssAnon:\s+(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];

@@ -1,6 +1,6 @@
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 
-/** Figures of one run by name; the name ends with the unit (`_per_s`, `_ms`, `_s`, `_mb`). */
+/** The figures of one run, by name. A name ends with its unit (`_per_s`, `_ms`, `_s`, `_mb`). */
 export type Figures = Readonly<Record<string, number>>;
 
 /** One run of one variant in one round. */
@@ -10,26 +10,28 @@ export interface Sample {
   readonly figures: Figures;
 }
 
-/** etcd-syncer of another checkout, or on another Node.js. */
+/** etcd-syncer from another checkout, or on another Node.js binary. */
 export type Build = { readonly main: string } | { readonly node: string };
 
 export interface ScenarioOptions {
   readonly source: EtcdBinaries;
   readonly destination: EtcdBinaries;
-  /** Of each of the two clusters. */
+  /** Members per cluster. */
   readonly members: number;
   readonly rounds: number;
-  /** 1 = as in docs/performance.md; less is quicker and coarser. */
+  /** 1 = the sizes in docs/performance.md. Smaller is faster and less precise. */
   readonly scale: number;
   /** Variants to run; undefined = all. */
   readonly variants: readonly string[] | undefined;
-  /** Other builds by name, which take turns with this checkout's etcd-syncer (`catch-up`, `steady`). */
+  /**
+   * Other builds, by name, that alternate with this checkout's etcd-syncer (`catch-up`, `steady`).
+   */
   readonly builds: ReadonlyMap<string, Build>;
-  /** Each side on a processor of its own, as on hosts of their own (`source-load`). */
+  /** Pins each side to its own processor, to approximate separate hosts (`source-load`). */
   readonly apart: boolean;
-  /** Where `--cpu-prof` files of etcd-syncer go; undefined = no profile. */
+  /** The directory for etcd-syncer's `--cpu-prof` files; undefined = no profiling. */
   readonly profileDir: string | undefined;
-  /** Says what is going on. */
+  /** Prints a progress message. */
   readonly progress: (text: string) => void;
   readonly record: (sample: Sample) => void;
 }
@@ -38,7 +40,7 @@ export interface Scenario {
   readonly name: string;
   /** What is measured, in one sentence. */
   readonly what: string;
-  /** The figure that others are compared by, and the variant that stands for 1. */
+  /** The figure by which variants are compared, and the baseline variant. */
   readonly ratio?: { readonly figure: string; readonly of: string };
   readonly run: (options: ScenarioOptions) => Promise<void>;
 }

@@ -5,7 +5,10 @@ import { throwIfFallen } from '../test/kit/fallen.ts';
 const POLL_MS = 10;
 const PATIENCE_MS = 600_000;
 
-/** Asks until it is so; a server that is still starting counts as no, one that has ended is the end. */
+/**
+ * Polls until the condition holds. Errors are retried, since a server may still be starting, but a
+ * crashed process fails the wait immediately.
+ */
 export async function until(condition: () => Promise<boolean>, pollMs = POLL_MS): Promise<void> {
   const deadline = performance.now() + PATIENCE_MS;
   for (;;) {
@@ -15,7 +18,7 @@ export async function until(condition: () => Promise<boolean>, pollMs = POLL_MS)
     } catch (error) {
       if (performance.now() > deadline) throw error;
     }
-    if (performance.now() > deadline) throw new Error('it did not come to pass');
+    if (performance.now() > deadline) throw new Error('timed out waiting for a condition');
     await sleep(pollMs);
   }
 }

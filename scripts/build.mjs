@@ -1,5 +1,6 @@
-// Compiles the program when a source is newer than what was compiled last. npm runs this as `prepare`: after an install in
-// the project, and before it makes a package of it, since a package without dist/ has nothing to run. Plain JavaScript.
+// Compiles the program if any source is newer than the last build. npm runs this as `prepare`:
+// after an install in the project, and before packing, since a package without dist/ cannot run.
+// Plain JavaScript.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -10,7 +11,8 @@ const stamp = join(root, 'dist', '.built');
 const compiler = join(root, 'node_modules', 'typescript');
 const inputs = ['src', 'tsconfig.json', 'tsconfig.build.json'].map(name => join(root, name));
 
-// An image installs before it has the sources, and `npm ci --omit=dev` leaves no compiler: both have dist/ from elsewhere.
+// An image build installs before it copies the sources, and `npm ci --omit=dev` installs no
+// compiler. Both get dist/ from elsewhere.
 if (existsSync(compiler) && inputs.every(existsSync) && !isBuilt()) build();
 
 function isBuilt() {
@@ -32,7 +34,7 @@ function build() {
   writeFileSync(stamp, '');
 }
 
-/** Latest modification of a file, or of anything below a folder, in milliseconds. */
+/** The latest modification time of a file, or of anything in a directory tree, in milliseconds. */
 function newestChange(path) {
   const { mtimeMs } = statSync(path);
   if (!statSync(path).isDirectory()) return mtimeMs;

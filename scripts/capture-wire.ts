@@ -1,4 +1,5 @@
-// Records what members of each etcd line send to a seat: testdata/wire/<line>/. See testdata/wire/README.md.
+// Records what members of each etcd minor version send to a learner, in testdata/wire/<minor>/. See
+// testdata/wire/README.md.
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,23 +16,29 @@ import { until } from '../test/kit/until.ts';
 import { addSeat } from '../test/transport/follower.ts';
 
 const folder = join(import.meta.dirname, '..', 'testdata', 'wire');
-/** A lessor writes the remaining time of a lease down every five minutes, which no flag changes. */
+/**
+ * The lessor checkpoints a lease's remaining TTL every five minutes, and no flag changes that
+ * interval.
+ */
 const CHECKPOINT_MS = 6 * 60_000;
-/** More than 3.4 and 3.5 keep in memory behind a snapshot (etcdserver SnapshotCatchUpEntries). */
+/**
+ * More entries than 3.4 and 3.5 retain in memory before a snapshot (etcdserver
+ * SnapshotCatchUpEntries).
+ */
 const OLD_ENTRIES = 5_400;
-/** Enough for the head and the meta of the database's first page. */
+/** Enough for the header and meta of the database's first page. */
 const DATABASE_FRONT_BYTES = 512;
-/** Headers that tell of this machine or this moment. */
+/** Headers that depend on the machine or the time of recording. */
 const UNWANTED_HEADERS = new Set(['host', 'date']);
 
 function checkpointFlags(line: string): string[] {
-  // 3.4 panics when it warns of this flag with its default logger.
+  // With its default logger, 3.4 panics when it warns about this flag.
   if (line === '3.4') return ['--experimental-enable-lease-checkpoint=true', '--logger=zap'];
   if (line === '3.5') return ['--experimental-enable-lease-checkpoint=true'];
   return ['--feature-gates=LeaseCheckpoint=true'];
 }
 
-/** What one line sent, as files. */
+/** Writes the traffic of one minor version to files. */
 class Recording {
   readonly #dir: string;
   readonly #index: Record<string, unknown>[] = [];
@@ -113,7 +120,7 @@ function saveDialed(recording: Recording, member: EtcdMember, id: bigint, seat: 
   }
 }
 
-/** Bare messages, each behind its length like on a message stream. */
+/** Saves the bodies of POST /raft, each prefixed with its length as on a message stream. */
 function savePosts(recording: Recording, seat: CaptureSeat): void {
   const parts: Buffer[] = [];
   let first: RawMessage | undefined;
@@ -139,7 +146,7 @@ async function captureStreams({ line, ...programs }: EtcdBinaries, recording: Re
   });
   const ids = await memberIds(cluster);
   const [m0, m1] = cluster.members.map(member => ids.get(member));
-  if (m0 === undefined || m1 === undefined) throw new Error('a member without an ID');
+  if (m0 === undefined || m1 === undefined) throw new Error('a member has no ID');
   await moveLeader(cluster, m0);
   await using seat = await CaptureSeat.take(cluster);
   const { follower } = seat;
@@ -152,10 +159,10 @@ async function captureStreams({ line, ...programs }: EtcdBinaries, recording: Re
     await load.writeAll();
     await load.burst(60);
     seat.readIndex();
-    await seat.receives(MessageType.ReadIndexResp, 0, 'the answer to ReadIndex');
+    await seat.receives(MessageType.ReadIndexResp, 0, 'the ReadIndex response');
     const deadline = Date.now() + CHECKPOINT_MS;
     while (!hasLeaseCheckpoint(seat, line)) {
-      if (Date.now() > deadline) throw new Error(`${line}: no lease checkpoint came`);
+      if (Date.now() > deadline) throw new Error(`${line}: no lease checkpoint was received`);
       await sleep(1_000);
     }
     await endOfTheLeader(seat, load, m1);
@@ -167,13 +174,16 @@ async function captureStreams({ line, ...programs }: EtcdBinaries, recording: Re
   return { seat: seat.id, members: ids };
 }
 
-/** A move, membership changes, the promotion of the seat, and an election in which it is asked. */
+/**
+ * Triggers a leadership transfer, the learner's promotion to voter, membership changes, and an
+ * election that requests its vote.
+ */
 async function endOfTheLeader(seat: CaptureSeat, load: CaptureLoad, m1: bigint): Promise<void> {
   const { cluster, follower } = seat;
   const appendsFrom = (id: bigint) => () =>
     follower.messages.some(({ type, from }) => type === MessageType.App && from === id);
   await moveLeader(cluster, m1);
-  await until(appendsFrom(m1), 'appends of the second leader');
+  await until(appendsFrom(m1), 'appends from the second leader');
   await load.burst(5);
   await cluster.etcdctl(['member', 'promote', seat.id.toString(16)]);
   const passing = (await addSeat(cluster, 'http://127.0.0.1:1')).toString(16);
@@ -181,20 +191,20 @@ async function endOfTheLeader(seat: CaptureSeat, load: CaptureLoad, m1: bigint):
   await cluster.etcdctl(['member', 'remove', passing]);
   const before = follower.messages.length;
   const leader = await cluster.leader();
-  // The seat never takes over; the leader gives up after an election timeout.
+  // etcd-syncer never campaigns, so the leader abandons the transfer after an election timeout.
   await cluster
     .etcdctl(['move-leader', seat.id.toString(16)])
-    .catch((error: unknown) => console.log(`as it should be: ${String(error).split('\n')[0]}`));
-  await seat.receives(MessageType.TimeoutNow, before, 'the request to take over');
+    .catch((error: unknown) => console.log(`failed as expected: ${String(error).split('\n')[0]}`));
+  await seat.receives(MessageType.TimeoutNow, before, 'the leadership transfer request');
   await leader.stop('SIGKILL');
-  await seat.receives(MessageType.Vote, before, 'a request for our vote');
+  await seat.receives(MessageType.Vote, before, 'a vote request');
   const afterVote = follower.messages.findLastIndex(({ type }) => type === MessageType.Vote);
-  await seat.receives(MessageType.App, afterVote, 'an append of the third leader');
+  await seat.receives(MessageType.App, afterVote, 'an append from the third leader');
   await load.burst(3);
   await sleep(500);
 }
 
-/** The front of POST /raft/snapshot: the message and the first bytes of the database. */
+/** Records the start of POST /raft/snapshot: the message and the first bytes of the database. */
 async function captureSnapshot({ line, ...programs }: EtcdBinaries, recording: Recording) {
   await using cluster = await EtcdCluster.start({ programs, flags: ['--snapshot-count=50'] });
   const client = new Etcd3({ hosts: cluster.endpoints });
@@ -236,7 +246,8 @@ const newest = new Map((await availableReleases()).map(release => [release.line,
 const wanted = [...newest.values()].filter(
   ({ line }) => lines.length === 0 || lines.includes(line),
 );
-// Nearly all of the time goes by waiting for the lease checkpoint: the lines wait together.
+// Nearly all of the time is spent waiting for the lease checkpoint, so the versions run
+// concurrently.
 const results = await Promise.allSettled(wanted.map(capture));
 for (const [i, result] of results.entries()) {
   if (result.status === 'rejected') console.error(wanted[i]?.line, result.reason);

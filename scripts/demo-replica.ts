@@ -1,4 +1,6 @@
-// A standby with the revisions of its source: everybody is killed in turn, clients move first, and the standby is handed over to them.
+// Demonstrates replica mode, in which the standby has the source's revisions. Kills the source's
+// leader, etcd-syncer and each standby member in turn, then moves the clients to the standby and
+// promotes it.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LOOK_BACK_MS } from '../src/replica/promote/promotion.ts';
 import { binariesFor } from '../test/kit/binaries.ts';
@@ -10,7 +12,7 @@ import { Writers } from '../test/kit/writers.ts';
 
 type Say = (text: string) => void;
 
-/** Throws when a member has another hash than the source. */
+/** Prints each member's hash. Throws if one differs from the source's. */
 async function sayHashes(pair: ReplicaPair, say: Say): Promise<void> {
   await pair.equal();
   const members = pair.members.map(({ name, clientUrl }) => [name, clientUrl] as const);
@@ -30,25 +32,25 @@ export async function demoReplica(say: Say): Promise<number> {
   pair.syncer.start();
   await pair.syncer.caughtUp();
   say(
-    'etcd-syncer run --mode=replica: leads the standby, whose members got the database of the source',
+    'etcd-syncer run --mode=replica: leading the standby, whose members were seeded with a snapshot of the source',
   );
-  say(`look at it while it works: http://${pair.syncer.httpAddress}/`);
+  say(`status page: http://${pair.syncer.httpAddress}/`);
   await sayHashes(pair, say);
 
   const load = new Load({ endpoints: pair.source.endpoints, seed: 42, pauseMs: 5 });
-  say('load at the source: leases, transactions, deletes by prefix');
+  say('starting load on the source: leases, transactions, deletes by prefix');
   await sleep(2_000);
   const leader = await pair.source.leader();
-  say(`SIGKILL of the leader of the source, ${leader.name}`);
+  say(`sending SIGKILL to the source's leader, ${leader.name}`);
   await leader.stop('SIGKILL');
   await sleep(2_000);
   leader.start();
-  say('SIGKILL of etcd-syncer');
+  say('sending SIGKILL to etcd-syncer');
   await pair.syncer.kill();
   await sleep(1_000);
   pair.syncer.start();
   for (const member of pair.members) {
-    say(`SIGKILL of ${member.name}, a member of the standby`);
+    say(`sending SIGKILL to standby member ${member.name}`);
     await member.stop('SIGKILL');
     await sleep(500);
     member.start();
@@ -57,13 +59,13 @@ export async function demoReplica(say: Say): Promise<number> {
   await pair.syncer.until(({ phase }) => phase === 'replicating');
   await load.stop();
   const sourceIsQuiet = sleep(LOOK_BACK_MS + 2_000);
-  say(`load ended: ${load.done} requests`);
+  say(`load stopped: ${load.done} requests`);
   await sayHashes(pair, say);
 
   const url = pair.members[0]?.clientUrl ?? '';
-  say(`a promotion needs ${LOOK_BACK_MS / 1_000} s without a direct write at the source: waiting`);
+  say(`waiting: promotion requires ${LOOK_BACK_MS / 1_000} s without direct writes to the source`);
   await sourceIsQuiet;
-  say('clients move first: they write to the source, through the standby');
+  say('moving clients to the standby first: it forwards their writes to the source');
   await using writers = new Writers(url, 4);
   await until(() => writers.acknowledged.length > 200, 'some writes');
   const command = new Program(['promote', ...pair.operatorArgs]);
@@ -78,7 +80,7 @@ export async function demoReplica(say: Say): Promise<number> {
   say(
     `${writers.acknowledged.length} writes acknowledged, ${lost.length} lost, longest wait ${pause} s`,
   );
-  say('members of the standby now:');
+  say('standby members after promotion:');
   for (const line of (await pair.ctl(['member', 'list'])).trim().split('\n'))
     say(`        ${line}`);
   return lost.length === 0 ? 0 : 1;

@@ -1,6 +1,6 @@
-// Two real clusters, a seat, a mixed load, three failures, and a comparison by an independent client.
-// Exit 0 only if both clusters hold the same in the end. With --keep all of it goes on until Ctrl-C. With --mode=replica:
-// demo-replica.ts.
+// Replicates a mixed load between two real clusters, injects three failures, and compares the
+// clusters with an independent client. Exits with 0 only if they end up equal. With --keep,
+// everything keeps running until Ctrl-C. With --mode=replica, runs demo-replica.ts instead.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { binariesFor } from '../test/kit/binaries.ts';
 import { readContents } from '../test/kit/compare.ts';
@@ -22,38 +22,38 @@ async function sayLag(pair: Pair): Promise<void> {
 
 async function main(): Promise<number> {
   const release = await binariesFor('3.5.30').catch((error: Error) => {
-    console.error(`${error.message}\nPut an etcd on the PATH, or name a folder with ETCD_BIN_DIR.`);
+    console.error(`${error.message}\nPut etcd on the PATH, or set ETCD_BIN_DIR to its directory.`);
   });
   if (release === undefined) return 3;
   say(`etcd ${release.version}: starting a source of three members and a destination`);
   await using pair = await Pair.start({ source: release, destination: release, sourceSize: 3 });
-  say(`took the seat: etcdctl member add etcd-syncer --learner --peer-urls=${pair.syncer.peerUrl}`);
+  say(`added the learner: etcdctl member add etcd-syncer --learner --peer-urls=${pair.syncer.peerUrl}`);
   pair.syncer.start();
   await pair.syncer.caughtUp();
   say('etcd-syncer run: caught up');
-  say(`look at it while it works: http://${pair.syncer.httpAddress}/`);
+  say(`status page: http://${pair.syncer.httpAddress}/`);
 
   const load = new Load({ endpoints: pair.source.endpoints, seed: 42 });
   say('load: registrations with leases, updates on mod revisions, deletes by prefix, transactions');
-  say('      and transactions in transactions, all through the etcd3 client');
+  say('      and nested transactions, all through the etcd3 client');
   await sleep(4_000);
   await sayLag(pair);
 
   const leader = await pair.source.leader();
-  say(`killing the leader of the source, ${leader.name}`);
+  say(`sending SIGKILL to the source's leader, ${leader.name}`);
   await leader.stop('SIGKILL');
   await sleep(4_000);
   await sayLag(pair);
   leader.start();
-  say(`${leader.name} is back`);
+  say(`restarted ${leader.name}`);
 
-  say('SIGKILL of etcd-syncer');
+  say('sending SIGKILL to etcd-syncer');
   await pair.syncer.kill('SIGKILL');
   await sleep(2_000);
   pair.syncer.start();
-  // Under load some entries are always on their way.
+  // Under load some entries are always in flight, so do not wait for zero lag.
   await pair.syncer.until(({ phase }) => phase === 'replicating');
-  say('started again: resumed from its checkpoint');
+  say('restarted etcd-syncer: resumed from its checkpoint');
   await sayLag(pair);
 
   say('stopping the destination');
@@ -62,12 +62,12 @@ async function main(): Promise<number> {
   await sayLag(pair);
   pair.destination.members[0]?.start();
   await pair.destination.ready();
-  say('the destination is back');
+  say('restarted the destination');
   await sleep(3_000);
   await sayLag(pair);
 
   await load.stop();
-  say(`load ended: ${load.done} requests, ${load.failed} failed while members were down`);
+  say(`load stopped: ${load.done} requests, ${load.failed} failed while members were down`);
   for (const [kind, count] of load.doneByKind) say(`        ${kind}: ${count}`);
   const found = await pair.settledDifferences();
   const { keys, leases } = await readContents(pair.destination.endpoints);
@@ -77,13 +77,13 @@ async function main(): Promise<number> {
     return 1;
   }
   say(
-    `equal: ${keys.size} keys with values and bindings, ${leases.size} leases, compared with the etcd3 client`,
+    `equal: ${keys.size} keys with their values and leases, ${leases.size} leases, compared with the etcd3 client`,
   );
   if (process.argv.includes('--keep')) await keep(pair, release.etcdctl);
   return 0;
 }
 
-/** Leaves both clusters and the replicator running, under a light load, until the user has seen enough. */
+/** Keeps both clusters and etcd-syncer running under a light load until Ctrl-C. */
 async function keep(pair: Pair, etcdctl: string): Promise<void> {
   const stopped = new Promise<void>(resolve => process.on('SIGINT', resolve));
   await using _ = new Load({
@@ -92,7 +92,7 @@ async function keep(pair: Pair, etcdctl: string): Promise<void> {
     workers: 1,
     pauseMs: 200,
   });
-  say('--keep: all goes on, under a light load. Ctrl-C ends it');
+  say('--keep: still running, under a light load. Press Ctrl-C to stop');
   say(`        page         http://${pair.syncer.httpAddress}/`);
   say(`        source       ${etcdctl} --endpoints=${pair.source.endpoints.join(',')}`);
   say(`        destination  ${etcdctl} --endpoints=${pair.destination.endpoints.join(',')}`);

@@ -1,4 +1,4 @@
-// Gets the etcd releases that the tests and the demo run against, and prints where they are.
+// Fetches the etcd releases that the tests and the demo run against, and prints their locations.
 import { ensureAllBinaries } from '../test/kit/binaries.ts';
 
 const rows: string[][] = [['LINE', 'VERSION', 'FROM', 'FOLDER']];
@@ -11,8 +11,8 @@ for (const result of await ensureAllBinaries()) {
       binaries.version === version ? version : `${binaries.version} (wanted ${version})`;
     rows.push([line, shown, binaries.origin, binaries.etcd.replace(/\/etcd$/, '')]);
   } else {
-    rows.push([line, version, 'NOT THERE', '-']);
-    missing.push(`etcd ${version} could not be had: ${result.reason.replaceAll('\n', '\n  ')}`);
+    rows.push([line, version, 'MISSING', '-']);
+    missing.push(`etcd ${version} is unavailable: ${result.reason.replaceAll('\n', '\n  ')}`);
   }
 }
 const widths = [0, 1, 2].map(column => Math.max(...rows.map(row => row[column]?.length ?? 0)));

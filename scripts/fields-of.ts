@@ -1,4 +1,7 @@
-/** The fields of an object and of all objects in it, as `lag.seconds`. Those of lists are those of their items. */
+/**
+ * The dotted paths of all fields of an object, recursively, such as `lag.seconds`. An array has the
+ * fields of its items.
+ */
 export type FieldsOf<T> = T extends readonly (infer Item)[]
   ? FieldsOf<Item>
   : T extends object

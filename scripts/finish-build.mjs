@@ -1,4 +1,4 @@
-// What the compiler leaves to do: plain JavaScript goes beside what it made, and the program may be executed.
+// Runs after the compiler: copies the plain JavaScript into dist/ and makes the program executable.
 import { chmodSync, cpSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';

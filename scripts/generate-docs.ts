@@ -1,4 +1,5 @@
-// Writes the pages of docs/ and the part of the chart's schema that come from tables in the code; `--check` only says whether they are up to date.
+// Generates the reference pages in docs/ and part of the chart's schema from tables in the code.
+// With `--check`, only reports whether they are up to date.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,5 +1,5 @@
-// Makes the static codecs of proto/*.proto: src/etcd/wire/generated/rpc.js and rpc.d.ts. Their result is
-// committed, so that nothing is generated at run time.
+// Generates static codecs from proto/*.proto: src/etcd/wire/generated/rpc.js and rpc.d.ts. The
+// output is committed, so that nothing is generated at run time.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -58,7 +58,7 @@ function runTable(table) {
   );
   const tests = [...new Set(rows.flatMap(row => row.tests))];
   const before = firstFailure(tests);
-  if (before !== undefined) throw new Error(`tests fail without any fault: ${before}`);
+  if (before !== undefined) throw new Error(`tests fail without any mutation: ${before}`);
   const results = rows.map(row => {
     const caught = withFault(row, () => firstFailure(row.tests));
     if (caught === undefined) unnoticed += 1;
@@ -70,7 +70,7 @@ function runTable(table) {
     writeFileSync(join(dirname(table), 'MUTATIONS.md'), report(table, results));
 }
 
-/** Runs `act` while the copy holds the fault. */
+/** Runs `act` with the mutation applied to the copy. */
 function withFault({ what, file, search, replace }, act) {
   const path = join(copy, file);
   const text = readFileSync(path, 'utf8');
@@ -87,7 +87,7 @@ function withFault({ what, file, search, replace }, act) {
   }
 }
 
-/** Name of the first failing test; undefined when all pass. */
+/** The name of the first failing test, or undefined if all pass. */
 function firstFailure(tests) {
   const output = join(copy, 'mutate-result.json');
   rmSync(output, { force: true });
@@ -98,7 +98,7 @@ function firstFailure(tests) {
     { cwd: copy, encoding: 'utf8' },
   );
   if (run.status === 0) return undefined;
-  if (!existsSync(output)) throw new Error(`vitest gave no result:\n${run.stdout}${run.stderr}`);
+  if (!existsSync(output)) throw new Error(`vitest produced no result file:\n${run.stdout}${run.stderr}`);
   const { testResults } = JSON.parse(readFileSync(output, 'utf8'));
   for (const { name, assertionResults, message } of testResults) {
     const file = relative(copy, name);

@@ -1,7 +1,8 @@
-// Has a release write each of its stored formats, and saves them with the servers' data in testdata/releases/COMMIT/.
-// test/upgrade/ continues from them. Samples of a release are recorded once, and stay as long as it can be upgraded from.
-//   git worktree add ../released COMMIT && (cd ../released && npm ci && npm run build)
-//   npx tsx scripts/record-samples.ts ../released [SAMPLE...]
+// Makes a release write each of its stored formats, and saves them with the servers' data in
+// testdata/releases/COMMIT/. The tests in test/upgrade/ resume from these samples. They are
+// recorded once per release, and kept as long as upgrades from it are supported. Usage:
+// `git worktree add ../released COMMIT && (cd ../released && npm ci && npm run build)`
+// `npx tsx scripts/record-samples.ts ../released [SAMPLE...]`
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -25,12 +26,13 @@ interface Recipe extends Partial<Pick<Manifest, 'flags'>>, Pick<Manifest, 'confi
   readonly record: (sample: Sample) => Promise<void>;
 }
 
-/** Add new ones at the end: the position decides the ports. */
+/** Add new recipes at the end, because a recipe's position determines its ports. */
 const RECIPES: Readonly<Record<string, Recipe>> = {
   raft: { configuration: 'raft', flags: ['--dest-keep-users=alice'], record: withBacklog },
   'raft-ha': { configuration: 'raft', record: twoInstances },
   watch: { configuration: 'watch', record: withBacklog },
-  // Without a prefix the first copy would be etcd's database file, not a file in our format.
+  // Without a prefix, the initial copy would be etcd's database file instead of a file in
+  // etcd-syncer's own format.
   'watch-snapshot': {
     configuration: 'watch',
     flags: [`--prefix=${DATA}`],
@@ -59,7 +61,7 @@ const folder = join(SAMPLES, commit.trim());
 mkdirSync(folder, { recursive: true });
 for (const name of wanted.length > 0 ? wanted : Object.keys(RECIPES)) {
   const recipe = RECIPES[name];
-  if (recipe === undefined) throw new Error(`no sample ${name}: ${Object.keys(RECIPES).join()}`);
+  if (recipe === undefined) throw new Error(`unknown sample ${name}; available samples: ${Object.keys(RECIPES).join()}`);
   const { configuration, flags = [], record } = recipe;
   const firstPort = FIRST_PORT + PORTS_APART * Object.keys(RECIPES).indexOf(name);
   await using sample = await Sample.create(
@@ -109,7 +111,10 @@ async function withBacklog(sample: Sample): Promise<void> {
   await syncer.kill('SIGKILL');
 }
 
-/** Instance 0 was active and has handed its learner over; instance 1 was a warm passive one. */
+/**
+ * Leaves instance 0 as the former active instance that has handed over its learner, and instance 1
+ * as a warm passive one.
+ */
 async function twoInstances(sample: Sample): Promise<void> {
   await stop(await replicate(sample, ['--ha', '--replica-name=a']));
   // A resync leads to checkpoint format 3. The first release did not have the command.
@@ -131,8 +136,9 @@ async function twoInstances(sample: Sample): Promise<void> {
 }
 
 /**
- * The first copy is complete on disk, and none of it has reached the destination. The source has no user: a watch would
- * download its database after the first copy, for the password hash.
+ * Leaves a complete initial snapshot on disk, none of which has reached the destination. The source
+ * has no users, because the watch source would otherwise download its database afterwards to get
+ * the password hashes.
  */
 async function withPendingSnapshot(sample: Sample): Promise<void> {
   await fillSource(sample);
@@ -193,7 +199,10 @@ async function promoted(sample: Sample): Promise<void> {
   await syncer.kill('SIGTERM');
 }
 
-/** A promotion is killed while a key is detached from its lease: only the record at the destination names that lease. */
+/**
+ * Kills a promotion while a key is detached from its lease, so that only the record at the
+ * destination names that lease.
+ */
 async function interruptedPromotion(sample: Sample): Promise<void> {
   const { destination } = sample;
   await using link = await slowLinkTo(sample);

@@ -1,5 +1,6 @@
-// Brings a fresh clone to where tests and the demo can run: dependencies from the lock file, the
-// compiled program. Plain JavaScript with no dependency, since it runs before any is there.
+// Prepares a fresh clone for the tests and the demo: installs the dependencies from the lock file
+// and compiles the program. Plain JavaScript without dependencies, since it runs before any are
+// installed.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -17,7 +18,7 @@ function installDependencies() {
     .update(readFileSync(join(root, 'package-lock.json')))
     .digest('hex');
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === hash) return;
-  process.stderr.write('etcd-syncer: installing the dependencies of the lock file ...\n');
+  process.stderr.write('etcd-syncer: installing dependencies from the lock file ...\n');
   const { status, error } = spawnSync('npm', ['ci', '--no-audit', '--no-fund'], {
     cwd: root,
     stdio: ['ignore', 2, 2],

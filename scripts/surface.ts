@@ -1,4 +1,5 @@
-// Reads the public surface of a built checkout from outside: its generated pages, its deploy files and its program.
+// Reads the public surface of a built checkout from the outside: from its generated pages, its
+// deploy files and its program.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +14,7 @@ export interface DocumentedSurface {
     Record<string, { readonly default: string; readonly commands: string }>
   >;
   readonly variables: readonly string[];
-  /** By code: whether it is retried, only reported, or ends the process, and with which exit code. */
+  /** By code: whether the error is retried, only reported, or fatal, and with which exit code. */
   readonly errors: Readonly<Record<string, string>>;
   /** By name: the kind and the labels. */
   readonly metrics: Readonly<Record<string, string>>;
@@ -102,7 +103,10 @@ export async function listCommands(
   return Object.assign({ [names.join(' ')]: own }, ...(await Promise.all(below)));
 }
 
-/** Lists the routes of every configuration. No cluster is needed: the HTTP port opens before either side answers. */
+/**
+ * Lists the routes of every configuration. No cluster is needed, because the HTTP port opens before
+ * either side responds.
+ */
 export async function listRoutes(program: string): Promise<Record<string, Routes>> {
   const unused = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
   const [source, destination] = [await unused(), await unused()];

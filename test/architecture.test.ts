@@ -27,7 +27,7 @@ const FOLDERS = [
 /** These serve the learner. The server and mirror mode know sources only through mirror/source. */
 const LEARNER_ONLY = ['apply', 'raft', 'transport'];
 const PURE = /^(base\/model|etcd\/wire|raft|apply|mirror\/writer\/planner|replica\/core)\//;
-/** Lines after which a file is sure to have a second job. */
+/** A file longer than this almost certainly has a second job. */
 const MOST_LINES = 640;
 
 function textOf(file: string): string {

@@ -19,7 +19,7 @@ describe('deliberate faults', () => {
     .filter(name => name.endsWith('mutations.json'))
     .map(name => [name] as const);
 
-  test.each(tables)('%s: each has its place in the source', name => {
+  test.each(tables)('%s: each fault matches its source file exactly once', name => {
     const faults = JSON.parse(readFileSync(join(root, 'test', name), 'utf8')) as {
       readonly what: string;
       readonly file: string;
@@ -32,7 +32,7 @@ describe('deliberate faults', () => {
   });
 });
 
-/** The rows of the list of traps in test/README.md: their number, and the tests that they name. */
+/** Parses the table of traps in test/README.md into each trap's number and the tests it names. */
 function traps(): { readonly trap: number; readonly tests: readonly string[] }[] {
   const page = readFileSync(join(root, 'test', 'README.md'), 'utf8');
   const [list = ''] = page.split("## Traps in etcd's apply").slice(1).join('').split('\n## ');
@@ -42,7 +42,7 @@ function traps(): { readonly trap: number; readonly tests: readonly string[] }[]
   }));
 }
 
-/** Whether a line of the file begins with a text that holds the title, all parts of it in their order. */
+/** Whether the file has a test with this title. `...` in the title matches any text. */
 function hasTitle(file: string, title: string): boolean {
   const parts = title.split('...').map(part => part.trim());
   return readFileSync(join(root, 'test', file), 'utf8')
@@ -58,8 +58,8 @@ function hasTitle(file: string, title: string): boolean {
     });
 }
 
-describe('traps of apply', () => {
-  test('each has a row', () => {
+describe("traps in etcd's apply", () => {
+  test('every trap has a row', () => {
     const numbers = new Set(traps().map(({ trap }) => trap));
     expect([...numbers]).toEqual(Array.from({ length: 28 }, (_, i) => i + 1));
   });
@@ -74,7 +74,10 @@ describe('traps of apply', () => {
   );
 });
 
-/** The rows of "What fails": each code, and the files of tests that are said to show it. */
+/**
+ * Parses the table of failures in test/README.md into each error code and the test files that cover
+ * it.
+ */
 function failures(): (readonly [code: string, files: readonly string[]])[] {
   const page = readFileSync(join(root, 'test', 'README.md'), 'utf8');
   const [list = ''] = page.split('## What fails, its code').slice(1).join('').split('\n## ');
@@ -89,15 +92,15 @@ function failures(): (readonly [code: string, files: readonly string[]])[] {
   });
 }
 
-/** `_B` behind `X_A` is `X_B`, behind `X_Y_A` may be `X_Y_B`. */
+/** Expands an abbreviated code: `_B` after `X_A` is `X_B`, and after `X_Y_A` it may be `X_Y_B`. */
 function fullCode(before: string, end: string): string {
   const words = before.split('_');
   const known = words.map((_, i) => words.slice(0, i).join('_') + end);
   return known.find(code => code in ERROR_CODES) ?? `${before}...${end}`;
 }
 
-describe('what fails', () => {
-  test.each(failures())('%s is met by %j', (code, files) => {
+describe('the table of failures', () => {
+  test.each(failures())('%s is covered by %j', (code, files) => {
     expect(ERROR_CODES).toHaveProperty(code);
     const texts = files.flatMap(name => {
       const full = name.endsWith('.ts') ? [name] : [`${name}.etcd.test.ts`, `${name}.test.ts`];
@@ -119,9 +122,9 @@ describe('ways to kill the source', () => {
     [...tests.matchAll(/`([a-z][\w/-]*\w)`/g)].map(([, name = '']) => [what, name] as const),
   );
 
-  test('there are some', () => expect(rows.length).toBeGreaterThan(10));
+  test('the table is not empty', () => expect(rows.length).toBeGreaterThan(10));
 
-  test.each(named)('%s: %s is there', (_, name) => {
+  test.each(named)('%s: %s exists', (_, name) => {
     const path = name.includes('/') ? name : `transport/${name}`;
     const found = ['.etcd.test.ts', '.test.ts'].filter(end =>
       existsSync(join(root, 'test', path + end)),
@@ -135,7 +138,7 @@ describe('documents match the code', () => {
     expect(readFileSync(join(root, 'docs', name), 'utf8')).toBe(text);
   });
 
-  test('every dependency has its reason in docs/internals/dependencies.md', () => {
+  test('every dependency is justified in docs/internals/dependencies.md', () => {
     const { dependencies, devDependencies, version } = JSON.parse(
       readFileSync(join(root, 'package.json'), 'utf8'),
     ) as {
@@ -149,7 +152,7 @@ describe('documents match the code', () => {
     expect(VERSION).toBe(version);
   });
 
-  test.each(PAGES)('every file and page that %s names is there', name => {
+  test.each(PAGES)('every file and page that %s refers to exists', name => {
     const page = readFileSync(join(root, name), 'utf8');
     for (const [, path] of page.matchAll(/`((?:src|test|bench|scripts|deploy)\/[^`]+\.\w+)`/g))
       expect(existsSync(join(root, path ?? '')), path).toBe(true);
@@ -161,10 +164,10 @@ describe('documents match the code', () => {
   });
 });
 
-/** A link within the project: page, and heading there. */
+/** Matches a relative Markdown link, and captures its path and anchor. */
 const LINK = /\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)/g;
 
-/** What headings of a page are called in links. */
+/** Returns the link anchors of a page's headings. */
 function anchorsOf(path: string): string[] {
   const headings = readFileSync(path, 'utf8').matchAll(/^#+ (.*)$/gm);
   return [...headings].map(([, title = '']) =>

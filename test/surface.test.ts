@@ -40,7 +40,7 @@ const hasAllWords = (before: string, now: string): boolean =>
   missing(words(before), words(now)).length === 0;
 
 describe(`the surface of release ${released.commit} is kept`, () => {
-  test('options, as flags and keys of the file, with their defaults', () => {
+  test('options, as flags and configuration keys, with their defaults', () => {
     expect(
       lost(
         released.options,

@@ -26,7 +26,7 @@ const LEASE_TTL = 60;
 const REST_SECONDS = 20;
 const IN_FLIGHT = 64;
 
-/** The two clusters with etcd-syncer between them, caught up. */
+/** Both clusters, with etcd-syncer replicating between them and caught up. */
 interface Standby {
   readonly sourceEndpoints: readonly string[];
   readonly source: RawClient;
@@ -36,7 +36,7 @@ interface Standby {
 
 export const big: Scenario = {
   name: 'big',
-  what: 'Large values, large transactions, a large delete, many leases: seconds from the first request at the source until all is at the destination.',
+  what: 'Large values, large transactions, a large delete and many leases: seconds from the first request at the source until everything has reached the destination.',
   run,
 };
 
@@ -86,7 +86,7 @@ function prefixDelete(options: ScenarioOptions, keys: number): Promise<Figures> 
   });
 }
 
-/** Grants with a key each, kept alive by their owner, then nothing else for a while, then all are revoked. */
+/** Grants leases with one key each, only keeps them alive for a while, then revokes them all. */
 function manyLeases(options: ScenarioOptions, count: number): Promise<Figures> {
   return following(options, 0, async ({ sourceEndpoints, source, destination, replicaPid }) => {
     await using owner = await LeaseOwner.start(sourceEndpoints, LEASE_TTL);
@@ -117,7 +117,7 @@ function manyLeases(options: ScenarioOptions, count: number): Promise<Figures> {
       try {
         await source.call('Lease/LeaseRevoke', new Writer().int64Field(1, id).finish());
       } catch (error) {
-        // On a machine that does all of this an owner may be late.
+        // A keepalive can be late, because one machine runs all the processes.
         if ((error as ServiceError).code !== status.NOT_FOUND) throw error;
         ran_out += 1;
       }

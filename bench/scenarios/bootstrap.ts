@@ -22,7 +22,7 @@ const POLL_MS = 20;
 
 export const bootstrap: Scenario = {
   name: 'bootstrap',
-  what: `Keys of ${VALUE_BYTES} B into an empty destination: from a snapshot file, and from the snapshot that the source sends. And into one that is made of the file.`,
+  what: `Initial copy of keys with ${VALUE_BYTES} B values: into an empty destination from a snapshot file or from the source's raft snapshot, and into a new standby restored from the file.`,
   ratio: { figure: 'rate_per_s', of: 'limit' },
   run,
 };
@@ -31,13 +31,13 @@ async function run(options: ScenarioOptions): Promise<void> {
   const keys = Math.max(1_000, Math.round(KEYS * options.scale));
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-bench-bootstrap-'));
   const file = join(dir, 'source.db');
-  // So short a log that a new member is sent a snapshot.
+  // Keep the log short enough that a new member is sent a snapshot.
   const flags = ['--snapshot-count=10', '--experimental-snapshot-catchup-entries=5'];
   await using source = await startSource(options, flags);
   try {
     options.progress(`filling the source with ${keys} keys`);
     await loadInBulk(source.endpoints[0] ?? '', keys, VALUE_BYTES);
-    // Of one member, which is all that etcdctl takes.
+    // `snapshot save` accepts only one endpoint.
     await source.etcdctl(['snapshot', 'save', file], undefined, source.endpoints.slice(0, 1));
     await rounds(options, {
       limit: () => limit(options, keys, { valueBytes: VALUE_BYTES }),
@@ -52,7 +52,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   }
 }
 
-/** The whole of the command, its start included. */
+/** Times the whole `bootstrap` command, including process start-up. */
 async function fromFile(
   options: ScenarioOptions,
   source: EtcdCluster,
@@ -89,7 +89,10 @@ async function fromFile(
   }
 }
 
-/** From the file to a standby that answers: its database is written, and its members are made of that and started. */
+/**
+ * Times the steps from the snapshot file to a serving standby: writing its database, restoring the
+ * members from it, and starting them.
+ */
 async function newStandby(
   { destination, members }: ScenarioOptions,
   source: EtcdCluster,
@@ -112,7 +115,10 @@ async function newStandby(
   }
 }
 
-/** For scale: it copies the file and writes a log, and nobody can read it yet. */
+/**
+ * A reference point: `snapshot restore` only copies the file and writes a WAL, and no member serves
+ * the data yet.
+ */
 async function restore(
   { source }: ScenarioOptions,
   keys: number,
@@ -126,7 +132,7 @@ async function restore(
     env: { PATH: process.env.PATH, ETCDCTL_API: '3' },
   });
   const [code] = (await once(child, 'close')) as [number];
-  if (code !== 0) throw new Error(`snapshot restore ended with ${code}`);
+  if (code !== 0) throw new Error(`snapshot restore exited with ${code}`);
   const seconds = (performance.now() - started) / 1_000;
   rmSync(dir, { recursive: true, force: true });
   return { rate_per_s: keys / seconds, whole_s: seconds };

@@ -19,18 +19,18 @@ import { until } from '../until.ts';
 
 const BACKLOG = 300_000;
 const FILL_IN_FLIGHT = 256;
-/** make-mirror is far too slow for the backlog: what it has done after so long gives its rate. */
+/** make-mirror is far too slow to finish the backlog, so its rate is sampled for this long. */
 const MIRROR_SECONDS = 10;
 const LIMIT_OPS = 1_000;
 const LIMIT_IN_FLIGHT = 2;
-/** The source must hold its whole log: the new member begins with the first entry. */
+/** Makes the source retain its whole log, so that a new member starts from the first entry. */
 export const WHOLE_LOG = ['--snapshot-count=100000000'];
 
 const LIMIT_WORKER = fileURLToPath(new URL('../limit-worker.ts', import.meta.url));
 
 export const catchUp: Scenario = {
   name: 'catch-up',
-  what: 'A backlog of single puts of 128 B in the log of the source; each replica starts with nothing.',
+  what: "Catching up from empty on a backlog of single 128 B puts in the source's log.",
   ratio: { figure: 'rate_per_s', of: 'limit' },
   run,
 };
@@ -52,7 +52,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   });
 }
 
-/** Makes the backlog in the log of the source. */
+/** Writes the backlog to the source, one log entry per operation. */
 export async function fill(
   options: ScenarioOptions,
   source: EtcdCluster,
@@ -75,7 +75,10 @@ export async function fill(
   client.close();
 }
 
-/** What a loader with prepared requests gets into the destination: new keys, or putsThenMixed. */
+/**
+ * Measures the destination's maximum write rate with pre-encoded requests, for putsOnly or
+ * putsThenMixed.
+ */
 export async function limit(
   options: ScenarioOptions,
   keys: number,
@@ -95,7 +98,7 @@ export async function limit(
   return { rate_per_s: entries / seconds, ...meter.read() };
 }
 
-/** @param detours makes the way between the two, once the destination is there */
+/** @param setUpProxies called once the destination is running */
 export async function syncer(
   options: ScenarioOptions,
   source: EtcdCluster,
@@ -117,7 +120,7 @@ export async function syncer(
     destination: pidsOf(destination),
   });
   const means = await meanDurations(replica.syncer);
-  // Untimed: a replica that is quick and wrong has no figure.
+  // Verify the copy outside the timed section: a fast but wrong run must not produce a figure.
   await replica.syncer.caughtUp();
   const found = differences(
     await readContents(source.endpoints),
@@ -127,7 +130,9 @@ export async function syncer(
   return { ...figures, ...means };
 }
 
-/** What it says of itself: how long a batch and an fsync of its log take, and how many there were. */
+/**
+ * Reads etcd-syncer's own metrics, including the count and mean duration of batches and log fsyncs.
+ */
 export async function meanDurations(syncer: Syncer): Promise<Figures> {
   const text = await syncer.get('/metrics');
   const value = (name: string): number =>
@@ -144,7 +149,10 @@ export async function meanDurations(syncer: Syncer): Promise<Figures> {
   };
 }
 
-/** Of one that answers nobody before it has caught up: its rate is that of the whole. */
+/**
+ * For a process that serves no reads until it has caught up. Its rate is computed over the whole
+ * run.
+ */
 async function wholly(
   source: EtcdCluster,
   backlog: Backlog,
@@ -176,7 +184,10 @@ export async function mirror(
   }
 }
 
-/** Waits for the first and the last key: entries arrive in order, so with the last one all are there. */
+/**
+ * Times the arrival of the first and the last key. Entries arrive in order, so the last key implies
+ * all others.
+ */
 export async function drained(
   source: EtcdCluster,
   replica: Replica,
@@ -193,7 +204,7 @@ export async function drained(
     const last = performance.now();
     const figures = meter.read();
     const count = await client.count();
-    if (count !== keys) throw new Error(`${count} of ${keys} keys are there`);
+    if (count !== keys) throw new Error(`only ${count} of ${keys} keys were replicated`);
     return {
       rate_per_s: (1000 * entries) / (last - first),
       whole_s: (last - startedMs) / 1000,

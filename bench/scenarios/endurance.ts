@@ -8,7 +8,7 @@ const MINUTES = 10;
 
 export const endurance: Scenario = {
   name: 'endurance',
-  what: `As many single puts of 128 B as the source gives, for ${MINUTES} minutes: lag of each tenth of the time.`,
+  what: `Single 128 B puts at the source's maximum rate for ${MINUTES} minutes: lag in each tenth of the run.`,
   run,
 };
 

@@ -19,15 +19,17 @@ const PUTS = 50_000;
 const IN_FLIGHT = 64;
 
 const ENTRIES = 10_000_000;
-/** What those entries overwrite. */
+/** The number of keys that those entries overwrite. */
 const ENTRY_KEYS = 100_000;
 const ENTRIES_IN_FLIGHT = 256;
-/** As a cluster is that lives: without it no database would hold so many revisions. */
+/**
+ * Compact as a production cluster does. Otherwise the database could not hold so many revisions.
+ */
 const COMPACT_EVERY = 500_000;
 
 export const growth: Scenario = {
   name: 'growth',
-  what: `What a put costs that overwrites one of few or of many keys of ${VALUE_BYTES} B, all over the place, and after how many.`,
+  what: `The cost of overwriting scattered keys with ${VALUE_BYTES} B values, by number of keys and by number of entries already replicated.`,
   ratio: { figure: 'replica_us_per_put', of: `${KEYS[0]} keys` },
   run,
 };
@@ -46,7 +48,8 @@ async function run(options: ScenarioOptions): Promise<void> {
 }
 
 /**
- * Follows so many puts in ten parts: what the last part costs beside the first one, and the memory after all of them.
+ * Replicates the puts in ten parts. Reports the cost of the first and the last part, and the memory
+ * used at the end.
  */
 function measureEntries(options: ScenarioOptions, entries: number): Promise<Figures> {
   const keys = Math.min(ENTRY_KEYS, entries);
@@ -56,7 +59,7 @@ function measureEntries(options: ScenarioOptions, entries: number): Promise<Figu
       const key = (number * STRIDE) % keys;
       await puts.put(benchKey(key), benchValue(number, VALUE_BYTES));
       if (number % COMPACT_EVERY !== COMPACT_EVERY - 1) return;
-      // Each put has made a revision of its own.
+      // Each put has created one revision.
       const revision = BigInt(number - ENTRIES_IN_FLIGHT);
       await client.call('KV/Compact', new Writer().int64Field(1, revision).finish());
     };
@@ -98,11 +101,16 @@ interface Following {
   readonly endpoint: string;
   readonly replicaPid: number;
   readonly client: RawClient;
-  /** Puts one key more; resolves when it is at the destination, and with it all before. */
+  /**
+   * Puts one more key and waits until it, and therefore every earlier write, has reached the
+   * destination.
+   */
   readonly arrive: (number: number) => Promise<void>;
 }
 
-/** @param puts that `act` makes, once the destination has `keys` keys */
+/**
+ * @param puts the number of puts that `act` makes. It runs once the destination has `keys` keys.
+ */
 async function following(
   options: ScenarioOptions,
   keys: number,
@@ -134,7 +142,7 @@ async function following(
     const { replica_cpu_s = Number.NaN, ...figures } = meter.read();
     const { stall_p999_ms = Number.NaN } = await meanDurations(replica.syncer);
     const replica_us_per_put = (1e6 * replica_cpu_s) / puts;
-    // Most of a large state is its file, as far as it is mapped.
+    // Most of the RSS of a large state is its memory-mapped file.
     const replica_anonymous_mb = memory.max.anonymous / 1024 ** 2;
     return {
       rate_per_s: puts / seconds,

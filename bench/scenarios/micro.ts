@@ -21,9 +21,9 @@ import { benchKey, benchValue } from '../raw-client.ts';
 import { rounds } from '../rounds.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 
-/** Entries of one pass: a usual batch. */
+/** Entries per pass: a typical batch. */
 const ENTRIES = 1_000;
-/** What a socket gives away at once. */
+/** The size of one socket read. */
 const CHUNK_BYTES = 64 * 1024;
 const CLUSTER_ID = 1n;
 const CHECKPOINT = '__etcd_syncer__/1' as ByteString;
@@ -38,7 +38,7 @@ const FILTER = new KeyFilter({
 
 export const micro: Scenario = {
   name: 'micro',
-  what: `Each step by itself, in one process: CPU microseconds of all its threads for one of ${ENTRIES} single puts of 128 B.`,
+  what: `Each pipeline stage in isolation, in one process: CPU microseconds (all threads) per put, in batches of ${ENTRIES} single 128 B puts.`,
   run,
 };
 
@@ -69,7 +69,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   }
 }
 
-/** Measures `pass`, given each time what `prepare` makes. */
+/** Measures `pass`, with fresh input from `prepare` for each run. */
 async function timed<T>(prepare: () => T, pass: (prepared: T) => unknown): Promise<Figures> {
   const passes = function* () {
     yield {
@@ -82,7 +82,7 @@ async function timed<T>(prepare: () => T, pass: (prepared: T) => unknown): Promi
   return { least_us: each(min), p50_us: each(p50), p99_us: each(p99) };
 }
 
-/** Who else runs on the machine hardly changes it. */
+/** CPU time, unlike wall time, is barely affected by other load on the machine. */
 function cpuNanoseconds(): number {
   const { user, system } = process.cpuUsage();
   return 1_000 * (user + system);
@@ -129,7 +129,7 @@ function planned(state: State): (applied: readonly Applied[]) => Batch {
   return applied => {
     const effects = applied.map((each, i) => effectsOf({ index: i, term: 1 }, each, FILTER, state));
     const result = planBatch(effects, LIMITS);
-    if (result === undefined || !('batch' in result)) throw new Error('the puts make no batch');
+    if (result === undefined || !('batch' in result)) throw new Error('the puts did not produce a batch');
     return result.batch;
   };
 }
@@ -139,7 +139,7 @@ function encoded({ ops }: Batch): Uint8Array {
   return encodeTxn({ ...guard, ops }, LIMITS);
 }
 
-/** The same keys again and again: the tree of the store keeps its size. */
+/** Rewrites the same keys in every pass, so the store's tree keeps its size. */
 function commitTo(state: State): (applied: readonly Applied[]) => Promise<void> {
   return async applied => {
     for (const { changes } of applied) {
@@ -149,7 +149,10 @@ function commitTo(state: State): (applied: readonly Applied[]) => Promise<void> 
   };
 }
 
-/** Single puts as a member proposes them (etcdserverpb.InternalRaftRequest: 4 put, 100 header). */
+/**
+ * Single puts, encoded as a member proposes them (etcdserverpb.InternalRaftRequest: 4 put, 100
+ * header).
+ */
 function putEntries(first: number): Entry[] {
   return Array.from({ length: ENTRIES }, (_, i) => {
     const index = first + i;

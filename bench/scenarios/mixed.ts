@@ -5,12 +5,14 @@ import type { Scenario, ScenarioOptions } from '../types.ts';
 import { fill, limit, syncer, WHOLE_LOG } from './catch-up.ts';
 
 const KEYS = 150_000;
-/** So that no transaction of the loader meets a key twice. */
+/**
+ * The key count is a multiple of this, so that no transaction of the loader touches a key twice.
+ */
 const KEYS_STEP = 1_000;
 
 export const mixed: Scenario = {
   name: 'mixed',
-  what: 'A backlog of single puts of 128 B, then of overwrites and deletes of those keys, all over the place.',
+  what: 'A backlog of single 128 B puts, followed by scattered overwrites and deletes of the same keys.',
   ratio: { figure: 'rate_per_s', of: 'limit' },
   run,
 };

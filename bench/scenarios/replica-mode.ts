@@ -12,14 +12,14 @@ import { drained, fill, WHOLE_LOG } from './catch-up.ts';
 import { measure, NATIVE_WARM_UP, type Start } from './steady.ts';
 
 const BACKLOG = 300_000;
-/** Puts a second. */
+/** Puts per second. */
 const RATES = [100, 300];
-/** A key outside the backlog's prefix: a replica that has it follows the log. */
+/** A key outside the backlog's prefix. Its arrival shows that replication has started. */
 const FIRST_KEY = '/follows' as ByteString;
 
 export const replicaMode: Scenario = {
   name: 'replica-mode',
-  what: 'A standby that applies the log of the source itself, beside mirror mode, make-mirror and a learner of etcd: a backlog of single puts that has gathered while the replica was frozen, and lags as in `steady`.',
+  what: 'Replica mode compared with mirror mode, make-mirror and a native learner: catching up on single puts that accumulated while the process was frozen, and lag as in `steady`.',
   ratio: { figure: 'rate_per_s', of: 'native learner, backlog' },
   run,
 };
@@ -46,8 +46,8 @@ async function run(options: ScenarioOptions): Promise<void> {
 }
 
 /**
- * Freezes a replica that follows, fills the source, and counts from the thaw. A new replica would not do: in replica
- * mode it gets a database, and none of the log.
+ * Freezes a replicating process, fills the source, and times the catch-up from SIGCONT. A new
+ * process would not do: in replica mode it receives a snapshot instead of the log.
  */
 async function catchUp(options: ScenarioOptions, backlog: Backlog, start: Start): Promise<Figures> {
   await using source = await startSource(options, WHOLE_LOG);

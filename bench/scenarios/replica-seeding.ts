@@ -18,7 +18,10 @@ import { until } from '../until.ts';
 /** Random bytes of the size of a large Kubernetes object. */
 const VALUE = randomBytes(16_000);
 const KEYS_PER_TXN = 64;
-/** etcd keeps 5,000 entries behind a snapshot. After more than that, a new member needs a snapshot. */
+/**
+ * etcd retains 5,000 entries before a snapshot. After more puts than that, a new member needs a
+ * snapshot.
+ */
 const AGEING_PUTS = 7_000;
 const SHORT_LOG = '--snapshot-count=1000';
 const WRITE_INTERVAL_MS = 50;
@@ -29,7 +32,7 @@ const LAST_KEY = '/seeded' as ByteString;
 interface Setting {
   readonly name: string;
   readonly megabytes: number;
-  /** Between the two sites; undefined = loopback. */
+  /** The link between the two sites; undefined = loopback. */
   readonly link?: { readonly mbit: number; readonly roundTripMs: number };
 }
 
@@ -43,7 +46,7 @@ type Links = Readonly<Record<'peer' | 'client' | 'learner', FaultLink>>;
 
 export const replicaSeeding: Scenario = {
   name: 'replica-seeding',
-  what: 'The first copy in replica mode, for three members under writes and health checks, beside one native learner that joins the same source.',
+  what: 'Initial copy in replica mode to three members, under writes and health checks, compared with one native learner that joins the same source.',
   run,
 };
 
@@ -151,7 +154,10 @@ async function seedLearner(source: EtcdCluster, links: Links | undefined): Promi
   return { seconds_s: await timeUntilServed(source, [learner.readAt]) };
 }
 
-/** Writes to the source and checks the members' health, until all of them serve the source's data. */
+/**
+ * Writes to the source and checks the members' health until all of them serve the source's data.
+ * Returns the seconds taken.
+ */
 async function timeUntilServed(source: EtcdCluster, urls: readonly string[]): Promise<number> {
   const startedMs = performance.now();
   const writer = new RawClient(source.endpoints[0] ?? '');
@@ -184,7 +190,10 @@ async function timeUntilServed(source: EtcdCluster, urls: readonly string[]): Pr
   }
 }
 
-/** Transfers that the source has started, as raft leader and through its client API. */
+/**
+ * The number of snapshot transfers that the source has started, as raft leader and through its
+ * client API.
+ */
 function snapshotsSent(url: string): Promise<number> {
   const names = /^etcd_network_snapshot_send_(success|fail)|^grpc_server_started.*"Snapshot"/;
   return sum(url, names);

@@ -12,16 +12,16 @@ import { fill, WHOLE_LOG } from './catch-up.ts';
 
 const BACKLOG = 400_000;
 const VALUE_BYTES = 256;
-/** Key, numbers and lengths of an entry on the wire, beside its value. */
+/** An entry's size on the wire, excluding its value: key, numbers and length prefixes. */
 const OTHER_BYTES = 60;
 const LINKS_MBIT = [16, 50, 100];
 const ROUND_TRIPS_MS = [20, 80];
-/** More than greetings: the log has begun to come. */
+/** More than the handshakes need, so beyond this the log transfer has started. */
 const BEGUN_BYTES = 64 * 1_024;
 
 export const slowLink: Scenario = {
   name: 'slow-link',
-  what: 'A backlog of single puts of 256 B over a slow link, whose bandwidth all connections of the source share. 1 = the time that the link needs for the log, and the bytes of the log.',
+  what: "A backlog of single 256 B puts over a slow link that all of the source's connections share. A ratio of 1 is the size of the log, or the time the link needs to carry it.",
   run,
 };
 

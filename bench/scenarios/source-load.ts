@@ -10,7 +10,7 @@ import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
 
 const SECONDS = 10;
-/** Before the clock starts: code is compiled, logs and caches have their size. */
+/** Unmeasured time for the JIT to compile, and for logs and caches to reach their steady size. */
 const WARM_UP_SECONDS = 15;
 const IN_FLIGHT = 32;
 
@@ -18,7 +18,7 @@ type Start = (source: EtcdCluster, destination: EtcdCluster) => Promise<Replica>
 
 export const sourceLoad: Scenario = {
   name: 'source-load',
-  what: 'What a replica costs the source: 32 clients put 128 B each as fast as they are answered. All share one machine; with --apart, two processors.',
+  what: 'The cost of replication to the source: 32 clients put 128 B values as fast as they are acknowledged. All processes share one machine; --apart pins each side to its own processor.',
   ratio: { figure: 'put_per_s', of: 'nobody' },
   run,
 };
@@ -67,7 +67,10 @@ async function measure(options: ScenarioOptions, start: Start | undefined): Prom
   }
 }
 
-/** Puts keys from number `from` on for so many seconds; what each took, in milliseconds. */
+/**
+ * Puts keys, starting at number `from`, for `seconds`. Returns the latency of each put in
+ * milliseconds.
+ */
 async function putFor(
   seconds: number,
   from: number,
@@ -87,7 +90,9 @@ async function putFor(
   return { took, seconds: (performance.now() - started) / 1_000 };
 }
 
-/** We write to the source, and keep its company. */
+/**
+ * Pins each side to its own processor. This process generates the load, so it shares the source's.
+ */
 async function keepApart(
   source: EtcdCluster,
   others: readonly ({ readonly pid: number } | undefined)[],

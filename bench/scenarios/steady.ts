@@ -10,20 +10,20 @@ import { askForRevision, type Sight, watchKeys } from '../sight.ts';
 import type { Build, Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
 
-/** Puts a second; 0 = as many as 32 at once give. */
+/** Puts per second; 0 = the maximum rate with 32 in flight. */
 const RATES = [100, 300, 1_000, 0];
 const SECONDS = 10;
 const HIGHEST_IN_FLIGHT = 32;
 const WORKER = fileURLToPath(new URL('../load-worker.ts', import.meta.url));
-/** Puts before the clock starts: the copy has to be there first, and code be compiled. */
+/** Unmeasured puts, so that the initial copy is complete and the JIT has compiled the hot path. */
 const WARM_UP = 40_000;
-/** The same for programs that come compiled. */
+/** The warm-up for natively compiled programs. */
 export const NATIVE_WARM_UP = 1_000;
 const WARM_UP_IN_FLIGHT = 4;
 
 export const steady: Scenario = {
   name: 'steady',
-  what: 'Single puts of 128 B at a rate; lag from the answer of the source until a client sees the key at the copy: by a watch, at a native learner by asking it every millisecond.',
+  what: "Single 128 B puts at a steady rate: lag from the source's acknowledgement until a client sees the replicated key, through a watch or, on a native learner, by polling every millisecond.",
   run,
 };
 
@@ -66,7 +66,7 @@ export function lagFigures(lags: readonly number[]): Figures {
   };
 }
 
-/** Milliseconds of each put in turn, and what the processes used. */
+/** The lag of each put in milliseconds, in order, and the resources that the processes used. */
 export interface Lags {
   readonly lags: readonly number[];
   readonly put_per_s: number;
@@ -74,8 +74,8 @@ export interface Lags {
 }
 
 /**
- * @param rate puts a second; 0 = as many as the source gives
- * @param warmUp puts made first, which are not measured
+ * @param rate puts per second; 0 = the source's maximum
+ * @param warmUp the number of initial puts that are not measured
  */
 export async function measureLags(
   options: ScenarioOptions,
@@ -104,7 +104,7 @@ export async function measureLags(
     const loaded = await load(source.endpoints[0] ?? '', rate, warmUp, 1_000 * seconds);
     const { answeredMs } = loaded;
     await until(async () => seeing.count === warmUp + answeredMs.length);
-    // A key can be seen before its put is answered here: no lag then.
+    // A key can be seen before its put is acknowledged, which counts as zero lag.
     const lags = answeredMs.map((at, number) => Math.max(0, seeing.seenMs(warmUp + number) - at));
     return { lags, put_per_s: answeredMs.length / loaded.seconds, used: meter.read() };
   } finally {
@@ -113,7 +113,10 @@ export async function measureLags(
   }
 }
 
-/** Begins to note when keys arrive, once the copy answers: its member may still be starting. */
+/**
+ * Starts recording when keys arrive. First waits for the replicated cluster to respond, since it
+ * may still be starting.
+ */
 async function lookAt({ readAt, isLearner }: Replica): Promise<Sight> {
   const client = new RawClient(readAt);
   try {
@@ -124,10 +127,10 @@ async function lookAt({ readAt, isLearner }: Replica): Promise<Sight> {
   return isLearner ? await askForRevision(readAt) : await watchKeys([readAt]);
 }
 
-/** What load-worker.ts prints. */
+/** The output of load-worker.ts. */
 interface Load {
   readonly seconds: number;
-  /** By `nowMs`, for each put in turn. */
+  /** When each put was acknowledged, in order, on the `nowMs` clock. */
   readonly answeredMs: readonly number[];
 }
 

@@ -13,7 +13,7 @@ const STEADY_RATE = 5_000;
 
 export const wan: Scenario = {
   name: 'wan',
-  what: `A backlog of single puts of 128 B, then a steady rate, with a round trip of ${ROUND_TRIP_MS} ms to the source or to the destination. All traffic goes through proxies, also where there is no delay.`,
+  what: `A backlog of single 128 B puts, then a steady rate, with a ${ROUND_TRIP_MS} ms round trip to the source or the destination. All traffic goes through proxies, even when there is no delay.`,
   ratio: { figure: 'rate_per_s', of: 'no delay' },
   run,
 };
@@ -23,7 +23,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   await using toPeer = await FaultLink.start();
   await using toDestination = await FaultLink.start();
   const keys = Math.max(1_000, Math.round(BACKLOG * options.scale));
-  // Members are dialed where they say that they are: at the proxy, of which there is one.
+  // Members are dialed at their advertised URL. There is one proxy, so the source has one member.
   await using source = await EtcdCluster.start({
     programs: options.source,
     flags: [

@@ -14,12 +14,15 @@ import { measure } from './steady.ts';
 
 const KEYS = 1_000_000;
 const VALUE_BYTES = 128;
-/** Pause between two looks for the last key: each look makes the destination copy its buffer of recent writes. */
+/**
+ * The interval between polls for the last key. Each poll makes the destination copy its buffer of
+ * recent writes.
+ */
 const LOOK_MS = 100;
 
 export const watch: Scenario = {
   name: 'watch',
-  what: `With client URLs alone: a first copy of keys of ${VALUE_BYTES} B, and then puts at the highest rate of the source.`,
+  what: `Using client URLs only: the initial copy of keys with ${VALUE_BYTES} B values, then puts at the source's maximum rate.`,
   ratio: { figure: 'rate_per_s', of: 'make-mirror, first copy' },
   run,
 };
@@ -36,7 +39,9 @@ async function run(options: ScenarioOptions): Promise<void> {
   });
 }
 
-/** The rate counts from the program's start: all keys are read before the first one is written. */
+/**
+ * The rate is measured from process start, because all keys are read before the first is written.
+ */
 async function firstCopy(
   options: ScenarioOptions,
   source: EtcdCluster,
@@ -57,7 +62,7 @@ async function firstCopy(
     const ended = performance.now();
     const figures = meter.read();
     const count = await client.count();
-    if (count !== keys) throw new Error(`${count} of ${keys} keys are there with the last one`);
+    if (count !== keys) throw new Error(`the last key has arrived, but the destination has ${count} of ${keys} keys`);
     await replica.syncer.caughtUp();
     await expectCopied(source, destination, keys);
     const rate_per_s = (1_000 * keys) / (ended - started);

@@ -25,7 +25,7 @@ const MIB = 1024 ** 2;
 const LIMIT_MIB = 512;
 /** The share of the limit that the Helm chart gives to the heap. */
 const HEAP_SHARE = 5 / 8;
-/** The sessions of the registry expire after this long. */
+/** The registry's sessions expire after this long. */
 const TIMEOUT_MS = 600_000;
 
 export const zookeeperMemory: Scenario = {
@@ -70,7 +70,8 @@ async function measure(options: ScenarioOptions, limit?: MemoryLimit): Promise<F
   const destinationMemory = new MemorySampler(() => member.pid);
   try {
     const first = await measureStart('first', syncer, destination, nodesOf(sessions));
-    // After a change the restart builds a second state beside the first; otherwise it would only compare.
+    // After a change, the restart builds a second state next to the first. Otherwise it would only
+    // compare.
     await using shell = new Shell(ensemble);
     await shell.run('open a 30000');
     await shell.run(`create a PERSISTENT ${providersOf(0)}/new`);
@@ -88,7 +89,10 @@ async function measure(options: ScenarioOptions, limit?: MemoryLimit): Promise<F
   }
 }
 
-/** Runs etcd-syncer until it has caught up. Fails when the process is killed, or the destination has other than `keys` keys. */
+/**
+ * Runs etcd-syncer until it has caught up. Fails if the process is killed, or if the destination
+ * does not have exactly `keys` keys.
+ */
 async function measureStart(
   name: string,
   syncer: Syncer,

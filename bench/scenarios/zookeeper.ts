@@ -22,19 +22,19 @@ import { until } from '../until.ts';
 import { lagFigures } from './steady.ts';
 
 const SESSIONS = 2_000;
-/** New providers whose lag is measured, one for each service. */
+/** The number of new providers whose lag is measured, one per service. */
 const SAMPLES = 100;
 const SAMPLE_GAP_MS = 100;
-/** Pause between two counts of the keys: a count costs the destination a walk through all of them. */
+/** The interval between key counts. Each count makes the destination scan all keys. */
 const COUNT_MS = 250;
-/** The CPU that a replica may use in a second and still count as at rest, in seconds. */
+/** A process counts as idle if it uses less CPU time than this per second. */
 const AT_REST_CPU_S = 0.1;
 
 type Start = (ensemble: Ensemble, destination: EtcdCluster) => Promise<Replica>;
 
 export const zookeeper: Scenario = {
   name: 'zookeeper',
-  what: 'A Dubbo registry with 100 providers in each session: the time from the start until all are in etcd, then the lag from the answer of ZooKeeper until a watch sees a new provider.',
+  what: "A Dubbo registry with 100 providers per session: the time from start-up until all are in etcd, then the lag from ZooKeeper's acknowledgement until a watch sees a new provider.",
   ratio: { figure: 'whole_s', of: 'etcd-syncer' },
   run,
 };
@@ -53,17 +53,20 @@ async function run(options: ScenarioOptions): Promise<void> {
   });
 }
 
-/** The program that ZK2ETCD names. It serves profiles on port 80 of every address, so it runs only where there is loopback alone. */
+/**
+ * Returns the binary that ZK2ETCD names. zk2etcd serves profiles on port 80 of every address, so it
+ * is only run where loopback is the only interface.
+ */
 function findZk2etcd({ progress }: ScenarioOptions): string | undefined {
   const program = process.env.ZK2ETCD;
   const addresses = Object.values(networkInterfaces()).flat();
-  if (program === undefined) progress('zk2etcd is not run: ZK2ETCD does not name its program');
+  if (program === undefined) progress('skipping zk2etcd: ZK2ETCD is not set to its binary');
   else if (addresses.every(address => address?.internal)) return program;
-  else progress('zk2etcd is not run: it needs a network namespace, see docs/zookeeper.md');
+  else progress('skipping zk2etcd: it needs a network namespace, see docs/zookeeper.md');
   return undefined;
 }
 
-/** Each run has an ensemble of its own: the sessions of the registry end after ten minutes. */
+/** Each run starts its own ensemble, because the registry's sessions expire after ten minutes. */
 async function measure(options: ScenarioOptions, start: Start): Promise<Figures> {
   const sessions = Math.max(1, Math.round(SESSIONS * options.scale));
   await using ensemble = await Ensemble.start(BIG_ENSEMBLE);
@@ -87,7 +90,10 @@ async function measure(options: ScenarioOptions, start: Start): Promise<Figures>
   }
 }
 
-/** Waits for the end of the start: zk2etcd sets its watches after its first copy, and misses what changes before. */
+/**
+ * Waits for start-up to finish. zk2etcd sets its watches after its initial copy, and misses earlier
+ * changes.
+ */
 async function untilAtRest({ pid }: Replica): Promise<void> {
   await until(async () => {
     const meter = new Meter({ replica: pid });
@@ -96,7 +102,10 @@ async function untilAtRest({ pid }: Replica): Promise<void> {
   });
 }
 
-/** Milliseconds from ZooKeeper's answer to the destination's event, for each new provider. */
+/**
+ * Milliseconds from ZooKeeper's acknowledgement to the destination's watch event, for each new
+ * provider.
+ */
 async function sampleLags(ensemble: Ensemble, client: Etcd3): Promise<number[]> {
   const seenMs = new Map<string, number>();
   const answeredMs = new Map<string, number>();

@@ -6,7 +6,10 @@ import type { Semantics } from './types.ts';
 const ACTIVATE = 1;
 const DEACTIVATE = 2;
 
-/** Alarm entries (applierV3backend.Alarm, v3alarm). GET and unknown actions change nothing. */
+/**
+ * Applies an alarm request (applierV3backend.Alarm, v3alarm). GET and unknown actions change
+ * nothing.
+ */
 export function applyAlarm(
   request: Extract<Request, { kind: 'alarm' }>,
   state: StateReader,
@@ -37,7 +40,7 @@ function deactivate(before: AlarmState, alarm: Alarm): AlarmState {
   const alarms = before.alarms.filter(held => !sameAlarm(held, alarm));
   const cleared = !alarms.some(held => held.type === alarm.type);
   const switches = alarm.type === AlarmType.NoSpace || alarm.type === AlarmType.Corrupt;
-  // Up to 3.5 the normal applier comes back even when the other alarm is still raised.
+  // Up to 3.5 the normal applier is restored even if the other alarm is still raised.
   return { alarms, runtimeApplier: cleared && switches ? 'normal' : before.runtimeApplier };
 }
 

@@ -22,15 +22,15 @@ import type { Semantics } from './types.ts';
 const APPLIED = { kind: 'applied' } as const;
 const NO_CHANGES: readonly Change[] = [];
 
-/** An entry that changes nothing by its nature. */
+/** The result of an entry that succeeds without changing anything. */
 export const NOTHING: Applied = { outcome: { kind: 'none' }, changes: NO_CHANGES };
 
-/** Changes as the result of an entry. */
+/** Wraps a list of changes as an entry's result. */
 export function applied(changes: readonly Change[]): Applied {
   return changes.length === 0 ? NOTHING : { outcome: APPLIED, changes };
 }
 
-/** Runs `act`; a Refusal that it throws becomes the result. */
+/** Runs `apply`, and turns a thrown Refusal into a 'refused' result. */
 export function attempt(act: () => Applied): Applied {
   try {
     return act();
@@ -41,11 +41,14 @@ export function attempt(act: () => Applied): Applied {
 }
 
 /**
- * Applies a v3 request as a member with these semantics does: ranges dropped, then the appliers from the
- * outside in: admin, corrupt, capped, auth, backend (etcdserver apply: uberApplier, authApplierV3,
- * applierV3Corrupt, applierV3Capped, applierV3backend). The quota applier changes no outcome.
+ * Applies a v3 request as a member with these semantics would. Top-level ranges are dropped first,
+ * and then the appliers run from the outside in: admin, corrupt, capped, auth, backend (etcdserver
+ * apply: uberApplier, authApplierV3, applierV3Corrupt, applierV3Capped, applierV3backend). The
+ * quota applier never affects the outcome.
  *
- * `minLeaseTtl` in seconds. Throws Refusal, SyncerError POISON_TXN.
+ * Throws Refusal if etcd rejects the request, or POISON_TXN if it crashes the member.
+ *
+ * @param minLeaseTtl in seconds
  */
 export function applyRequest(
   given: Request,
@@ -65,8 +68,9 @@ export function applyRequest(
 }
 
 /**
- * True when this applier stands in front of the backend. Up to 3.5 an alarm that is raised at run time puts its own
- * applier in place of all others, auth included; later members, and restarted ones, go by the stored alarms.
+ * True if this applier is in the stack. Up to 3.5, an alarm raised at run time replaces all other
+ * appliers with its own, including auth. Later versions, and restarted members, build the stack
+ * from the stored alarms.
  */
 function isActive(
   applier: 'auth' | 'corrupt' | 'capped',

@@ -9,18 +9,17 @@ import { CONF_CHANGE_SWITCHES, evaluateReadings, relevantSwitches } from './read
 import type { SourceProfile } from './types.ts';
 
 /*
- * What etcd does with an entry, for each release. Read this file, then applier-stack.ts. Pure: the same entry and state
- * give the same changes wherever it runs.
+ * Reproduces what each etcd release does with a committed entry. Start here, then read
+ * applier-stack.ts. The code is pure: the same entry and state always produce the same changes.
  */
 
 const LEFT_OUT: Applied = { outcome: { kind: 'left-out' }, changes: [] };
 
 /**
- * Decides what a committed entry did at the source, from the state before it (EtcdServer.apply). Pure: the
- * caller moves the state by the changes.
+ * Computes what a committed entry did at the source, given the state before it (EtcdServer.apply).
+ * The state is not modified: the caller applies the returned changes.
  *
- * Errors: SyncerError SOURCE_ENTRY_UNKNOWN for an entry that no member survives either, POISON_TXN
- * likewise.
+ * Throws SOURCE_ENTRY_UNKNOWN or POISON_TXN for an entry that would also crash every member.
  */
 export function applyEntry(entry: Entry, state: StateReader, profile: SourceProfile): Applied {
   try {
@@ -32,17 +31,15 @@ export function applyEntry(entry: Entry, state: StateReader, profile: SourceProf
           attempt(() => applied(applyConfChange(entry.data, state.membership, semantics))),
         );
       default:
-        // etcd never proposes joint consensus, and panics on its entries.
-        throw new WireError(`entry type ${entry.type}`, 0);
+        // etcd never proposes joint consensus, and panics on such entries.
+        throw new WireError(`unsupported entry type ${entry.type}`, 0);
     }
   } catch (error) {
     throw describedFor(entry, error);
   }
 }
 
-/**
- * Decides what the decoded data of a normal entry did. Errors: SyncerError POISON_TXN.
- */
+/** Computes what the decoded payload of a normal entry did. Throws POISON_TXN. */
 export function applyPayload(
   payload: Payload,
   state: StateReader,
@@ -61,14 +58,14 @@ export function applyPayload(
   );
 }
 
-/** Allows v2 requests as long as any member may be of a line that decodes them. */
+/** Allows v2 requests if any member may be running a version that decodes them. */
 function optionsOf({ readings }: SourceProfile): { readonly v2Requests: boolean } {
   return { v2Requests: readings.some(({ semantics }) => semantics.v2Requests) };
 }
 
 function describedFor({ index, term }: Entry, error: unknown): unknown {
   if (error instanceof WireError) {
-    const message = `entry ${index} is nothing that a member could apply: ${error.message}`;
+    const message = `entry ${index} is not one that any etcd member could apply: ${error.message}`;
     return new SyncerError('SOURCE_ENTRY_UNKNOWN', message, { index, term }, { cause: error });
   }
   if (error instanceof SyncerError && error.code === 'POISON_TXN') {

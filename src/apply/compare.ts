@@ -3,14 +3,17 @@ import type { KeyRecord, StateReader } from '../base/model/changes.ts';
 import { isSingleKey, requestRange } from '../base/model/ranges.ts';
 import type { Compare, TxnRequest } from '../etcd/wire/types.ts';
 
-/** True when a transaction takes its success branch: all its compares hold on the state before it (applyCompares). */
+/**
+ * True if a transaction takes its success branch: all its compares hold in the state before it
+ * (applyCompares).
+ */
 export function comparesHold(txn: TxnRequest, state: StateReader): boolean {
   return txn.compare.every(compare => compareHolds(compare, state));
 }
 
 /**
- * One compare (applyCompare): every key of the range must satisfy it; with no key, a VALUE compare is
- * false whatever its operator and the others compare with zero.
+ * Evaluates one compare (applyCompare). Every key in the range must satisfy it. If there is no key,
+ * a VALUE compare is false regardless of its operator, and the other targets compare against zero.
  */
 function compareHolds(compare: Compare, state: StateReader): boolean {
   if (isSingleKey(compare.rangeEnd)) return recordHolds(compare, state.getKey(compare.key));
@@ -30,7 +33,10 @@ function recordHolds(compare: Compare, record: KeyRecord | undefined): boolean {
   return resultHolds(compare, order(compare, record));
 }
 
-/** Sign of record compared with operand (compareKV). An unknown target counts as equal. */
+/**
+ * Compares the record with the operand and returns the sign (compareKV). An unknown target counts
+ * as equal.
+ */
 function order(compare: Compare, record: KeyRecord | undefined): number {
   switch (compare.target) {
     case 'version':
@@ -53,7 +59,7 @@ function sign(a: bigint, b: bigint): number {
   return a < b ? -1 : 1;
 }
 
-/** An unknown operator is true. */
+/** An unknown operator evaluates to true. */
 function resultHolds({ result }: Compare, order: number): boolean {
   switch (result) {
     case 'equal':

@@ -15,7 +15,7 @@ import { bothBranches, walkTxn } from '../etcd/wire/walk-txn.ts';
 import { comparesHold } from './compare.ts';
 import { Refusal } from './refusal.ts';
 
-/** Put outside a transaction (applierV3backend.Put). Throws Refusal, SyncerError POISON_TXN. */
+/** Applies a Put outside a transaction (applierV3backend.Put). Throws Refusal or POISON_TXN. */
 export function applyPut(request: PutRequest, state: StateReader): Change[] {
   const { key } = request;
   const before = state.getKeyHead(key);
@@ -32,7 +32,7 @@ export function applyPut(request: PutRequest, state: StateReader): Change[] {
   ];
 }
 
-/** DeleteRange outside a transaction. */
+/** Applies a DeleteRange outside a transaction. */
 export function applyDeleteRange(request: DeleteRangeRequest, state: StateReader): Change[] {
   const txn = new WriteTxn(state);
   deleteRange(request, txn);
@@ -40,10 +40,11 @@ export function applyDeleteRange(request: DeleteRangeRequest, state: StateReader
 }
 
 /**
- * A transaction (apply Txn): all compares of all nested transactions first, then the checks of the
- * taken path, all against the state before it; then the writes, in order, seeing each other.
+ * Applies a transaction (apply Txn). First all compares are evaluated, including nested ones, and
+ * then the operations on the chosen path are checked, both against the state before the
+ * transaction. Then the writes run in order, each seeing the previous ones.
  *
- * Throws Refusal when a check fails, SyncerError POISON_TXN for one that crashes every member.
+ * Throws Refusal if a check fails, or POISON_TXN if the transaction crashes every member.
  */
 export function applyTxn(request: TxnRequest, state: StateReader): Change[] {
   const path = takenPath(request, state);
@@ -59,8 +60,8 @@ export function applyTxn(request: TxnRequest, state: StateReader): Change[] {
 type PathOp = PutRequest | DeleteRangeRequest | RangeRequest;
 
 /**
- * The operations that will be executed, depth first; nested compares never see the writes before them
- * (compareToPath).
+ * Returns the operations to execute, depth first. Nested compares never see earlier writes in the
+ * transaction (compareToPath).
  */
 function takenPath(request: TxnRequest, state: StateReader): PathOp[] {
   const path: PathOp[] = [];
@@ -77,7 +78,7 @@ function checkOp(op: PathOp, state: StateReader): void {
   else if (op.kind === 'range') checkRange(op, state);
 }
 
-/** checkRequestPut and checkLease: what must exist for a put. */
+/** Checks that the key and lease that a put relies on exist (checkRequestPut, checkLease). */
 function checkPut(request: PutRequest, before: KeyHead | undefined, state: StateReader): void {
   if ((request.ignoreValue || request.ignoreLease) && before === undefined) {
     throw new Refusal('key not found');
@@ -87,7 +88,7 @@ function checkPut(request: PutRequest, before: KeyHead | undefined, state: State
   }
 }
 
-/** checkRange: the revision of a range must be readable. */
+/** Checks that a range's revision is readable (etcd's checkRange). */
 function checkRange(request: RangeRequest, state: StateReader): void {
   if (request.revision === 0n) return;
   if (request.revision > BigInt(state.revision))
@@ -112,12 +113,13 @@ function putInTxn(request: PutRequest, txn: WriteTxn): void {
 }
 
 /**
- * A record can name a lease that is gone. To keep it with ignore_lease is refused by no check, and then
- * the lessor's refusal to bind the key panics (storeTxnWrite.put: "unexpected error from lease Attach").
+ * A key can refer to a lease that no longer exists. No check rejects a put that keeps it with
+ * ignore_lease, and the member then panics when the lessor fails to attach the key
+ * (storeTxnWrite.put: "unexpected error from lease Attach").
  */
 function checkCopiedLease(lease: bigint, state: StateReader): void {
   if (lease === 0n || state.getLease(lease) !== undefined) return;
-  throw new SyncerError('POISON_TXN', 'a put with ignore_lease keeps a lease that is gone');
+  throw new SyncerError('POISON_TXN', 'a put with ignore_lease keeps a lease that no longer exists');
 }
 
 function deleteRange(request: DeleteRangeRequest, txn: WriteTxn): void {
@@ -126,8 +128,8 @@ function deleteRange(request: DeleteRangeRequest, txn: WriteTxn): void {
 }
 
 /**
- * The transaction as a member sees it that did not propose it, up to 3.6: no ranges at the top level
- * (removeNeedlessRangeReqs).
+ * Returns the transaction without its top-level ranges, which is how members other than the
+ * proposer apply it up to 3.6 (removeNeedlessRangeReqs).
  */
 export function withoutTopLevelRanges(request: TxnRequest): TxnRequest {
   const isRange = (op: RequestOp): boolean => op.kind === 'range';
@@ -139,7 +141,10 @@ export function withoutTopLevelRanges(request: TxnRequest): TxnRequest {
   };
 }
 
-/** True when a transaction costs quota: a put in either branch (costTxnReq); nested puts count only in late patches. */
+/**
+ * True if a transaction counts against the quota, because either branch has a put (costTxnReq).
+ * Nested puts count only in recent patch releases.
+ */
 export function costsQuota(request: TxnRequest, countsNested: boolean): boolean {
   let hasPut = false;
   walkTxn(
@@ -152,7 +157,10 @@ export function costsQuota(request: TxnRequest, countsNested: boolean): boolean 
   return hasPut;
 }
 
-/** mvcc store.updateCompactRev. Starting from -1, a compaction at 0 succeeds once. Throws Refusal. */
+/**
+ * Applies a compaction (mvcc store.updateCompactRev). The compact revision starts at -1, so a
+ * compaction at 0 succeeds once. Throws Refusal.
+ */
 export function applyCompaction(revision: bigint, state: StateReader): Change[] {
   if (revision <= BigInt(state.compactRevision)) {
     throw new Refusal('required revision has been compacted');

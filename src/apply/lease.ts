@@ -6,7 +6,10 @@ import { Refusal } from './refusal.ts';
 /** lease.MaxLeaseTTL in seconds. */
 const MAX_TTL = 9_000_000_000n;
 
-/** lessor.Grant. Throws Refusal. TTLs below the member's minimum are raised to it. */
+/**
+ * Grants a lease (lessor.Grant), raising its TTL to the member's minimum if necessary. Throws
+ * Refusal.
+ */
 export function applyLeaseGrant(
   request: Extract<Request, { kind: 'lease-grant' }>,
   state: StateReader,
@@ -19,7 +22,10 @@ export function applyLeaseGrant(
   return [{ kind: 'lease-grant', id, ttl: Math.max(Number(ttl), minTtl) }];
 }
 
-/** lessor.Revoke: the keys go in ascending byte order, in one revision, then the lease. Throws Refusal. */
+/**
+ * Revokes a lease (lessor.Revoke). Its keys are deleted first, in ascending byte order and in a
+ * single revision. Throws Refusal.
+ */
 export function applyLeaseRevoke(id: bigint, state: StateReader): Change[] {
   if (state.getLease(id) === undefined) throw new Refusal('requested lease not found');
   const txn = new WriteTxn(state);
@@ -27,7 +33,7 @@ export function applyLeaseRevoke(id: bigint, state: StateReader): Change[] {
   return [...txn.finish(), { kind: 'lease-revoke', id }];
 }
 
-/** lessor.Checkpoint: unknown leases are passed over. */
+/** Applies lease checkpoints (lessor.Checkpoint), skipping unknown leases. */
 export function applyLeaseCheckpoint(
   request: Extract<Request, { kind: 'lease-checkpoint' }>,
   state: StateReader,

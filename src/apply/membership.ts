@@ -9,7 +9,7 @@ import { WireError } from '../etcd/wire/cursor.ts';
 import { Refusal } from './refusal.ts';
 import type { Semantics } from './types.ts';
 
-/** A conf change entry. Errors: those of changeMembers. */
+/** Applies a conf change entry. */
 export function applyConfChange(
   data: Uint8Array,
   state: MembershipState,
@@ -19,9 +19,9 @@ export function applyConfChange(
 }
 
 /**
- * The members after a conf change (EtcdServer.applyConfChange). One that fails validation is a no-op
- * (membership ValidateConfigurationChange). Throws Refusal for it, WireError for bytes that no
- * member survives.
+ * Returns the membership after a conf change (EtcdServer.applyConfChange). Throws Refusal if the
+ * change fails validation, which makes it a no-op (membership ValidateConfigurationChange). Throws
+ * WireError for data that would crash every member.
  */
 export function changeMembers(
   data: Uint8Array,
@@ -30,7 +30,7 @@ export function changeMembers(
 ): MembershipState {
   const change = decodeConfChange(data);
   const { nodeId: id, type } = change;
-  if (!KNOWN_TYPES.has(type)) throw new WireError(`conf change of type ${type}`, 0);
+  if (!KNOWN_TYPES.has(type)) throw new WireError(`unknown conf change type ${type}`, 0);
   if (state.removed.has(id)) throw new Refusal('member was removed before');
   if (type === ConfChangeType.RemoveNode) return removeMember(id, state);
   const context = decodeConfChangeContext(change.context);
@@ -57,7 +57,7 @@ function updateMember(
   const before = state.members.get(id);
   if (before === undefined) throw new Refusal('member not found');
   checkUrls(state, id, context.peerUrls);
-  // Old releases replace the learner flag as well, which the request never carries.
+  // Older releases also overwrite the learner flag, which the request never sets.
   const isLearner = semantics.updateNodeKeepsLearner ? before.isLearner : context.isLearner;
   return withMember(state, { ...before, peerUrls: context.peerUrls, isLearner });
 }
@@ -65,7 +65,7 @@ function updateMember(
 function promoteMember(id: bigint, state: MembershipState): MembershipState {
   const before = state.members.get(id);
   if (before === undefined) throw new Refusal('member not found');
-  if (!before.isLearner) throw new Refusal('member is no learner');
+  if (!before.isLearner) throw new Refusal('member is not a learner');
   return withMember(state, { ...before, isLearner: false });
 }
 
@@ -86,7 +86,7 @@ function addMember(
   return withMember(state, { id, name, peerUrls, clientUrls, isLearner });
 }
 
-/** ClusterMemberAttrSet and its v2 form; unknown members change nothing here. */
+/** Applies ClusterMemberAttrSet or its v2 equivalent. An unknown member is ignored. */
 export function applyMemberAttributes(
   id: bigint,
   name: string,
@@ -101,20 +101,23 @@ export function applyClusterVersion(version: string, state: MembershipState): Ch
   return membership({ ...state, clusterVersion: version });
 }
 
-/** Not anchored: etcd looks for it anywhere in the path (storeMemberAttributeRegexp). */
+/** Deliberately not anchored: etcd matches it anywhere in the path (storeMemberAttributeRegexp). */
 const V2_ATTRIBUTES = /\/0\/members\/[0-9A-Fa-f]{1,16}\/attributes/;
 const V2_MEMBER_ID = /\/([0-9A-Fa-f]{1,16})\/[^/]*$/;
 const V2_VERSION = '/0/version';
 
-/** Methods of the v2 API that change keys: others read, or let keys run out. */
+/** The v2 methods that modify keys. The others read keys or expire them. */
 const V2_WRITES: ReadonlySet<string> = new Set(['PUT', 'POST', 'DELETE']);
 
-/** True when a v2 request changes keys of clients; the members' own keys are below /0. */
+/** True if a v2 request modifies client keys. etcd's own keys are under /0. */
 export function isV2Write(method: string, path: string): boolean {
   return V2_WRITES.has(method) && !path.startsWith('/0/');
 }
 
-/** Applies the v2 requests that concern us: member attributes and the cluster version (apply_v2.go). */
+/**
+ * Applies the only v2 requests that matter here: member attributes and the cluster version
+ * (apply_v2.go).
+ */
 export function applyV2(
   method: string,
   path: string,
@@ -134,7 +137,7 @@ function attributes(value: string): { name: string; clientURLs: string[] } {
   try {
     json = JSON.parse(value);
   } catch {
-    // A member panics on it; an entry that every member survived is never like this.
+    // A member panics on invalid JSON, so this cannot occur in an entry that the source applied.
     return { name: '', clientURLs: [] };
   }
   const fields = (typeof json === 'object' && json !== null ? json : {}) as Record<string, unknown>;

@@ -5,6 +5,11 @@ import type { Alternative, Applied, Change, StateReader } from '../base/model/ch
 import type { Request, RequestOp } from '../etcd/wire/types.ts';
 import type { Reading, Semantics } from './types.ts';
 
+/*
+ * Evaluates an entry under every `Reading` (every way in which a source member might apply it), and
+ * detects when the results differ. A "switch" is one field of `Semantics`.
+ */
+
 type Switch = keyof Semantics;
 
 const NONE: readonly Switch[] = [];
@@ -19,8 +24,8 @@ const TXN_AUTH: readonly Switch[] = [
 ];
 
 /**
- * The switches that can decide what this request does to this state. Empty for nearly every entry, which
- * is then evaluated once.
+ * Returns the switches that can affect this request's outcome in this state. The list is empty for
+ * nearly every entry, which is then evaluated only once.
  */
 export function relevantSwitches(request: Request, state: StateReader): readonly Switch[] {
   const own = switchesOf(request, state.auth.enabled);
@@ -32,8 +37,9 @@ export function relevantSwitches(request: Request, state: StateReader): readonly
 }
 
 /**
- * True when a member that was restarted under the alarm may act differently from one that saw it being raised. With auth
- * off and one type of alarm it does not: then no entry is evaluated twice, such as the large deletes that make room.
+ * True if a member that restarted during the alarm may behave differently from one that saw it
+ * being raised. With auth disabled and only one alarm type it cannot, which avoids evaluating
+ * entries twice, notably the large deletes that free up space.
  */
 function restartsMatter({ auth, alarms }: StateReader): boolean {
   const { runtimeApplier } = alarms;
@@ -73,7 +79,7 @@ function switchesOf(request: Request, authOn: boolean): readonly Switch[] {
   }
 }
 
-/** True when auth checks this operation of a transaction in the same way in all releases. */
+/** True if all releases apply the same auth checks to this transaction operation. */
 function isCheckedAlike(op: RequestOp): boolean {
   return op.kind === 'put' ? op.lease === 0n && !op.prevKv : op.kind !== 'txn';
 }
@@ -81,16 +87,17 @@ function isCheckedAlike(op: RequestOp): boolean {
 /** The switches that conf changes depend on. */
 export const CONF_CHANGE_SWITCHES: readonly Switch[] = ['updateNodeKeepsLearner', 'maxLearners'];
 
-/** The reading to take by default. */
+/** Returns the default reading. */
 export function firstReading([first]: readonly Reading[]): Reading {
-  if (first === undefined) throw new SyncerError('INTERNAL', 'no reading to apply entries by');
+  if (first === undefined) throw new SyncerError('INTERNAL', 'no reading is available to apply entries');
   return first;
 }
 
 /**
- * Evaluates an entry by the first reading, and by the others as far as `switches` tell them apart from
- * those before. Equal changes make an ordinary result, different ones an ambiguous one with the first
- * reading's changes. Of readings that the switches don't tell apart the first one is named.
+ * Evaluates an entry under the default reading, and under one further reading for each distinct
+ * setting of `switches`. If the changes are all equal, the result is a normal one. Otherwise it is
+ * ambiguous, and carries the default reading's changes. Readings with the same setting are reported
+ * under the name of the first.
  */
 export function evaluateReadings(
   readings: readonly Reading[],
@@ -101,7 +108,8 @@ export function evaluateReadings(
   if (switches.length === 0) return evaluate(first.semantics);
   const taken = survived(() => evaluate(first.semantics));
   if (taken === undefined) {
-    // Members with the first reading have crashed: the readings of those that go on decide, perhaps after an upgrade.
+    // Members with the default reading crashed on this entry. The outcome is that of the members
+    // that survived it, possibly after an upgrade.
     const others = toldApart(readings, switches).filter(reading => reading !== first);
     return others.length === 0
       ? evaluate(first.semantics)
@@ -115,7 +123,7 @@ export function evaluateReadings(
     if (other !== undefined && sameChanges(taken.changes, other.changes)) continue;
     differing.push(reading.name);
     if (other === undefined) continue;
-    // Readings with equal changes count as one: asking a member can't tell them apart.
+    // Readings with equal changes count as one, because querying a member cannot distinguish them.
     if (alternatives.some(({ applied }) => sameChanges(applied.changes, other.changes))) continue;
     alternatives.push({ reading: reading.name, applied: other });
   }
@@ -128,10 +136,13 @@ export function evaluateReadings(
   };
 }
 
-/** Cache of `toldApart`, by readings and switches: there may be dozens of readings, and each entry of a catch-up asks. */
+/**
+ * Cache for `distinctReadings`. There may be dozens of readings, and it is called for every entry
+ * during a catch-up.
+ */
 const TOLD_APART = new WeakMap<readonly Reading[], Map<string, readonly Reading[]>>();
 
-/** One reading for each setting of the switches, the first that has it. */
+/** Returns the first reading for each distinct setting of the switches. */
 function toldApart(readings: readonly Reading[], switches: readonly Switch[]): readonly Reading[] {
   const known = TOLD_APART.get(readings) ?? new Map<string, readonly Reading[]>();
   TOLD_APART.set(readings, known);
@@ -148,7 +159,7 @@ function toldApart(readings: readonly Reading[], switches: readonly Switch[]): r
   return apart;
 }
 
-/** Evaluates a reading; undefined when members with that reading crash. */
+/** Returns undefined if the entry crashes members with this reading. */
 function survived(evaluate: () => Applied): Applied | undefined {
   try {
     return evaluate();
@@ -158,7 +169,7 @@ function survived(evaluate: () => Applied): Applied | undefined {
   }
 }
 
-/** True when two lists of changes move the state the same way. */
+/** True if two lists of changes are identical. */
 export function sameChanges(a: readonly Change[], b: readonly Change[]): boolean {
   return deepEqual(a, b);
 }
@@ -166,7 +177,7 @@ export function sameChanges(a: readonly Change[], b: readonly Change[]): boolean
 function deepEqual(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
-  // Compared like any other object, each byte would be a named field.
+  // The generic comparison below would treat each byte as a named property.
   if (a instanceof Uint8Array) return b instanceof Uint8Array && compareBytes(a, b) === 0;
   if (Array.isArray(a)) {
     return Array.isArray(b) && a.length === b.length && a.every((item, i) => deepEqual(item, b[i]));

@@ -1,4 +1,7 @@
-/** etcd refused the request when it was applied: nothing changed. The reason is etcd's own error in a few words. */
+/**
+ * etcd rejected the request at apply time, so nothing changed. The message is a short form of
+ * etcd's own error.
+ */
 export class Refusal extends Error {
   constructor(reason: string) {
     super(reason);

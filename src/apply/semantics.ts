@@ -3,12 +3,16 @@ import type { Reading, Semantics, SourceProfile } from './types.ts';
 
 const LINES = ['3.4', '3.5', '3.6', '3.7'] as const;
 
-/** A patch of each line; undefined = none, 0 = the line's first release. */
+/**
+ * A patch number for each minor version. 0 is its first release, and undefined means no release.
+ */
 type Patches = Readonly<Record<(typeof LINES)[number], number | undefined>>;
 
 const never = undefined;
 
-/** First patch that has a behaviour. These and the others are read from etcd's releases. */
+/**
+ * The first patch that has each behavior. This table and the next are derived from etcd's releases.
+ */
 const SINCE = {
   nestedTxnAuth: { '3.4': 42, '3.5': 28, '3.6': 9, '3.7': 0 },
   putInTxnAuth: { '3.4': 44, '3.5': 30, '3.6': 11, '3.7': 0 },
@@ -20,7 +24,7 @@ const SINCE = {
   longPasswordRefused: { '3.4': 28, '3.5': 10, '3.6': 0, '3.7': 0 },
 } as const satisfies Partial<Record<keyof Semantics, Patches>>;
 
-/** First patch that no longer has a behaviour. */
+/** The first patch that no longer has each behavior. */
 const UNTIL = {
   stripTopLevelRanges: { '3.4': never, '3.5': never, '3.6': never, '3.7': 0 },
   alarmDropsAuth: { '3.4': never, '3.5': never, '3.6': 0, '3.7': 0 },
@@ -31,7 +35,10 @@ const UNTIL = {
   v2Requests: { '3.4': never, '3.5': never, '3.6': never, '3.7': 0 },
 } as const satisfies Partial<Record<keyof Semantics, Patches>>;
 
-/** How a member of this version applies entries. Lines after 3.7 are taken for the newest known one. */
+/**
+ * Returns how a member of this version applies entries. Versions after 3.7 are treated as the
+ * newest known one.
+ */
 export function semanticsOf(version: string): Semantics {
   const { line, patch } = parseVersion(version);
   const reached = ({ [line]: first }: Patches): boolean => first !== undefined && patch >= first;
@@ -55,7 +62,10 @@ export function semanticsOf(version: string): Semantics {
   };
 }
 
-/** The releases of these versions' lines, one for each run of patches that apply entries alike. */
+/**
+ * For the minor versions among `versions`, returns one release for each range of patches with the
+ * same semantics.
+ */
 export function releasesOfLines(versions: readonly string[]): string[] {
   const lines = LINES.filter(line => versions.some(version => version.startsWith(`${line}.`)));
   const changes: readonly Patches[] = [...Object.values(SINCE), ...Object.values(UNTIL)];
@@ -65,7 +75,10 @@ export function releasesOfLines(versions: readonly string[]): string[] {
   });
 }
 
-/** Line and patch level; a line before 3.4 counts as 3.4.0, one after 3.7 as its newest patch. */
+/**
+ * Splits a version into minor version and patch. Anything before 3.4 counts as 3.4.0, and anything
+ * after 3.7 as the newest 3.7 patch.
+ */
 function parseVersion(version: string): { line: keyof Patches; patch: number } {
   const [major = 0, minor = 0, patch = 0] = numbersOf(version);
   if (major < 3 || (major === 3 && minor < 4)) return { line: '3.4', patch: 0 };
@@ -74,15 +87,17 @@ function parseVersion(version: string): { line: keyof Patches; patch: number } {
 }
 
 /**
- * The possible readings of an entry, given what the members run. First comes the one to take: the version
- * that most members run (the newest of those), a member that saw the alarms being raised, and did
- * not propose the entry. With a single voter the proposer is the only member, so its reading comes
- * first there; the other one shows after a crash, when the log is applied again without a waiting client.
+ * Lists the possible readings of an entry, given the members' versions. The default comes first: a
+ * member that runs the most common version (the newest, in a tie), saw the alarms being raised, and
+ * did not propose the entry. A single voter is always the proposer, so there the proposer's reading
+ * comes first. The other then applies only after a crash, when the log is replayed without a
+ * waiting client.
  *
- * @param versions etcdserver version of each voter that answered; with none, every line is possible
- * @param voters voting members of the source
- * @param minLeaseTtl seconds; see SourceProfile
- * @param maxLearners the source's --max-learners, which 3.6 and later have
+ * @param versions the etcdserver version of each voter that responded; if empty, every minor
+ *   version is possible
+ * @param voters the number of voting members in the source
+ * @param minLeaseTtl in seconds; see SourceProfile
+ * @param maxLearners the source's --max-learners (3.6 and later)
  */
 export function sourceProfile(
   versions: readonly string[],
@@ -95,16 +110,17 @@ export function sourceProfile(
   return { readings, minLeaseTtl };
 }
 
-/** One release of each line: with no version known, the source may run any of them. */
+/** One release of each minor version, for when no member's version is known. */
 const ANY_LINE = ['3.6.14', '3.7.1', '3.5.33', '3.4.45'];
 const DEFAULT_MAX_LEARNERS = 1;
 
 /**
- * Returns `profile` with only the named reading, for an entry that was applied by that reading and must come out the same
- * when the members run another release. Returns `profile` unchanged when no release has such a reading.
+ * Restricts `profile` to the named reading, so that an entry already applied under it has the same
+ * result after the members change release. Returns `profile` unchanged if no release has that
+ * reading.
  */
 export function onlyReading(name: string, profile: SourceProfile): SourceProfile {
-  // All names begin with the version.
+  // Every name starts with the version.
   const [version = ''] = name.split(' ');
   const { maxLearners = DEFAULT_MAX_LEARNERS } = profile.readings[0]?.semantics ?? {};
   const found = readingsOf(version, SOME_VOTERS, maxLearners).find(
@@ -113,7 +129,7 @@ export function onlyReading(name: string, profile: SourceProfile): SourceProfile
   return found === undefined ? profile : { ...profile, readings: [found] };
 }
 
-/** Any number will do: the count of voters only decides the order of readings. */
+/** Any number will do, since the number of voters affects only the order of readings. */
 const SOME_VOTERS = 3;
 
 function readingsOf(version: string, voters: number, maxLearners: number): Reading[] {
@@ -129,7 +145,8 @@ function readingsOf(version: string, voters: number, maxLearners: number): Readi
     ];
     readings = voters === 1 ? pair.reverse() : pair;
   }
-  // Up to 3.5 a distribution may have built the release with an older or newer Go; the version does not tell.
+  // Up to 3.5, a distribution may have built the release with an older or newer Go, which the
+  // version does not reveal.
   if (isBefore36(version)) {
     const { sortsAsGo119 } = semantics;
     readings.push({
@@ -138,7 +155,8 @@ function readingsOf(version: string, voters: number, maxLearners: number): Readi
     });
   }
   if (!semantics.alarmDropsAuth) return readings;
-  // A member restarted under an alarm puts the alarm's applier around the others.
+  // A member that restarts during an alarm wraps the alarm's applier around the others instead of
+  // replacing them.
   const restarted = readings.map(reading => ({
     name: `${reading.name}, restarted under the alarm`,
     semantics: { ...reading.semantics, alarmDropsAuth: false },
@@ -150,13 +168,12 @@ function learnerLimit(version: string, configured: number): number {
   return isBefore36(version) ? DEFAULT_MAX_LEARNERS : configured;
 }
 
-/** The lines 3.4 and 3.5. */
 function isBefore36(version: string): boolean {
   const { line } = parseVersion(version);
   return line === '3.4' || line === '3.5';
 }
 
-/** Distinct versions, those of most members first, newer before older. */
+/** Returns the distinct versions, most common first, and newest first in a tie. */
 export function byWeight(versions: readonly string[]): string[] {
   const weight = new Map<string, number>();
   for (const version of versions) weight.set(version, (weight.get(version) ?? 0) + 1);

@@ -7,28 +7,40 @@ import type {
   StateReader,
 } from '../base/model/changes.ts';
 
-/** The most keys that a member is asked for: more would not tell the readings apart any better. */
+/**
+ * The most keys to read from the reference member. More would not distinguish the readings any
+ * better.
+ */
 const MAX_KEYS = 16;
 
-/** A member's records of some keys at a revision; `future` when it has not reached that revision. */
+/**
+ * A member's records for some keys at a revision, or 'future' if it has not reached that revision.
+ */
 export type Observed = ReadonlyMap<ByteString, KeyRecord | undefined> | 'future';
 
-/** The keys that an ambiguous entry changes by any of its readings; empty when it is about something else. */
+/**
+ * Returns the keys that an ambiguous entry changes under any reading, up to MAX_KEYS. Empty if it
+ * changes no keys.
+ */
 export function keysToAsk({ alternatives = [] }: Applied): readonly ByteString[] {
   const keys = new Set(alternatives.flatMap(({ applied }) => [...writtenBy(applied).keys()]));
   return [...keys].slice(0, MAX_KEYS);
 }
 
-/** True when the member had our records of the keys before the entry. If not, its revisions are not ours and tell nothing. */
+/**
+ * True if the member's records matched the local state before the entry. If not, its revisions are
+ * not comparable and prove nothing.
+ */
 export function agreesBefore(observed: Observed, before: StateReader): boolean {
   if (observed === 'future') return false;
   return [...observed].every(([key, record]) => isSame(record, before.getKey(key)));
 }
 
 /**
- * Finds the reading by which a member has applied an ambiguous entry, from its records of `keysToAsk` one revision after
- * the state before. A reading that writes must have left exactly its own records. A reading that writes nothing is chosen
- * only when no writing one fits: the revision may be of a later entry. Undefined when this does not decide.
+ * Determines the reading under which a member applied an ambiguous entry, from its records for
+ * `keysToCompare` one revision after the previous state. A reading that writes must match those
+ * records exactly. A reading that writes nothing is chosen only if no other matches, since the
+ * revision may then belong to a later entry. Returns undefined if the records are inconclusive.
  */
 export function readingOf(
   { alternatives = [] }: Applied,
@@ -53,7 +65,7 @@ function fits(
   );
 }
 
-/** An entry's last write to each key: a record, or undefined for a delete. */
+/** Returns an entry's last write to each key: a record, or undefined for a delete. */
 function writtenBy({
   changes,
 }: {

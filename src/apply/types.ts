@@ -1,53 +1,69 @@
-/** Behaviour that differs between etcd lines and patch levels. One value per possible reading. */
+/** The apply behavior that differs between etcd minor versions and patch releases. */
 export interface Semantics {
-  /** Members that did not propose a transaction drop the ranges at its top level before anything is checked. */
+  /** Members other than the proposer drop a transaction's top-level ranges before any checks. */
   readonly stripTopLevelRanges: boolean;
   /**
-   * An alarm raised at run time replaces the whole applier, auth included; false also for a 3.4/3.5 member restarted
-   * since.
+   * An alarm raised at run time replaces the whole applier stack, including auth. Also false for a
+   * 3.4 or 3.5 member that has restarted since.
    */
   readonly alarmDropsAuth: boolean;
-  /** Contents of nested transactions are checked by auth. */
+  /** Auth checks extend into nested transactions. */
   readonly nestedTxnAuth: boolean;
-  /** A put in a transaction is checked like one outside: prev_kv and the keys of its lease too. */
+  /**
+   * A put inside a transaction gets the same auth checks as one outside, including prev_kv and the
+   * keys of its lease.
+   */
   readonly putInTxnAuth: boolean;
   readonly adminLeaseShortcut: boolean;
   /**
-   * Permissions with the same key are merged in the order of their ends; decides about ranges that end before they
-   * begin.
+   * Permissions with the same key are merged in order of their ends. This matters for ranges that
+   * end before they begin.
    */
   readonly permissionsSortedByEnd: boolean;
   readonly invalidPermissionRefused: boolean;
   readonly nospaceCountsNestedPuts: boolean;
   readonly storesNoneAlarm: boolean;
   readonly updateNodeKeepsLearner: boolean;
-  /** Learners a cluster may have: one up to 3.5, --max-learners (default one) later. */
+  /** Maximum number of learners: one up to 3.5, then --max-learners (default one). */
   readonly maxLearners: number;
   readonly authStatusNeedsAdmin: boolean;
   /**
-   * Built with Go 1.19, whose sort.Sort scatters by other numbers: the order of more than twelve permissions of a
-   * role.
+   * Built with Go 1.19, whose sort.Sort uses different constants. This affects the order of
+   * permissions in a role that has more than twelve.
    */
   readonly sortsAsGo119: boolean;
-  /** The log holds plaintext passwords; each member salts its own hash (3.4). */
+  /** The log holds plaintext passwords, and each member hashes them with its own salt (3.4). */
   readonly plaintextPasswords: boolean;
-  /** A password that a member has to hash, and that is too long for bcrypt, is refused; else its first bytes count. */
+  /**
+   * A password that the member has to hash is rejected if it is too long for bcrypt. Otherwise it
+   * is truncated.
+   */
   readonly longPasswordRefused: boolean;
   /** Bare v2 requests are decoded (up to 3.6). */
   readonly v2Requests: boolean;
 }
 
-/** A way in which a member may apply an entry. */
+/**
+ * One way in which a source member might apply an entry. It depends on the member's release and its
+ * circumstances, such as whether it proposed the entry. An entry whose result differs between
+ * readings is ambiguous.
+ */
 export interface Reading {
-  /** The name of the reading in outcomes, logs and reports. */
+  /**
+   * Identifies the reading in outcomes, logs and reports. It is also stored in the data directory,
+   * so it must not change.
+   */
   readonly name: string;
   readonly semantics: Semantics;
 }
 
 /** The facts about the source that are needed to apply an entry. */
 export interface SourceProfile {
-  /** First the reading to take; further ones are other possible readings. */
+  /** The possible readings, with the default first. */
   readonly readings: readonly Reading[];
-  /** Seconds; grants below it are raised to it (lessor.Grant, from the member's election timeout). */
+  /**
+   * In seconds. Shorter TTLs are raised to it (lessor.Grant; derived from the member's election
+   * timeout).
+   */
   readonly minLeaseTtl: number;
 }

@@ -2,10 +2,16 @@ import { setMaxListeners } from 'node:events';
 import { setLogger } from '@grpc/grpc-js';
 import type { Logger } from './logger.ts';
 
-/** Requests that are under way side by side each listen to the signal that ends them all: there are up to 64 of a kind. */
+/**
+ * Concurrent requests each add a listener to a shared abort signal, and up to 64 of one kind can be
+ * in flight.
+ */
 const MOST_LISTENERS = 256;
 
-/** Sends to our log the warnings that Node.js and gRPC would otherwise print unformatted on standard error. */
+/**
+ * Routes warnings from Node.js and gRPC to the logger. Otherwise they appear unformatted on
+ * standard error.
+ */
 export function logStrayWords(logger: Logger): void {
   setMaxListeners(MOST_LISTENERS);
   process.removeAllListeners('warning');

@@ -2,7 +2,7 @@ import { writeSync } from 'node:fs';
 import { type DestinationStream, type Logger as PinoLogger, pino } from 'pino';
 import { printable } from './util/printable.ts';
 
-/** The logger that parts are given: (facts, text), as pino's. */
+/** The subset of pino that components use. Calls take the form `logger.info(fields, message)`. */
 export type Logger = Pick<
   PinoLogger,
   'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal' | 'child' | 'level'
@@ -10,7 +10,7 @@ export type Logger = Pick<
 
 type LogFormat = 'json' | 'console';
 
-/** Names of fields that must never be printed, whatever part logs them. */
+/** Fields that are masked in every log line. */
 const REDACTED = [
   'password',
   'hashedPassword',
@@ -21,10 +21,13 @@ const REDACTED = [
   '*.token',
 ];
 
-/** Makes the process's logger, on stdout unless told otherwise. `level` can be changed while running. */
+/**
+ * Creates the process's logger, which writes to stdout by default. Its `level` can be changed at
+ * run time.
+ */
 export function createLogger(options: {
   readonly level: string;
-  /** undefined = for people on a terminal, else for programs. */
+  /** Defaults to 'console' on a terminal, and to 'json' otherwise. */
   readonly format: LogFormat | undefined;
   readonly destination?: DestinationStream & { readonly isTTY?: boolean };
 }): Logger {
@@ -50,7 +53,7 @@ function serializeError(error: unknown): unknown {
   return { ...code, message: error.message };
 }
 
-/** One readable line for each JSON line. */
+/** Reformats each JSON log line as human-readable text. */
 function consoleStream(destination: DestinationStream): DestinationStream {
   return {
     write(line: string) {
@@ -67,30 +70,37 @@ function consoleStream(destination: DestinationStream): DestinationStream {
   };
 }
 
-/** Bytes kept for a disk that is full, or a reader that stands still; what comes on top is lost. */
+/**
+ * Limit on the output that is buffered while the disk is full or the reader is stalled. Further
+ * lines are dropped.
+ */
 const MOST_KEPT_BYTES = 1024 * 1024;
-/** How often writing the kept lines is tried again. */
 const TRY_AGAIN_MS = 100;
-/** At the end of the process a reader gets so long to take what is kept. */
+/** How long an exiting process waits for the reader to accept the buffered output. */
 const LAST_BYTES_MS = 2_000;
 
 /**
- * Writes the log to standard output. Lines that can't be written now are kept and retried, without blocking the process.
+ * Writes the log to standard output without blocking the process. Lines that cannot be written
+ * immediately are buffered and retried.
  */
 class LogOutput {
   static #ofProcess: LogOutput | undefined;
   #kept: Buffer[] = [];
   #keptBytes = 0;
-  /** True when the last write failed because of a slow reader, not a full disk. */
+  /** True if the last write failed because of a slow reader, rather than a full disk. */
   #isReaderSlow = false;
 
   private constructor() {
-    // Using process.stdout makes Node.js set a pipe to non-blocking, so that writes do not wait for its reader.
+    // Accessing process.stdout makes Node.js switch a pipe to non-blocking mode, so writes never
+    // wait for the reader.
     process.stdout.on('error', () => undefined);
     process.once('exit', () => this.flushSync());
   }
 
-  /** The one instance for all loggers of a process: the lines of two would mix when one has to wait. */
+  /**
+   * Returns the instance that all loggers share. Two instances could interleave their lines after a
+   * partial write.
+   */
   static ofProcess(): LogOutput {
     LogOutput.#ofProcess ??= new LogOutput();
     return LogOutput.#ofProcess;
@@ -105,7 +115,9 @@ class LogOutput {
     if (isFirst) this.#write();
   }
 
-  /** For the last lines of a process: waits a moment for a reader that is slow. The name is pino's. */
+  /**
+   * Flushes the buffer at exit, waiting briefly for a slow reader. pino calls this method by name.
+   */
   flushSync(): void {
     const untilMs = performance.now() + LAST_BYTES_MS;
     while (!this.#writeAll() && this.#isReaderSlow && performance.now() < untilMs) {
@@ -117,7 +129,7 @@ class LogOutput {
     if (!this.#writeAll()) setTimeout(() => this.#write(), TRY_AGAIN_MS).unref();
   }
 
-  /** Returns false when something is left. */
+  /** Returns false if some output is still buffered. */
   #writeAll(): boolean {
     try {
       for (let [first] = this.#kept; first !== undefined; [first] = this.#kept) {

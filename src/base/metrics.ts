@@ -7,17 +7,16 @@ type NameOf<Kind> = {
   [Name in MetricName]: (typeof METRICS)[Name]['kind'] extends Kind ? Name : never;
 }[MetricName];
 
-/** Buckets of all histograms. */
+/** Bucket boundaries of all histograms, in seconds. */
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-/** A metric that only grows. */
 export type TotalName = NameOf<'counter'>;
 
 type Labels = Readonly<Record<string, string>>;
 
 /**
- * Metrics behind our own interface, so that the library below can change. Gauges and counters that
- * somebody else keeps are read when scraped: `collect` registers who fills them in.
+ * The process's Prometheus metrics, behind an interface that hides the client library. Values that
+ * other components maintain are read at scrape time, by callbacks registered with `collect`.
  */
 export class Metrics {
   readonly #registry = new Registry();
@@ -25,7 +24,10 @@ export class Metrics {
   readonly #collectors: (() => void)[] = [];
   readonly #loop = monitorEventLoopDelay({ resolution: 10 });
 
-  /** @param configuration metrics that do not apply to it can be set, but are not exported; undefined = all are */
+  /**
+   * @param configuration metrics that do not apply to it can be set but are not exported; undefined
+   *   exports all
+   */
   constructor(configuration?: Configuration) {
     for (const [name, { kind, help, labels, appliesTo }] of Object.entries(METRICS)) {
       const applies = configuration === undefined || appliesTo.includes(configuration);
@@ -49,14 +51,17 @@ export class Metrics {
     else gauge.set(labels, value);
   }
 
-  /** Sets all values of a gauge: labels that are not among them are gone. */
+  /** Replaces all series of a gauge. Series whose labels are not in `values` are removed. */
   replace(name: NameOf<'gauge'>, values: readonly (readonly [Labels, number])[]): void {
     const gauge = this.#metrics.get(name) as Gauge;
     gauge.reset();
     for (const [labels, value] of values) gauge.set(labels, value);
   }
 
-  /** Sets a counter that is counted elsewhere and only grows. */
+  /**
+   * Sets a counter to a running total that another component maintains. The total must never
+   * decrease.
+   */
   total(name: NameOf<'counter'>, value: number): void {
     const counter = this.#metrics.get(name) as Counter;
     counter.reset();
@@ -67,7 +72,7 @@ export class Metrics {
     (this.#metrics.get(name) as Histogram).observe(value);
   }
 
-  /** Registers what has to run before a scrape. */
+  /** Registers a callback that runs before each scrape. */
   collect(collector: () => void): void {
     this.#collectors.push(collector);
   }
@@ -76,7 +81,7 @@ export class Metrics {
     return this.#registry.contentType;
   }
 
-  /** The text of a scrape. */
+  /** Runs the collectors and renders all metrics in the Prometheus text format. */
   async text(): Promise<string> {
     this.set('etcd_syncer_event_loop_stall_seconds', this.#loop.max / 1e9);
     this.set('etcd_syncer_event_loop_stall_p999_seconds', this.#loop.percentile(99.9) / 1e9);

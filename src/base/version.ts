@@ -1,2 +1,2 @@
-/** This release; a test holds it against package.json. */
+/** A test checks that this matches package.json. */
 export const VERSION = '0.1.0';

@@ -3,9 +3,13 @@ import { createLogger, type Logger } from '../base/logger.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
 import { type AdminConfig, openRunning, type RunningSyncer } from '../server/admin-client.ts';
 
+/* Output and signal handling shared by the short-lived commands. */
+
 const STOPPING = ['SIGTERM', 'SIGINT'] as const;
 
-/** The logger of a command whose answer goes to standard output: its log lines go to standard error. */
+/**
+ * Creates a logger that writes to standard error, leaving standard output for the command's result.
+ */
 export function sideLogger(config: Pick<ProgramConfig, 'logLevel' | 'logFormat'>): Logger {
   return createLogger({
     level: config.logLevel,
@@ -14,7 +18,7 @@ export function sideLogger(config: Pick<ProgramConfig, 'logLevel' | 'logFormat'>
   });
 }
 
-/** Prints the result of a command: an object with --json, else the text for people. */
+/** Prints a command's result: `object` with --json, otherwise the human-readable `text`. */
 export function answer(
   { json }: { readonly json?: boolean },
   object: unknown,
@@ -23,19 +27,28 @@ export function answer(
   process.stdout.write(json === true ? `${JSON.stringify(object, null, 2)}\n` : text());
 }
 
-/** Calls `stop` when the process is told to end. A second signal has its own effect. */
+/**
+ * Calls `stop` on the first SIGTERM or SIGINT. Repeating that signal kills the process, as by
+ * default.
+ */
 export function stopOnSignal(stop: () => void): void {
   for (const signal of STOPPING) process.once(signal, stop);
 }
 
-/** Returns a signal that the first SIGTERM or SIGINT aborts, with INTERRUPTED and `text`. */
+/**
+ * Returns a signal that aborts on the first SIGTERM or SIGINT. Its reason is an INTERRUPTED error
+ * with `text` as the message.
+ */
 export function untilInterrupted(text: string): AbortSignal {
   const stopped = new AbortController();
   stopOnSignal(() => stopped.abort(new SyncerError('INTERRUPTED', text)));
   return stopped.signal;
 }
 
-/** The running etcd-syncer that the flags name. Standard output stays for the answer. */
+/**
+ * Returns a client for the running etcd-syncer that the options name. Its warnings go to standard
+ * error.
+ */
 export async function findRunning(config: AdminConfig): Promise<RunningSyncer> {
   const destination = { write: (line: string) => process.stderr.write(line) };
   return await openRunning(config, createLogger({ level: 'warn', format: 'console', destination }));

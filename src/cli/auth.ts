@@ -11,25 +11,26 @@ Examples:
   etcd-syncer auth settle alice --data-dir=/var/lib/etcd-syncer`;
 
 /**
- * Adds `auth`, which lists held changes of users, roles and auth, and strikes off those that were done by hand. Works
- * beside a running replicator.
+ * Adds `auth`, which lists held auth changes (those that could not be applied to the destination)
+ * and marks them as resolved once the operator has made them manually. Safe to use while
+ * etcd-syncer is running.
  */
 export function authCommand(parent: Command): void {
   const auth = parent
     .command('auth')
-    .description('changes of users and roles that were not carried over')
+    .description('list and resolve user and role changes that could not be replicated')
     .addHelpText('after', EXAMPLES);
   addOptions(auth.command('held'), 'auth')
-    .description('list what is held')
+    .description('list the auth changes that were not applied to the destination')
     .action(async options => {
       const { items } = await openHeld(options);
       for (const item of items) process.stdout.write(`${describe(item)}\n`);
     });
   addOptions(auth.command('settle'), 'auth')
     .description(
-      'strike off what was done at the destination by hand: a user, `role:NAME` or `auth`',
+      'mark a held change as resolved after making it manually at the destination',
     )
-    .argument('<subject>', 'as `auth held` prints it')
+    .argument('<subject>', 'a user name, `role:NAME` or `auth`, as printed by `auth held`')
     .action(async (subject: string, options) => {
       const held = await openHeld(options);
       // `auth held` prints names escaped. An exact match takes precedence over an escaped one.
@@ -40,19 +41,22 @@ export function authCommand(parent: Command): void {
           : (subjects.find(raw => printable(raw) === subject) ?? subject),
       );
       if (count === 0) {
-        throw new SyncerError('AUTH_NOT_HELD', `nothing is held of ${JSON.stringify(subject)}`);
+        throw new SyncerError('AUTH_NOT_HELD', `there are no held changes for ${JSON.stringify(subject)}; \`etcd-syncer auth held\` lists them all`);
       }
       process.stdout.write(`${printable(subject)}: ${count} settled.\n`);
     });
 }
 
-/** Errors: DATA_DIR, also for a directory that no replicator has used: nothing is held there, wherever it is. */
+/**
+ * Throws DATA_DIR if etcd-syncer has never used the directory, so that a wrong --data-dir does not
+ * look like an empty list.
+ */
 async function openHeld(options: Record<string, unknown>): Promise<HeldAuthFiles> {
   const { dataDir } = configOf(options);
   if ((await dataDir.clusterId()) === undefined) {
     throw new SyncerError(
       'DATA_DIR',
-      `${dataDir} is not that of a replicator: name it with --data-dir`,
+      `${dataDir} is not an etcd-syncer data directory: check --data-dir`,
     );
   }
   return new HeldAuthFiles(dataDir.heldAuth);

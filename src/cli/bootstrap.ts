@@ -31,8 +31,8 @@ Examples:
   etcd-syncer bootstrap --from-source --join --source-endpoints=10.0.0.1:2379 \\
     --dest-endpoints=10.1.0.1:2379 --data-dir=/var/lib/etcd-syncer
 
-What breaks off is resumed when the same command is run again, without --snapshot-out if its file is
-there by then. \`etcd-syncer run\` with the same data directory replicates from there.`;
+To resume an interrupted bootstrap, run the same command again (omit --snapshot-out if that file already
+exists). Afterwards, \`etcd-syncer run\` with the same data directory continues from where it finished.`;
 
 interface BootstrapFlags extends StandbyFlags {
   readonly snapshot?: string;
@@ -45,36 +45,36 @@ interface BootstrapFlags extends StandbyFlags {
 
 export function bootstrapCommand(parent: Command): void {
   addOptions(parent.command('bootstrap'), 'bootstrap')
-    .description('seed a destination from a snapshot, or make the database of a new one')
+    .description('seed a destination from a snapshot, or build the database file for a new standby')
     .option(
       '--snapshot <file>',
-      'file of `etcdctl snapshot save`, or the database of a stopped member',
+      'a file from `etcdctl snapshot save`, or the database of a stopped member',
     )
     .option(
       '--from-source',
-      'take the seat and what the leader sends: its snapshot, or its log; with --standby-out: save a snapshot',
+      'seed from the running source, using the snapshot or log that its leader sends to the learner; with --standby-out, take a snapshot instead',
     )
     .option(
       '--snapshot-out <file>',
-      "with --from-source: keep the leader's snapshot, if it sends one, as a backup file",
+      "with --from-source: save the leader's snapshot, if it sends one, as a backup file",
     )
-    .option('--cluster-id <hex>', 'of the source, when it cannot be asked', parseClusterId)
+    .option('--cluster-id <hex>', "the source's cluster ID, if the source is unreachable", parseClusterId)
     .option(
       '--dry-run',
-      'with --snapshot: say what would change, and write nothing at the destination',
+      'with --snapshot: show what would change without writing to the destination',
     )
     .option(
       '--standby-out <file>',
-      'write a database of which `etcdutl snapshot restore` makes a new standby',
+      'write a database file from which `etcdutl snapshot restore` creates a new standby',
     )
     .option(
       '--initial-cluster <members>',
-      'with --standby-out: name=peer-URL of each member of the standby, for the commands that come next',
+      'with --standby-out: name=peer-URL of each standby member, used in the restore commands that are printed',
       parseMembers,
     )
     .option(
       '--standby-revision <n>',
-      "with --standby-out: what the standby begins with, above all revisions that the source will ever give (default: 10^12 above the source's, rounded up)",
+      "with --standby-out: the standby's initial revision, which must exceed any that the source will ever reach (default: 10^12 above the source's, rounded up)",
       parseCount,
     )
     .option('--json', 'print the result as a JSON object')
@@ -100,7 +100,7 @@ function checkFlags(flags: BootstrapFlags): void {
 function faultOf(flags: BootstrapFlags): string | undefined {
   const { snapshot, fromSource, dryRun, snapshotOut, standbyOut } = flags;
   if ((snapshot === undefined) !== (fromSource === true)) {
-    return 'give either --snapshot or --from-source';
+    return 'specify exactly one of --snapshot and --from-source';
   }
   if (dryRun === true && snapshot === undefined) return '--dry-run needs --snapshot';
   if (snapshotOut !== undefined && fromSource !== true) return '--snapshot-out needs --from-source';
@@ -108,8 +108,8 @@ function faultOf(flags: BootstrapFlags): string | undefined {
     const isForStandby = flags.initialCluster !== undefined || flags.standbyRevision !== undefined;
     return isForStandby ? '--initial-cluster and --standby-revision need --standby-out' : undefined;
   }
-  if (snapshotOut !== undefined) return '--standby-out and --snapshot-out exclude each other';
-  return dryRun === true ? '--standby-out and --dry-run exclude each other' : undefined;
+  if (snapshotOut !== undefined) return '--standby-out cannot be combined with --snapshot-out';
+  return dryRun === true ? '--standby-out cannot be combined with --dry-run' : undefined;
 }
 
 async function fromFile(
@@ -130,17 +130,19 @@ async function fromFile(
   stopOnSignal(() => bootstrap.stop());
   using _ = new ProgressBar(process.stderr, () => bootstrap.progress);
   const report = await bootstrap.run();
-  // 64-bit numbers are strings.
+  // JSON cannot hold a 64-bit ID as a number.
   const clusterId = report.clusterId.toString(16);
   answer(flags, { ...report, clusterId }, () => reportText(report, flags));
 }
 
 /**
- * Takes the seat and replicates until the destination has caught up, whether the leader sends a snapshot or its log.
+ * Replicates until the destination has caught up, then stops. The source's leader decides whether
+ * to send a snapshot or its log.
  */
 async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger): Promise<void> {
   await requireRunnable(config, process.env);
-  // Refuse an existing file now: failing later would make the leader send its snapshot again and again.
+  // Reject an existing file up front. Failing later would make the leader resend its snapshot over
+  // and over.
   if (flags.snapshotOut !== undefined) await refuseExisting(flags.snapshotOut);
   const context = contextOf(config, logger);
   const replicator = new Server(context, run => new MirrorMode(run, sourceOf(config), flags));
@@ -163,14 +165,14 @@ async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger)
     await preflight;
   }
   if (reached === undefined)
-    throw new SyncerError('INTERRUPTED', 'stopped before it had caught up');
+    throw new SyncerError('INTERRUPTED', 'interrupted before the destination had caught up: run the same command again to resume');
   if (flags.snapshotOut !== undefined && !existsSync(flags.snapshotOut)) {
-    logger.warn(`the leader sent its log and no snapshot: ${flags.snapshotOut} was not written`);
+    logger.warn(`the leader sent its log instead of a snapshot, so ${flags.snapshotOut} was not written`);
   }
   process.stdout.write(
     flags.json === true
       ? `${JSON.stringify({ index: reached })}\n`
-      : `The destination stands at entry ${reached}.\n`,
+      : `The destination is at entry ${reached}.\n`,
   );
 }
 
@@ -178,16 +180,16 @@ function reportText(report: BootstrapReport, { dryRun }: BootstrapFlags): string
   const { clusterId, index, revision, preview, checkpoint, operations } = report;
   const from = `Snapshot: entry ${index}, revision ${revision}, cluster ${clusterId.toString(16)}.\n`;
   if (preview === undefined) {
-    const stands = `${from}The destination stands at entry ${checkpoint}`;
-    if (!report.comparisonDue) return `${stands}; ${operations} puts and deletes were made.\n`;
+    const stands = `${from}The destination is at entry ${checkpoint}`;
+    if (!report.comparisonDue) return `${stands}; ${operations} puts and deletes were applied.\n`;
     return dryRun === true
-      ? `${stands} and has to be compared with the source.\nThis snapshot is too old to tell what would change: a newer one does. Nothing was written.\n`
-      : `${stands}; ${operations} puts and deletes were made.\nIt has still to be compared with the source: the next \`run\` does that, and may delete keys.\n`;
+      ? `${stands} and must be compared with the source.\nThis snapshot is too old to show what would change; use a newer one. Nothing was written.\n`
+      : `${stands}; ${operations} puts and deletes were applied.\nIt must still be compared with the source. The next \`run\` does that, and may delete keys.\n`;
   }
   const { keys, puts, deletes, leaseGrants, authChanges } = preview;
   const auth =
     authChanges === undefined
-      ? 'users and roles are left alone'
-      : `${authChanges} changes of users and roles`;
-  return `${from}Of ${keys} keys: ${puts} puts, ${deletes} deletes; ${leaseGrants} leases to grant; ${auth}. Nothing was written.\n`;
+      ? 'users and roles are skipped'
+      : `${authChanges} user and role changes`;
+  return `${from}Planned for ${keys} keys: ${puts} puts, ${deletes} deletes; ${leaseGrants} leases to grant; ${auth}. Nothing was written.\n`;
 }

@@ -7,7 +7,7 @@ import type { Config } from '../config/options.ts';
 import { requireClientPorts } from '../config/required.ts';
 import { checkOptionsOf } from '../mirror/check/check.ts';
 
-/** The flags of `check`, beside the options of the shared table. */
+/** The flags that only `check` has, in addition to the shared option table. */
 export interface CheckFlags {
   readonly onlyPrefix: string;
   readonly keysOnly?: boolean;
@@ -29,7 +29,10 @@ export interface CheckFlags {
   readonly json?: boolean;
 }
 
-/** Errors: CONFIG_INVALID for flags that do not go together. */
+/**
+ * Throws CONFIG_INVALID if the flags conflict with each other, or do not apply to the source or
+ * mode.
+ */
 export function requireSense(config: Config, flags: CheckFlags, hasScope: boolean): void {
   const fault =
     flawOf(flags, hasScope) ??
@@ -41,32 +44,35 @@ export function requireSense(config: Config, flags: CheckFlags, hasScope: boolea
 
 function flawOf(flags: CheckFlags, hasScope: boolean): string | undefined {
   if ((flags.snapshot === undefined) !== (flags.clusterId === undefined)) {
-    return '--snapshot and --cluster-id go together';
+    return '--snapshot and --cluster-id must be used together';
   }
   if (flags.snapshot !== undefined && flags.sample !== 100) {
-    return '--sample is for a running source: a snapshot is at hand as a whole';
+    return '--sample cannot be combined with --snapshot: a snapshot is always compared in full';
   }
-  if (flags.yes === true && flags.repair !== true) return '--yes is for --repair';
+  if (flags.yes === true && flags.repair !== true) return '--yes needs --repair';
   if (flags.snapshot !== undefined && (flags.logins ?? flags.resume) !== undefined) {
-    return '--logins and --resume are for a running source';
+    return '--logins and --resume need a running source, and cannot be combined with --snapshot';
   }
   if (flags.snapshot !== undefined && flags.repair === true) {
-    return '--repair is for a running source: a snapshot is of the past';
+    return '--repair cannot be combined with --snapshot: a repair needs the current state of the source';
   }
-  return hasScope ? undefined : '--only-prefix names keys that --prefix leaves out';
+  return hasScope ? undefined : '--only-prefix matches no keys that --prefix replicates';
 }
 
 function mirrorOnly({ snapshot, repair }: CheckFlags): string | undefined {
   if (snapshot === undefined && repair !== true) return undefined;
-  return '--repair and --snapshot are for --mode=mirror. To repair a member in replica mode, start it with an empty data directory';
+  return '--repair and --snapshot need --mode=mirror. To repair a member in replica mode, start it with an empty data directory';
 }
 
 function noEtcd({ snapshot, logins, resume }: CheckFlags): string | undefined {
   if ((snapshot ?? logins ?? resume) === undefined) return undefined;
-  return '--snapshot, --logins and --resume need an etcd as the source, and --source=zookeeper names none';
+  return '--snapshot, --logins and --resume need an etcd source, and do not apply to --source=zookeeper';
 }
 
-/** Returns the check's options: the defaults from `run`'s configuration, overridden by the flags. Errors: CONFIG_INVALID. */
+/**
+ * Returns the options for a check: defaults from the configuration of `run`, overridden by the
+ * flags.
+ */
 export function optionsOf(
   config: FilterConfig & DestinationConfig,
   flags: CheckFlags,
@@ -86,7 +92,10 @@ export function optionsOf(
   };
 }
 
-/** An option of its own: commander reads --no-x as the opposite of --x, which `--auth <mode>` is. */
+/**
+ * Creates a --no-x flag that stands alone. By default commander treats it as the negation of --x,
+ * so --no-auth would overwrite `--auth <mode>`.
+ */
 export function flag(long: string, name: string, help: string): CommanderOption {
   const option = new CommanderOption(long, help);
   option.negate = false;
@@ -97,7 +106,7 @@ export function flag(long: string, name: string, help: string): CommanderOption 
 export function parsePercent(text: string): number {
   const percent = Number(text.replace(/%$/, ''));
   if (!(percent > 0 && percent <= 100)) {
-    throw new InvalidArgumentError('must be a share above 0 and up to 100.');
+    throw new InvalidArgumentError('must be a percentage above 0 and at most 100.');
   }
   return percent;
 }

@@ -8,13 +8,13 @@ const MAX_FILE_BYTES = 1024 * 1024;
 const REFUSALS: ReadonlySet<ErrorCode> = new Set(['SOURCE_UNAUTHORISED', 'DEST_UNAUTHORISED']);
 
 /**
- * Users with their passwords, `user:password` a line; empty lines and those with # are left out. Errors:
- * CONFIG_FILE, never with what is in the file.
+ * Reads one `user:password` per line, skipping empty lines and lines that start with #. Throws
+ * CONFIG_FILE, and never quotes the file's contents.
  */
 export async function readLogins(path: string): Promise<readonly Login[]> {
   let text: string;
   try {
-    if ((await stat(path)).size > MAX_FILE_BYTES) throw new Error('it is longer than 1 MiB');
+    if ((await stat(path)).size > MAX_FILE_BYTES) throw new Error('the file is larger than 1 MiB');
     text = await readFile(path, 'utf8');
   } catch (error) {
     throw new SyncerError('CONFIG_FILE', `${path}: ${errorText(error)}`, {}, { cause: error });
@@ -24,13 +24,16 @@ export async function readLogins(path: string): Promise<readonly Login[]> {
     if (line === '' || line.startsWith('#')) continue;
     const colon = line.indexOf(':');
     if (colon < 1)
-      throw new SyncerError('CONFIG_FILE', `${path}: line ${i + 1} has no user:password`);
+      throw new SyncerError('CONFIG_FILE', `${path}: line ${i + 1} is not in the form user:password`);
     logins.push({ user: line.slice(0, colon), password: line.slice(colon + 1) });
   }
   return logins;
 }
 
-/** Logs in with a separate client for each user, so that the client that reads keeps its identity. */
+/**
+ * Returns a function that tests a login. It uses a separate client each time, so that `client`
+ * stays logged in as its own user.
+ */
 export function authenticateAt(client: EtcdClient): Authenticate {
   return async ({ user, password }) => {
     using own = client.as(user, password);
@@ -39,7 +42,7 @@ export function authenticateAt(client: EtcdClient): Authenticate {
       return (await own.authIsOn()) ? 'logs in' : 'off';
     } catch (error) {
       if (error instanceof SyncerError && REFUSALS.has(error.code)) return 'refused';
-      // The next attempt gets a new client, which should begin with another endpoint.
+      // A retry creates another client from `client`, which should start at the next endpoint.
       if (own.endpoint !== endpoint) client.failOver(endpoint);
       throw error;
     }

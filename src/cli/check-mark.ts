@@ -18,12 +18,18 @@ const STORED = z.object({
   mark: z.custom<CheckMark>().optional(),
 });
 
-/** Keeps in a file how far a check has come, so that one that was ended can be resumed. */
+/**
+ * The file behind `check --resume`: it stores a check's progress so that an interrupted check can
+ * continue.
+ */
 export class MarkFile {
   readonly #path: string;
   readonly #options: string;
 
-  /** The file is tied to these options: its mark would mean nothing to a check with others. */
+  /**
+   * The file is tied to a hash of these options, because saved progress is meaningless to a check
+   * with different ones.
+   */
   constructor(
     path: string,
     config: SourceConfig & DestinationConfig & ReplicationConfig,
@@ -39,20 +45,26 @@ export class MarkFile {
     this.#options = createHash('sha256').update(JSON.stringify(facts)).digest('hex');
   }
 
-  /** Reads the mark; undefined when there is no file. Errors: CONFIG_FILE when it is unreadable or of other options. */
+  /**
+   * Returns the saved progress, or undefined if there is no file. Throws CONFIG_FILE if the file is
+   * unreadable or was written with different options.
+   */
   async read(): Promise<CheckMark | undefined> {
     try {
       const text = await readIfThere(this.#path);
       if (text === undefined) return undefined;
       const stored = STORED.safeParse(JSON.parse(text)).data;
       if (stored?.options === this.#options) return stored.mark;
-      throw new Error('it is of a check with other options: remove it, or name another');
+      throw new Error('the file belongs to a check with different options: delete it, or pass another file to --resume');
     } catch (error) {
       throw this.#failed(error);
     }
   }
 
-  /** Saves the mark periodically until disposed. Errors go to `onFailed`: a check is useful even if it can't be resumed. */
+  /**
+   * Saves the progress periodically, and once more on disposal. Errors go to `onFailed` instead of
+   * being thrown, because a check is still useful if it cannot be resumed.
+   */
   keep(mark: () => CheckMark | undefined, onFailed: (error: SyncerError) => void): AsyncDisposable {
     let saving: Promise<void> = Promise.resolve();
     const save = (): void => {

@@ -12,23 +12,28 @@ import type { RunningSyncer } from '../server/admin-client.ts';
 import { fetchStatus } from './status.ts';
 
 /**
- * Limits of one repair request, during which replication waits. Making a lease anew takes about eight sequential requests
- * to the destination, a user or a role about four: over a slow link 200 of them would exceed TIMEOUT_MS.
+ * Limits for one repair request, which blocks replication while it runs. Recreating a lease takes
+ * about eight sequential requests to the destination, and a user or role about four, so 200 of them
+ * would exceed TIMEOUT_MS on a slow link.
  */
 const LIMITS = { steps: MAX_REPAIRS, slow: 10, bytes: 1024 * 1024 } as const;
-/** The timeout of a repair request; long, since the replicator waits for an unreachable destination. */
+/**
+ * Timeout for a repair request. It is long because the running etcd-syncer waits if the destination
+ * is unreachable.
+ */
 const TIMEOUT_MS = 60_000;
 
 /**
- * Sees to it that there is a replicator which would repair, before anything is compared.
- * Errors: STATUS_UNREACHABLE, REPAIR_NOT_NOW, HTTP_FORBIDDEN, HTTP_UNAUTHORISED.
+ * Sends an empty repair request, to fail before the comparison if no running etcd-syncer would
+ * accept the real one. Throws STATUS_UNREACHABLE, REPAIR_NOT_NOW, HTTP_FORBIDDEN or
+ * HTTP_UNAUTHORISED.
  */
 export async function requireWriter(running: RunningSyncer): Promise<void> {
   const { ha, source } = await fetchStatus(running);
   if (ha !== undefined && ha.role !== 'writer') {
     const who =
-      ha.writer === undefined ? 'nobody does' : `${ha.writer.name} does: ${ha.writer.url}`;
-    throw new SyncerError('REPAIR_NOT_NOW', `${running.url} does not write, ${who}`);
+      ha.writer === undefined ? 'no instance is active' : `the active one is ${ha.writer.name} at ${ha.writer.url}`;
+    throw new SyncerError('REPAIR_NOT_NOW', `${running.url} is not the active instance; ${who}`);
   }
   await post(running, {
     cluster_id: source.cluster_id,
@@ -39,10 +44,7 @@ export async function requireWriter(running: RunningSyncer): Promise<void> {
   });
 }
 
-/**
- * Has the running replicator put right what the plan names, part by part. Errors: those of its answers; the signal's
- * reason.
- */
+/** Sends the plan to the running etcd-syncer in chunks, and returns the summed results. */
 export async function applyRepair(
   running: RunningSyncer,
   clusterId: bigint,
@@ -62,7 +64,7 @@ export async function applyRepair(
     sum = sum === undefined ? answer : added(sum, answer);
     logger.info({ ...sum }, 'repairing');
   }
-  if (sum === undefined) throw new SyncerError('INTERNAL', 'a repair without a step');
+  if (sum === undefined) throw new SyncerError('INTERNAL', 'the repair plan is empty');
   return sum;
 }
 

@@ -11,16 +11,22 @@ const EXIT_CODES = { equal: 0, different: 1, unknown: 3 };
 export interface RepairOutcome {
   readonly found: CheckReport;
   readonly plan: readonly RepairStep[];
-  /** undefined = nothing was done. */
+  /** undefined = the plan was not applied. */
   readonly done: RepairAnswer | undefined;
 }
 
-/** 3 when all that differs may be on its way still, or replication does not go on. */
+/**
+ * The result is `unknown` (3) when every difference may still be in flight, or when replication has
+ * stopped.
+ */
 export function exitCodeOf(report: CheckReport): number {
   return EXIT_CODES[resultOf(report)];
 }
 
-/** The report for machines: IDs are hex strings, bytes are escaped, revisions are strings. */
+/**
+ * Formats the report for --json. IDs are hex strings, bytes are escaped, and revisions are decimal
+ * strings.
+ */
 export function checkJson(report: CheckReport, limit: number, repair?: RepairOutcome): string {
   const { clusterId, pairs, sourceRevision, first, firstUnsettled, total, counts } = report;
   const { keys, values, leases, users, roles } = report;
@@ -65,7 +71,7 @@ function repairObject({ found, plan, done }: RepairOutcome, limit: number): unkn
   };
 }
 
-/** How often each action is in a plan. */
+/** Counts the steps of a plan by action. */
 function plannedOf(plan: readonly RepairStep[]): [string, number][] {
   return REPAIR_ACTIONS.map((action): [string, number] => [
     action,
@@ -82,7 +88,10 @@ function shown({ kind, subject, source, destination }: Difference): Record<strin
   };
 }
 
-/** The report for people: with a repair that was made, what was found, what was done, and how it is now. */
+/**
+ * Formats the report as text. After a repair it shows the first comparison, the repair, and the
+ * second comparison.
+ */
 export function checkText(report: CheckReport, limit: number, repair?: RepairOutcome): string {
   const lines =
     repair?.done === undefined
@@ -100,7 +109,7 @@ export function checkText(report: CheckReport, limit: number, repair?: RepairOut
 function planLines({ found, plan, done }: RepairOutcome, limit: number): string[] {
   if (found.total === 0) return ['There is nothing to repair.'];
   const lines = [
-    `The plan: ${plannedOf(plan)
+    `Repair plan: ${plannedOf(plan)
       .map(([action, count]) => `${count} ${action}`)
       .join(', ')}.`,
     ...plan.slice(0, limit).map(({ action, subject }) => `  ${action}  ${escaped(subject)}`),
@@ -108,21 +117,21 @@ function planLines({ found, plan, done }: RepairOutcome, limit: number): string[
   if (plan.length > limit) lines.push(`  and ${plan.length - limit} more (--limit)`);
   if (found.total > found.first.length) {
     lines.push(
-      `This is for the first ${found.first.length} differences: run it again for the rest.`,
+      `The plan covers only the first ${found.first.length} differences. Run the command again for the rest.`,
     );
   }
   if (done === undefined)
-    lines.push('Nothing was written: with --yes the running replicator does it.');
+    lines.push('Nothing was written. Add --yes to have the running etcd-syncer apply this plan.');
   return lines;
 }
 
 function doneLines(done: RepairAnswer): string[] {
   const { puts, deletes, leases_granted, leases_renewed, leases_revoked, auth, right, kept } = done;
   const lines = [
-    `Repaired: ${puts} puts, ${deletes} deletes, leases: ${leases_granted} granted, ${leases_renewed} renewed, ${leases_revoked} revoked; ${auth} changes of users and roles.`,
+    `Repaired: ${puts} puts, ${deletes} deletes, leases: ${leases_granted} granted, ${leases_renewed} renewed, ${leases_revoked} revoked; ${auth} user and role changes.`,
   ];
-  if (right > 0) lines.push(`${right} were right by then.`);
-  if (kept > 0) lines.push(`${kept} are not ours to change and were kept.`);
+  if (right > 0) lines.push(`${right} were already correct.`);
+  if (kept > 0) lines.push(`${kept} were left unchanged, because etcd-syncer does not own them or cannot safely change them.`);
   return lines;
 }
 
@@ -131,7 +140,7 @@ function foreignLines(what: string, names: readonly ByteString[], limit: number)
   const more = names.length > limit ? ` and ${names.length - limit} more` : '';
   const shownNames = names.slice(0, limit).map(escaped).join(', ');
   return [
-    `Only the destination has these ${what}: ${shownNames}${more}. Delete what should be gone.`,
+    `These ${what} exist only at the destination: ${shownNames}${more}. Delete any that are not wanted.`,
   ];
 }
 
@@ -145,7 +154,7 @@ function reportLines(report: CheckReport, limit: number): string[] {
   if (report.logins > 0) lines.push(`${report.logins} users logged in at the source.`);
   if (foreignKeys + foreignLeases > 0) {
     lines.push(
-      `Only the destination has ${foreignKeys} keys and ${foreignLeases} leases, which it may.`,
+      `${foreignKeys} keys and ${foreignLeases} leases exist only at the destination, which is allowed.`,
     );
   }
   lines.push(
@@ -156,11 +165,11 @@ function reportLines(report: CheckReport, limit: number): string[] {
     const why =
       report.kind === undefined
         ? "changed between that revision and the snapshot's"
-        : 'changed at each look, or were bound to a lease by nobody knows whom';
-    lines.push(`${report.unknownKeys} more keys ${why}: of these nothing can be told.`);
+        : 'kept changing during the check, or were attached to a lease by an unknown writer';
+    lines.push(`${report.unknownKeys} more keys could not be compared: they ${why}.`);
   }
   if (total === 0 && unsettled === 0) {
-    lines.push(report.isStale ? 'Nothing differs up to there.' : 'Nothing differs.');
+    lines.push(report.isStale ? 'No differences up to that point.' : 'No differences.');
   }
   if (total > 0) {
     lines.push(`${total} differences: ${kindsText(report)}.`);
@@ -168,12 +177,12 @@ function reportLines(report: CheckReport, limit: number): string[] {
   }
   if (unsettled > 0) {
     lines.push(
-      `${unsettled} more may be on their way: the destination was not seen to catch up with the source.`,
+      `${unsettled} more differences may be changes in flight: the destination was not seen to catch up with the source.`,
       ...differenceLines(report.firstUnsettled.slice(0, limit), unsettled),
     );
   }
   if (report.isStale)
-    lines.push(`The destination is not up to date: ${STALE}. Does \`run\` go on?`);
+    lines.push(`The destination is not up to date: ${STALE}. Check that \`etcd-syncer run\` is still replicating.`);
   return lines;
 }
 
@@ -189,7 +198,7 @@ function pairLines({ kind, pairs, sourceRevision }: CheckReport): string[] {
       `${i === 0 ? 'Source' : 'After a compaction: source'} revision ${pair.sourceRevision}${pair.index === 0 ? '' : ` (entry ${pair.index})`}, destination revision ${pair.destinationRevision}.`,
   );
   const ahead = sourceRevision - (pairs.at(-1)?.sourceRevision ?? 0);
-  if (ahead > 0) lines.push(`The source, or its snapshot, is ${ahead} revisions beyond that.`);
+  if (ahead > 0) lines.push(`The source, or its snapshot, is ${ahead} revisions ahead of that.`);
   return lines;
 }
 

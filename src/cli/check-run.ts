@@ -18,10 +18,10 @@ import { fetchStatus } from './status.ts';
 const LOG_EVERY_MS = 10_000;
 const LAG_MS = 1_000;
 
-/** The check options that are known before the source and the running replicator are looked for. */
+/** The check options that do not depend on the source or on the running etcd-syncer. */
 export type Common = Omit<CheckOptions, 'source' | 'confirmedIndex' | 'logins' | 'from'>;
 
-/** The inputs of one comparison with the source. */
+/** The inputs for one comparison with a running source. */
 interface SourceCheck {
   readonly config: Config;
   readonly flags: CheckFlags;
@@ -31,7 +31,10 @@ interface SourceCheck {
   readonly marks: MarkFile | undefined;
 }
 
-/** One comparison with the source, with a bar or lines of its progress. Errors: those of Check, CONFIG_FILE. */
+/**
+ * Compares the destination with the running source, showing progress as a bar on a terminal and as
+ * log lines otherwise.
+ */
 export async function checkSource(about: SourceCheck, common: Common): Promise<CheckReport> {
   const { config, flags, running, logins, marks } = about;
   const beside = {
@@ -79,7 +82,10 @@ async function withProgress<T>(run: Check, logger: Logger, work: () => Promise<T
   }
 }
 
-/** Returns a test for a running replicator that lags more than `maxSeconds`. It asks once a second; false when none runs. */
+/**
+ * Returns a function that tests whether the running etcd-syncer lags by more than `maxSeconds`. It
+ * polls at most once a second, and returns false if no etcd-syncer is running.
+ */
 function lagWatch(running: RunningSyncer, maxSeconds: number): () => Promise<boolean> {
   let askedMs = Number.NEGATIVE_INFINITY;
   let isBehind = Promise.resolve(false);
@@ -103,8 +109,9 @@ async function lagOf(running: RunningSyncer): Promise<number> {
 }
 
 /**
- * Returns a function that asks the replicator for its confirmed index, if it replicates this source to this destination.
- * A failure must not cost the findings so far: it is logged once, and the answer is undefined.
+ * Returns a function that fetches the confirmed index from the running etcd-syncer, provided that
+ * it replicates this source to this destination. A failure must not discard the findings so far, so
+ * it is logged once and the function returns undefined.
  */
 export function confirmedBy(
   running: Pick<RunningSyncer, 'call'>,
@@ -120,7 +127,7 @@ export function confirmedBy(
     } catch (error) {
       if (!(error instanceof SyncerError)) throw error;
       const { code, message } = error;
-      if (!isTold) logger.warn({ code, reason: message }, 'the replicator cannot be asked');
+      if (!isTold) logger.warn({ code, reason: message }, 'could not get the status of the running etcd-syncer');
       isTold = true;
       return undefined;
     }

@@ -8,12 +8,15 @@ import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import { storeReader } from '../storage/state/state-tables.ts';
 import { Store } from '../storage/state/store.ts';
 
-/** Deletions of so many revisions before the snapshot's are kept: a pair lies a batch before it, not more. */
+/**
+ * Deletions are tracked for this many revisions before the snapshot's. That is enough, because the
+ * revision that is compared is at most one batch older than the snapshot.
+ */
 const KEPT_REVISIONS = 100_000;
 
 /**
- * Loads a snapshot into a store of its own in a temporary folder for as long as `use` lasts: the file has its
- * keys by revision, and they are needed in order. Errors: SNAPSHOT_*, STATE_*, those of `use`.
+ * Loads a snapshot into a temporary store for the duration of `use`. The file orders its rows by
+ * revision, but the comparison needs them ordered by key.
  */
 export async function withSnapshot<T>(
   path: string,

@@ -20,7 +20,10 @@ import { addOptions, parseClusterId, parseCount } from './command-options.ts';
 import { openDestination } from './destination.ts';
 import { loadKeyConfig } from './load-config.ts';
 
-/** The most differences that --repair mends in one run; more call for a bootstrap. */
+/**
+ * The most differences that --repair fixes in one run. Beyond that, a new bootstrap is the better
+ * fix.
+ */
 const MAX_REPAIRED = 100_000;
 
 const EXAMPLES = `
@@ -28,50 +31,51 @@ Examples:
   etcd-syncer check --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379
   etcd-syncer check --config=/etc/etcd-syncer/config.yaml --sample=5 --max-rate=20000 --json
   etcd-syncer check --config=/etc/etcd-syncer/config.yaml --only-prefix=/registry/secrets/ --no-auth
-  etcd-syncer check --config=/etc/etcd-syncer/config.yaml --repair         # what would be done
-  etcd-syncer check --config=/etc/etcd-syncer/config.yaml --repair --yes   # has the running replicator do it
+  etcd-syncer check --config=/etc/etcd-syncer/config.yaml --repair         # show the repair plan
+  etcd-syncer check --config=/etc/etcd-syncer/config.yaml --repair --yes   # apply it
 
-With --mode=replica both sides are compared at the same revision; --repair and --snapshot do not apply.
+Use the same key filter as \`run\`, ideally by passing the same configuration file. The destination is compared
+with the source as of the last checkpoint, so a clean result says nothing about lag. With --mode=replica both
+sides are compared at the same revision, and --repair and --snapshot do not apply.
 
-Give it the filter of \`run\`, best by the same file. Exit code 0: nothing differs, or nothing does after the
-repair; 1: something does; 3: it could not be told, or replication has stopped. 0 does not say how old the
-destination is: it is compared with the source as it was at the checkpoint.`;
+Exit code 0: no differences, or none after the repair; 1: differences found; 3: the check was inconclusive, or
+replication has stopped.`;
 
 export function checkCommand(parent: Command): void {
   addOptions(parent.command('check'), 'check')
-    .description('compare the destination with the source at revisions that belong together')
-    .option('--only-prefix <prefix>', 'compare source keys under this prefix only', '')
-    .option('--keys-only', 'compare which keys there are and their leases, not the values')
-    .option('--sample <percent>', 'compare values and TTLs of this share only', parsePercent, 100)
-    .option('--seed <n>', 'chooses the sample: the same seed, the same keys', parseCount, 1)
-    .option('--max-rate <n>', 'keys a second to read of each side; 0 = no limit', parseCount, 0)
+    .description('compare the destination with the source at corresponding revisions')
+    .option('--only-prefix <prefix>', 'compare only the source keys under this prefix', '')
+    .option('--keys-only', 'compare key names and their leases, but not values')
+    .option('--sample <percent>', 'compare only this percentage of the values and TTLs', parsePercent, 100)
+    .option('--seed <n>', 'seed for --sample; the same seed selects the same keys', parseCount, 1)
+    .option('--max-rate <n>', 'maximum keys per second to read from each side; 0 = no limit', parseCount, 0)
     .option(
       '--max-load <percent>',
-      'share of the time that each side may be read: the slower it answers, the longer it is left alone',
+      'maximum percentage of time spent reading each side; slower responses mean longer pauses',
       parsePercent,
       100,
     )
     .option(
       '--max-lag <seconds>',
-      'wait while the running replicator lags more than this; 0 = do not look',
+      'pause while replication lags by more than this; 0 = never pause',
       parseCount,
       0,
     )
-    .option('--logins <file>', 'log in at both sides with each `user:password` line of it')
-    .option('--resume <file>', 'keeps how far it has come; one that was ended goes on from there')
-    .option('--limit <n>', 'differences to show; all are counted', parseCount, 20)
+    .option('--logins <file>', 'test each `user:password` line of this file on both sides')
+    .option('--resume <file>', 'save progress to this file, and resume from it after an interruption')
+    .option('--limit <n>', 'maximum number of differences to list; all are counted', parseCount, 20)
     .option(
       '--wait <seconds>',
-      'how long to wait for a usable pair of revisions, and for what is on its way',
+      'how long to wait for a usable pair of revisions, and for changes in flight',
       parseCount,
       WAIT_SECONDS,
     )
-    .addOption(flag('--no-leases', 'noLeases', 'compare no leases; bindings of keys are compared'))
-    .addOption(flag('--no-auth', 'noAuth', 'compare no users and roles, as with --auth=skip'))
-    .option('--repair', 'say what would put right what differs')
-    .option('--yes', 'with --repair: have the running replicator do it, and check again')
-    .option('--snapshot <file>', 'compare with this snapshot of the source instead of the source')
-    .option('--cluster-id <hex>', 'of the source, with --snapshot', parseClusterId)
+    .addOption(flag('--no-leases', 'noLeases', 'skip leases; the lease ID of each key is still compared'))
+    .addOption(flag('--no-auth', 'noAuth', 'skip users and roles, as --auth=skip does'))
+    .option('--repair', 'show a plan for repairing the differences')
+    .option('--yes', 'with --repair: apply the plan through the running etcd-syncer, then check again')
+    .option('--snapshot <file>', 'compare with this snapshot of the source instead of the running source')
+    .option('--cluster-id <hex>', "with --snapshot: the source's cluster ID", parseClusterId)
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & CheckFlags) => {
@@ -92,7 +96,7 @@ async function check(config: Config, flags: CheckFlags): Promise<Checked> {
   const options = optionsOf(config, flags);
   requireSense(config, flags, scopeOf(options.filter, options.onlyPrefix).source.length > 0);
   const logger = sideLogger(config);
-  const signal = untilInterrupted('stopped before all was compared');
+  const signal = untilInterrupted('interrupted before the comparison was complete');
   using access = await openDestination(contextOf(config, logger));
   try {
     const common = {
@@ -117,10 +121,12 @@ async function check(config: Config, flags: CheckFlags): Promise<Checked> {
   }
 }
 
-/** Compares, repairs if asked to, and then compares again; the last comparison is the result. */
+/**
+ * Compares, repairs if requested, and compares again. The last comparison determines the result.
+ */
 async function withSource(config: Config, flags: CheckFlags, common: Common): Promise<Checked> {
   using running = await openRunning(config, common.logger);
-  // Fail early, before everything is read in vain.
+  // Fail now rather than after reading both clusters.
   if (flags.yes === true) await requireWriter(running);
   const logins = flags.logins === undefined ? [] : await readLogins(flags.logins);
   const marks = flags.resume === undefined ? undefined : new MarkFile(flags.resume, config, flags);

@@ -33,7 +33,8 @@ function addTable(commander: Commander, isUsed: IsUsed): void {
     if (option.kind === 'list') {
       given.argParser((value: string, before: readonly string[] = []) => [...before, value]);
     }
-    // Commander reads --no-x as the opposite of --x; ours is an option of its own.
+    // Commander treats --no-x as the negation of --x, but in the option table it is a separate
+    // option.
     given.negate = false;
     given.attributeName = () => name;
     commander.addOption(given.helpGroup(`${heading}:`).hideHelp(!isUsed(option)));
@@ -63,12 +64,12 @@ export function configOf(options: Record<string, unknown>): Config {
   return settingsOf(options).config;
 }
 
-/** Like configOf, and also returns where each value came from. */
+/** Like `configOf`, but also returns where each value came from. */
 export function settingsOf(options: Record<string, unknown>): LoadedConfig {
   return loadSettings(options as GivenFlags, process.env);
 }
 
-/** The value of a flag that counts something. */
+/** Parses a non-negative integer. */
 export function parseCount(text: string): number {
   const count = Number(text);
   if (!/^\d+$/.test(text) || !Number.isSafeInteger(count)) {
@@ -77,7 +78,7 @@ export function parseCount(text: string): number {
   return count;
 }
 
-/** An ID as `status` and `etcdctl -w json --hex` print it. Errors: commander's InvalidArgumentError. */
+/** Parses a cluster ID in hex, as printed by `status` and `etcdctl -w json --hex`. */
 export function parseClusterId(text: string): bigint {
   if (!/^[0-9a-f]{1,16}$/.test(text)) throw new InvalidArgumentError('must be a hex number.');
   return BigInt(`0x${text}`);

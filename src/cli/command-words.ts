@@ -2,8 +2,8 @@ import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
 import { parseBoolean } from '../config/values.ts';
 
-const CLUSTERS = 'there are two clusters here';
-/** Flags of etcdctl that users type from habit, each with a hint on what to use here. */
+const CLUSTERS = 'each cluster has its own flag';
+/** etcdctl flags that users type out of habit, each with a hint on what to use instead. */
 const OF_ETCDCTL: ReadonlyMap<string, string> = new Map(
   Object.entries({
     '--endpoints': `${CLUSTERS}: --source-endpoints and --dest-endpoints`,
@@ -12,22 +12,23 @@ const OF_ETCDCTL: ReadonlyMap<string, string> = new Map(
     '--key': `${CLUSTERS}: --source-key and --dest-key`,
     '--user': `${CLUSTERS}: --source-user and --dest-user`,
     '--password':
-      'a process list would show it: use --source-password-file and --dest-password-file',
+      'passwords would be visible in the process list: use --source-password-file and --dest-password-file',
     '--insecure-skip-tls-verify':
-      'certificates are always checked: name their CA with --source-cacert and --dest-cacert',
-    '--discovery-srv': 'name the client URLs with --source-endpoints and --dest-endpoints',
+      'certificates are always verified: pass their CAs with --source-cacert and --dest-cacert',
+    '--discovery-srv': 'list the client URLs in --source-endpoints and --dest-endpoints',
     '--write-out': 'use --json',
   }),
 );
 
 /**
- * Takes flags as etcd's own programs do: `--join=true` beside `--join`, one dash for two, and `_` for `-`. Commander knows
- * one form alone. The last word on a flag that is on or off counts, and `--join=false` goes before a variable that says otherwise.
+ * Rewrites the flag spellings that etcd's own programs accept into the single form that commander
+ * knows: `--join=true` for `--join`, one dash for two, and `_` for `-`. If a boolean flag is
+ * repeated, the last one wins, and `--join=false` overrides an environment variable.
  *
- * @param words of the command line, without the program
- * @returns the words for commander, which refuses a value that is neither true nor false, and suggests flags that look
- * like an unknown one
- * Errors: CONFIG_INVALID for a flag of etcdctl that has another name here.
+ * Invalid boolean values and unknown flags are passed on, so that commander can reject them and
+ * suggest alternatives. Throws CONFIG_INVALID for an etcdctl flag that has no direct equivalent.
+ *
+ * @param args the command line, without the program name
  */
 export function takeWords(program: Command, words: readonly string[]): string[] {
   const end = words.includes('--') ? words.indexOf('--') : words.length;
@@ -40,8 +41,9 @@ export function takeWords(program: Command, words: readonly string[]): string[] 
     const option = optionOf(command, flag);
     if (option === undefined) {
       const answer = OF_ETCDCTL.get(flag);
-      if (answer !== undefined) throw new SyncerError('CONFIG_INVALID', `no ${flag}: ${answer}`);
-      // The value may be a secret, and hides from commander what the flag looks like.
+      if (answer !== undefined) throw new SyncerError('CONFIG_INVALID', `${flag} is not supported; ${answer}`);
+      // Drop the value: it may be a secret, and it would stop commander from suggesting a similar
+      // flag.
       left.push(...(flag.startsWith('--') && rest.length > 0 ? [flag] : [word]));
       continue;
     }
@@ -53,13 +55,13 @@ export function takeWords(program: Command, words: readonly string[]): string[] 
     }
     while (left.includes(flag)) left.splice(left.indexOf(flag), 1);
     if (isOn) left.push(flag);
-    // Commander's own --no-x says that x is false.
+    // Turn the flag off. For a --no-x flag that commander negates, off means that x is true.
     else command.setOptionValueWithSource(option.attributeName(), option.negate, 'cli');
   }
   return [...left, ...words.slice(end)];
 }
 
-/** `--join true` becomes `--join=true`. */
+/** Turns `--join true` into `--join=true`. */
 function joined(command: Command, words: readonly string[]): string[] {
   const result: string[] = [];
   for (const word of words) {
@@ -75,14 +77,17 @@ function optionOf({ options }: Command, flag: string): Command['options'][number
   return options.find(({ long }) => long === flag);
 }
 
-/** Returns our spelling of a flag, if the command has that flag; otherwise the flag as given. */
+/**
+ * Returns the canonical spelling of a flag that the command has. Any other argument is returned
+ * unchanged.
+ */
 function knownFlag(command: Command, given: string): string {
   if (!/^--?\w{2}/.test(given)) return given;
   const meant = `--${given.replace(/^--?/, '').replaceAll('_', '-')}`;
   return optionOf(command, meant) === undefined ? given : meant;
 }
 
-/** Finds the command that the words name, which may be a sub-command, as in `snapshot inspect`. */
+/** Finds the command or sub-command (such as `snapshot inspect`) that the arguments name. */
 function commandOf(program: Command, words: readonly string[]): Command {
   const [name] = words;
   const next = program.commands.find(command => command.name() === name);

@@ -1,6 +1,9 @@
 import type { Command } from 'commander';
 
-/** A command is loaded when it is asked for, and all of them only for the help: together they take half a second. */
+/**
+ * Commands are imported on demand, because loading all of them takes half a second. Only help and
+ * completion need the full set.
+ */
 export const COMMANDS: Readonly<Record<string, () => Promise<(parent: Command) => void>>> = {
   run: async () => (await import('./run.ts')).runCommand,
   preflight: async () => (await import('./preflight.ts')).preflightCommand,

@@ -5,31 +5,31 @@ const SHELLS = ['bash', 'zsh', 'fish'] as const;
 const EXAMPLES = `
 Examples:
   source <(etcd-syncer completion bash)      # in ~/.bashrc
-  source <(etcd-syncer completion zsh)       # in ~/.zshrc, behind compinit
+  source <(etcd-syncer completion zsh)       # in ~/.zshrc, after compinit
   etcd-syncer completion fish | source       # in ~/.config/fish/config.fish`;
 
-/** Needs all other commands to be there when it runs. */
+/** Adds `completion`. All other commands must be registered before its action runs. */
 export function completionCommand(parent: Command): void {
   acceptOptions(parent.command('completion'))
     .addArgument(new Argument('<shell>').choices(SHELLS))
-    .description('print what has a shell complete commands and flags')
+    .description('print a shell completion script')
     .addHelpText('after', EXAMPLES)
     .action((shell: (typeof SHELLS)[number]) => {
       process.stdout.write(shell === 'fish' ? fish(parent) : bash(parent, shell === 'zsh'));
     });
 }
 
-/** Lists, for a command and each sub-command, its path of names and the words that may follow. */
+/** Lists the path of a command and of each sub-command, with the words that may follow it. */
 function nextWords(command: Command, names = ''): [string, string][] {
   const { commands } = command;
   const options = offeredOptions(command);
   const next = [...commands.map(child => child.name()), ...options.map(({ long }) => long)];
   const below = commands.flatMap(child => nextWords(child, `${names} ${child.name()}`.trim()));
-  // A shell takes the first pattern that fits: the longer one has to be before.
+  // The shell uses the first pattern that matches, so longer paths must come first.
   return [...below, [names, next.join(' ')]];
 }
 
-/** Hidden options are accepted, but the command does not use them. */
+/** Omits hidden options, which the command accepts but does not use. */
 function offeredOptions({ options }: Command): Command['options'] {
   return options.filter(({ hidden }) => !hidden);
 }

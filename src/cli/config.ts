@@ -22,12 +22,14 @@ Examples:
   etcd-syncer config --config=/etc/etcd-syncer/config.yaml
   etcd-syncer config --config=config.yaml --skip-files --json
 
-It validates the settings as \`run\` does, and connects to nothing. Passwords are masked. Exit code 0: valid, with warnings
-at most; 2: an invalid option, configuration file or password file; 3: an unusable certificate or token.`;
+Validates the settings as \`run\` does, without connecting to anything. Passwords are masked.
+
+Exit code 0: valid, possibly with warnings; 2: an invalid option, configuration file or password file;
+3: an unusable certificate or token.`;
 
 export function configCommand(parent: Command): void {
   addOptions(parent.command('config'), 'run')
-    .description('validate the settings, and print them with where each came from')
+    .description('validate the settings, and print each value with its origin')
     .option(
       '--skip-files',
       'do not read certificates, passwords or tokens, which may exist only on the target host',

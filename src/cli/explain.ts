@@ -15,7 +15,7 @@ export function explainCommand(parent: Command): void {
       '[code]',
       'an error code such as SEAT_MISSING, or an alert such as EtcdSyncerDown; without it, all codes are listed',
     )
-    .description('what an error code or an alert means, and what to do')
+    .description('explain an error code or alert, and what to do about it')
     .action((name: string | undefined) => {
       process.stdout.write(name === undefined ? listCodes() : explain(name));
     });
@@ -48,7 +48,7 @@ export function explain(name: string): string {
     similar.length === 0
       ? '`etcd-syncer explain` lists all codes'
       : `did you mean ${similar.join(' or ')}?`;
-  throw new SyncerError('CONFIG_INVALID', `there is no error code or alert ${name}; ${advice}`);
+  throw new SyncerError('CONFIG_INVALID', `unknown error code or alert ${name}; ${advice}`);
 }
 
 /** Returns the runbook of each alert, by the alert's name. */

@@ -7,10 +7,10 @@ import { addOptions, configOf } from './command-options.ts';
 
 export function leaveCommand(parent: Command): void {
   addOptions(parent.command('leave'), 'leave')
-    .description('give up the seat; a running replicator ends by itself')
+    .description("remove etcd-syncer's learner from the source; a running etcd-syncer then exits")
     .addHelpText(
       'after',
-      '\nStop the service first, with --ha all replicas: one that is left would take a new seat.\n\nExample:\n  etcd-syncer leave --source-endpoints=10.0.0.1:2379 --data-dir=/var/lib/etcd-syncer',
+      '\nStop the service first (with --ha, every instance), or it may add a new learner.\n\nExample:\n  etcd-syncer leave --source-endpoints=10.0.0.1:2379 --data-dir=/var/lib/etcd-syncer',
     )
     .action(async options => {
       const config = configOf(options);
@@ -20,8 +20,8 @@ export function leaveCommand(parent: Command): void {
       const id = memberId.toString(16);
       process.stdout.write(
         wasThere
-          ? `The seat ${id} is given up.\n`
-          : `The source has no seat ${id} any more. With --ha another replica may have a newer one: run this there, too.\n`,
+          ? `Removed learner ${id} from the source.\n`
+          : `Learner ${id} is no longer a member of the source. With --ha, another instance may have added a newer one: run this command there too.\n`,
       );
     });
 }

@@ -19,29 +19,32 @@ const EXAMPLES = `
 Examples:
   etcd-syncer lift --config=/etc/etcd-syncer/config.yaml
 
-It runs none of the commands and changes nothing. Run it when every etcd-syncer of the pair has been stopped: what is written
-to the standby behind the snapshot is lost there. See "Lift the revision of a standby" in docs/procedures.md.`;
+Only prints the commands, and changes nothing. Stop every etcd-syncer of the pair first: anything written to the
+standby after the snapshot is lost. See "Lift the revision of a standby" in docs/procedures.md.`;
 
 const FILE = 'standby.db';
 
-/** The commands, in their order. */
+/**
+ * The commands that raise a standby's revision by saving a snapshot and restoring it with
+ * --bump-revision.
+ */
 interface Lift {
   /** Commands to run while the members are running. */
   readonly save: readonly string[];
-  /** One command for each member, to run when all have been stopped. */
+  /** One command per member, to run after all members have been stopped. */
   readonly restore: readonly string[];
 }
 
 export function liftCommand(parent: Command): void {
   addOptions(parent.command('lift'), 'run')
     .description("print the commands that raise the standby's revision far above the source's")
-    .option('--json', 'print them as a JSON object')
+    .option('--json', 'print the commands as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
       const config = configOf(options);
       if (config.mode === 'replica') {
         const text =
-          'lift is for --mode=mirror: in replica mode the standby already has the revisions of the source';
+          "lift needs --mode=mirror: in replica mode the standby already has the source's revisions";
         throw new SyncerError('CONFIG_INVALID', text);
       }
       requireEndpoints('dest', config);
@@ -58,12 +61,11 @@ export function liftCommand(parent: Command): void {
         state === 'high'
           ? { save: [], restore: [] }
           : await commandsFor(config, destination, target, target - revisions.destination);
-      const forPeople = state === 'high' ? `Nothing is to be done: ${text}.\n` : textOf(commands);
+      const forPeople = state === 'high' ? `Nothing to do: ${text}.\n` : textOf(commands);
       answer(options, { state, commands }, () => forPeople);
     });
 }
 
-/** Errors: those of the client and of membersOf. */
 async function commandsFor(
   config: DestinationConfig,
   client: EtcdClient,
@@ -84,7 +86,10 @@ async function commandsFor(
   };
 }
 
-/** With --ha: the record of the replicas' seat, as it will hold in the new cluster, too. Errors: those of the client. */
+/**
+ * Returns the learner records that --ha stores at the destination, rewritten to stay valid after
+ * the restore gives the cluster a new ID.
+ */
 async function seatRecords(
   { checkpointPrefix }: DestinationConfig,
   client: EtcdClient,
@@ -104,7 +109,10 @@ async function seatRecords(
     ]);
 }
 
-/** Returns the voting members that have been started at least once. Errors: CONFIG_INVALID, those of the client. */
+/**
+ * Returns the voting members that have been started at least once. Throws CONFIG_INVALID if there
+ * are none.
+ */
 async function membersOf(client: EtcdClient): Promise<readonly StandbyMember[]> {
   const { members } = await client.memberList();
   const found = (members ?? []).flatMap(({ name, peerURLs, isLearner }) =>
@@ -113,11 +121,14 @@ async function membersOf(client: EtcdClient): Promise<readonly StandbyMember[]> 
       : [],
   );
   if (found.length > 0) return found;
-  const text = `${client.endpoint} lists no members, as \`etcd grpc-proxy\`: name members in --dest-endpoints`;
+  const text = `${client.endpoint} lists no members, and may be an \`etcd grpc-proxy\`: point --dest-endpoints at the members themselves`;
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
-/** How etcdctl reaches the destination as we do. It asks for the password. */
+/**
+ * Returns the flags with which etcdctl connects to the destination as etcd-syncer does. etcdctl
+ * prompts for the password.
+ */
 function ctlFlagsOf(
   { destCacert, destCert, destKey }: DestinationConfig,
   client: EtcdClient,
@@ -128,11 +139,11 @@ function ctlFlagsOf(
 }
 
 function textOf({ save, restore }: Lift): string {
-  return `1. Every etcd-syncer of this pair has been stopped, and nothing else writes to the standby. Save what it holds:
+  return `1. Make sure that every etcd-syncer of this pair is stopped and nothing else writes to the standby. Save its data:
 
   ${save.join('\n  ')}
 
-2. Stop all members of the standby, and move their data directories away. On each, with a copy of the file:
+2. Stop all standby members and move their data directories aside. Copy the file to each member and restore it:
 
   ${restore.join('\n\n  ')}
 

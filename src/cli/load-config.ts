@@ -5,7 +5,10 @@ import { sideLogger } from './answering.ts';
 import { configOf } from './command-options.ts';
 import { sourceOf } from './sources.ts';
 
-/** The configuration of a command that works with keys. Errors: those of loadConfig and Source.complete. */
+/**
+ * Loads the configuration for a command that needs the key filter, which may require asking the
+ * source.
+ */
 export async function loadKeyConfig(options: Record<string, unknown>): Promise<Config> {
   return await completeConfig(configOf(options));
 }
@@ -15,9 +18,12 @@ export async function completeConfig(config: Config): Promise<Config> {
   return (await sourceOf(config).complete?.(contextOf(config, sideLogger(config)))) ?? config;
 }
 
-/** Refuses a command that works on a destination's checkpoint, which replica mode has not. Errors: CONFIG_INVALID. */
+/**
+ * Throws CONFIG_INVALID in replica mode. For commands that use the destination's checkpoint, which
+ * only mirror mode has.
+ */
 export function requireMirror(command: string, { mode }: Config): void {
   if (mode === 'mirror') return;
-  const text = `${command} is for --mode=mirror: with --mode=replica \`run\` fills the standby and compares its hashes, and another history of the source takes a new standby`;
+  const text = `${command} needs --mode=mirror: with --mode=replica, \`run\` seeds the standby and compares hashes itself, and a source that was restored or rebuilt needs a new standby`;
   throw new SyncerError('CONFIG_INVALID', text);
 }

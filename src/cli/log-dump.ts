@@ -11,15 +11,15 @@ import { addOptions, configOf, parseCount } from './command-options.ts';
 const READ_BYTES = 1024 * 1024;
 
 export function logDumpCommand(parent: Command): void {
-  const log = parent.command('log').description('look into the local log');
+  const log = parent.command('log').description('inspect the local log');
   addOptions(log.command('dump'), 'log-dump')
     .description('print decoded entries of the local log; values and passwords are masked')
-    .option('--from <index>', 'first index', parseCount)
-    .option('--to <index>', 'last index', parseCount)
-    .option('--json', 'one JSON object a line')
+    .option('--from <index>', 'first index to print', parseCount)
+    .option('--to <index>', 'last index to print', parseCount)
+    .option('--json', 'print one JSON object per line')
     .option(
       '--from-wal <dir>',
-      "instead of the local log, read an etcd member's own: its data directory, or the folder of its .wal files",
+      "read an etcd member's WAL instead of the local log; pass its data directory, or the directory with its .wal files",
     )
     .addHelpText(
       'after',
@@ -32,7 +32,7 @@ export function logDumpCommand(parent: Command): void {
       }
       const { dataDir } = configOf(options);
       const clusterId = await dataDir.clusterId();
-      if (clusterId === undefined) throw new SyncerError('DATA_DIR', `${dataDir} holds no log`);
+      if (clusterId === undefined) throw new SyncerError('DATA_DIR', `${dataDir} contains no log: check --data-dir`);
       await using _ = await lockDirectory(dataDir.path);
       const held = await SegmentedLog.open({ dir: dataDir.log, clusterId });
       await dump(held, options.from, options.to, options.json === true);
@@ -55,7 +55,10 @@ async function dump(
   }
 }
 
-/** Entries at the end may not be committed: they are marked where the member itself did not know them to be. */
+/**
+ * Prints entries from an etcd member's WAL. Those beyond the commit index that the member recorded
+ * are flagged, since they may be uncommitted.
+ */
 async function dumpWal(
   dir: string,
   from: number | undefined,

@@ -11,12 +11,12 @@ Examples:
   curl -H "Authorization: Bearer $(cat /etc/etcd-syncer/http-token)" -d '{"level":"debug"}' \\
     http://127.0.0.1:9380/v1/log-level
 
-It lasts until the process ends. Whoever may send signals to it can use SIGUSR2 instead: debug, and back.`;
+The change lasts until the process exits. You can also send SIGUSR2 to toggle debug logging.`;
 
 export function logLevelCommand(parent: Command): void {
   addOptions(parent.command('log-level'), 'status')
-    .description("show the level of a running replicator's log, or change it")
-    .addArgument(new Argument('[level]', 'the new one').choices(LOG_LEVELS))
+    .description('show or change the log level of a running etcd-syncer')
+    .addArgument(new Argument('[level]', 'the level to set').choices(LOG_LEVELS))
     .addHelpText('after', EXAMPLES)
     .action(async (level: string | undefined, options: Record<string, unknown>) => {
       const config = configOf(options);

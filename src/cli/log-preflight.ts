@@ -4,14 +4,15 @@ import type { Context } from '../config/context.ts';
 import { modeOf } from './modes.ts';
 
 /**
- * Runs the preflight checks while `run` starts, and logs what they find. They never stop the start, which reports its
- * own errors. Resolves when the checks are done, or soon after the signal is aborted.
+ * Runs the preflight checks alongside the start of `run`, and logs their findings. They never block
+ * the start, which reports its own errors. Resolves when the checks finish, or soon after the
+ * signal is aborted.
  */
 export async function logPreflight(
   { config, environment, logger }: Context,
   signal: AbortSignal,
 ): Promise<void> {
-  // The start logs the same connection errors itself.
+  // The start-up code logs the same connection errors.
   const silent = createLogger({ level: 'silent', format: 'json' });
   try {
     const options = {
@@ -29,6 +30,6 @@ export async function logPreflight(
     }
   } catch (error) {
     const { code, message } = toSyncerError(error);
-    if (!signal.aborted) logger.debug({ code }, `preflight ended: ${message}`);
+    if (!signal.aborted) logger.debug({ code }, `preflight checks did not finish: ${message}`);
   }
 }

@@ -8,33 +8,41 @@ import { takeWords } from './command-words.ts';
 import { COMMANDS } from './commands.ts';
 
 /*
- * Commands. Each reads its options, calls the folders below, and prints the result.
+ * The program's entry point. Each command parses its options, calls into the other folders, and
+ * prints the result.
  */
 
-/** Flags that ask for the version. They are handled early: a first word that is no command would load all commands. */
+/**
+ * These flags are handled early, because any first argument that is not a command would load all
+ * commands.
+ */
 const VERSION_WORDS: readonly string[] = ['-v', '-V', '--version'];
 
 const EXIT_USAGE = 2;
 const EXIT_FAILED = 3;
 
-/** The version that package.json requires, which only npm checks. An older Node.js fails at the first import of a command. */
+/**
+ * The minimum version in package.json, which only npm enforces. An older Node.js would fail when it
+ * imports a command.
+ */
 const OLDEST_NODE = { major: 20, minor: 19 } as const;
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 if (major < OLDEST_NODE.major || (major === OLDEST_NODE.major && minor < OLDEST_NODE.minor)) {
   const wanted = `${OLDEST_NODE.major}.${OLDEST_NODE.minor}`;
   process.stderr.write(
-    `etcd-syncer needs Node.js ${wanted} or newer, and this is ${process.versions.node} (${process.execPath})\n`,
+    `etcd-syncer needs Node.js ${wanted} or newer, but is running on ${process.versions.node} (${process.execPath})\n`,
   );
   process.exit(EXIT_USAGE);
 }
 
-// Deprecations concern developers, not users: gRPC causes one for an https URL with an IP address.
+// Users cannot act on deprecation warnings, and gRPC triggers one for an https URL with an IP
+// address.
 process.noDeprecation = true;
 
 const program = new Command('etcd-syncer')
   .description(
-    'A standby for etcd: joins the primary as a raft learner and replays its log on another cluster.',
+    'A standby for etcd: joins the source cluster as a raft learner and replays its log on another cluster.',
   )
   .version(VERSION)
   .exitOverride()
@@ -49,13 +57,14 @@ const asked = isAlone ? COMMANDS[first] : undefined;
 // A sub-command inherits exitOverride() when it is added, so commands are loaded after that call.
 for (const load of asked === undefined ? Object.values(COMMANDS) : [asked]) (await load())(program);
 
-// A reader that has seen enough (`| head`) is no error, and changes nothing about the exit code.
+// A reader that closes the pipe early (`| head`) is not an error, and does not change the exit
+// code.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit();
-  process.stderr.write(`etcd-syncer: the answer could not be written: ${error.message}\n`);
+  process.stderr.write(`etcd-syncer: could not write to standard output: ${error.message}\n`);
   process.exit(EXIT_FAILED);
 });
-// Log lines that can't be written do not end the work.
+// A failure to write log lines must not stop the command.
 process.stderr.on('error', () => undefined);
 
 try {
@@ -64,7 +73,7 @@ try {
   process.exitCode = report(error);
 }
 
-/** Prints what went wrong and returns the exit code. */
+/** Prints the error and returns the exit code. */
 function report(error: unknown): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT_USAGE;
   const failure = toSyncerError(error);

@@ -11,13 +11,16 @@ import { ReplicaMode } from '../replica/replica-mode.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import { sourceOf } from './sources.ts';
 
-/** A value of --mode. */
+/** What the CLI needs to validate and start one value of --mode. */
 export interface ModeDefinition {
   /** Rejects options that the mode cannot run with. Reads no file. */
   validateOptions(config: Config): void;
-  /** Rejects unusable credentials for the destination, which the mode would otherwise read after joining the source. */
+  /**
+   * Rejects unusable destination credentials early. The mode itself reads them only after it has
+   * joined the source.
+   */
   validateFiles(config: Config, environment: NodeJS.ProcessEnv): Promise<void>;
-  /** Checks everything that a start depends on, and changes nothing. */
+  /** Checks everything that `run` depends on, without changing anything. */
   preflight(options: LookAtSourceOptions): AsyncGenerator<Finding>;
   create(context: ModeContext): Mode;
 }

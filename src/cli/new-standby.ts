@@ -16,7 +16,10 @@ export interface StandbyFlags {
   readonly json?: boolean;
 }
 
-/** Makes the database file of a new standby, and says what comes next. */
+/**
+ * Builds the database file for a new standby, and prints the commands that restore it and start
+ * replication.
+ */
 export async function newStandby(
   config: Config,
   flags: Record<string, unknown> & StandbyFlags,
@@ -50,17 +53,17 @@ function textOf(
   run: string,
 ): string {
   const about = [
-    `${out} has what the source had at revision ${sourceRevision}, entry ${index}.`,
-    `The standby begins with revision ${revision}${isAuthOn ? ', and with auth on' : ''}.`,
-    ...held.map(what => `Held back: ${printable(what)}`),
+    `${out} contains the source's data at revision ${sourceRevision}, entry ${index}.`,
+    `The standby starts at revision ${revision}${isAuthOn ? ', with auth enabled' : ''}.`,
+    ...held.map(what => `Auth change not applied: ${printable(what)}`),
   ];
   return `${about.join('\n')}
 
-1. On each member of the standby, with a copy of the file (etcd 3.4: \`ETCDCTL_API=3 etcdctl\` in the place of \`etcdutl\`):
+1. Copy the file to each standby member and restore it (on etcd 3.4, use \`ETCDCTL_API=3 etcdctl\` instead of \`etcdutl\`):
 
   ${restore.join('\n\n  ')}
 
-2. Start etcd there with these names, URLs and directories, and this, which may come first:
+2. Start etcd on each member with these names, URLs and directories. Before or after that, start etcd-syncer:
 
   ${run}
 `;

@@ -3,20 +3,25 @@ import { printable } from '../base/util/printable.ts';
 import type { Option } from '../config/option.ts';
 import { OPTIONS, type OptionName } from '../config/options.ts';
 
+/* Builds the shell commands that `bootstrap` and `lift` print for the operator to run. */
+
 /** A member of the future standby. */
 export interface StandbyMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
 
-/** The placeholder for when the operator has given no members. */
+/** Printed when the operator has not listed the members. */
 const UNNAMED: readonly StandbyMember[] = [{ name: 'NAME', peerUrls: ['PEER-URL'] }];
-/** The token tells clusters apart that have the same names and URLs, as a standby and one that was made before it. */
+/**
+ * etcd's --initial-cluster-token, which distinguishes clusters that have the same member names and
+ * URLs, such as a standby and its predecessor.
+ */
 const TOKEN = 'etcd-standby';
 
 /**
- * Parses the syntax of etcd's `--initial-cluster`: name=URL, separated by commas; a name may appear with several URLs.
- * Errors: commander's InvalidArgumentError.
+ * Parses the syntax of etcd's `--initial-cluster`: comma-separated name=URL pairs. A name may
+ * appear with several URLs.
  */
 export function parseMembers(text: string): readonly StandbyMember[] {
   const members = new Map<string, string[]>();
@@ -24,7 +29,7 @@ export function parseMembers(text: string): readonly StandbyMember[] {
     const [, name = '', url = ''] = /^([^=\s]+)=(https?:\/\/[^\s/]+)$/.exec(part) ?? [];
     if (url === '') {
       throw new InvalidArgumentError(
-        'must be like s1=https://10.1.0.1:2380,s2=https://10.1.0.2:2380.',
+        'must have the form s1=https://10.1.0.1:2380,s2=https://10.1.0.2:2380.',
       );
     }
     members.set(name, [...(members.get(name) ?? []), url]);
@@ -33,13 +38,15 @@ export function parseMembers(text: string): readonly StandbyMember[] {
 }
 
 interface RestoreOptions {
-  /** The token of the new cluster: members with another token can't join it. */
+  /** The new cluster's token. Members with a different token cannot join it. */
   readonly token?: string;
-  /** More flags of `etcdutl snapshot restore`. */
+  /** Additional flags for `etcdutl snapshot restore`. */
   readonly flags?: readonly string[];
 }
 
-/** One command for each member of the standby: it makes the member's data directory of the file. */
+/**
+ * Returns one command per standby member, which restores `file` into that member's data directory.
+ */
 export function restoreCommands(
   file: string,
   members: readonly StandbyMember[] = UNNAMED,
@@ -61,7 +68,10 @@ export function restoreCommands(
   );
 }
 
-/** `run` with the options that this command had. Passwords stay out. */
+/**
+ * Returns an `etcd-syncer run` command with the options that the current command was given, minus
+ * any passwords.
+ */
 export function runCommandOf(flags: Record<string, unknown>): string {
   const given = (Object.entries(OPTIONS) as [OptionName, Option][]).flatMap(([name, option]) => {
     const value = flags[name];

@@ -5,12 +5,12 @@ import { loadSettings } from '../config/load.ts';
 import type { Command, Option } from '../config/option.ts';
 import { environmentName, OPTIONS } from '../config/options.ts';
 
-/** Where commander puts options without a heading. */
+/** Commander's heading for options that are not in a group. */
 const OWN_OPTIONS = 'Options:';
 const OTHER_OPTIONS = 'Only with another source or mode:';
 const FOOTER = `
-Each option but those of the first list is also a variable, such as ${environmentName('data-dir')} for --data-dir, and a key of the file that
---config names.`;
+Options outside the "Options:" list can also be set in the --config file, or by an environment variable such as
+${environmentName('data-dir')} for --data-dir.`;
 
 const BY_FLAG: ReadonlyMap<string | undefined, Option> = new Map(
   Object.values(OPTIONS).map(option => [`--${option.flag}`, option]),
@@ -21,7 +21,10 @@ interface Choice {
   readonly configuration: Configuration;
   /** False when neither --source nor --mode is set anywhere. */
   readonly isExplicit: boolean;
-  /** Why the settings could not be loaded. The help must still work then, so it describes the default. */
+  /**
+   * Why the settings could not be loaded. Help must still work in that case, so it describes the
+   * default configuration.
+   */
   readonly problem?: string;
 }
 

@@ -26,12 +26,14 @@ Examples:
   etcd-syncer preflight --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
     --listen-peer-urls=http://0.0.0.0:2390 --initial-advertise-peer-urls=http://10.0.0.9:2390 --json
 
-Run it where \`run\` will, with its options, before it or beside it. It changes nothing on either side. Exit code 0: no
-errors, warnings at most; 3: an error, whose code is in the line.`;
+Use the same host and options as for \`run\`, either before starting it or while it is running. Neither cluster
+is changed.
+
+Exit code 0: no errors, possibly warnings; 3: at least one error, printed with its code.`;
 
 export function preflightCommand(parent: Command): void {
   addOptions(parent.command('preflight'), 'run')
-    .description('look at everything that `run` depends on: one line each')
+    .description('check everything that `run` depends on, and print one line per check')
     .option('--json', 'print the findings as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
@@ -54,7 +56,7 @@ export function preflightCommand(parent: Command): void {
 
 async function collect(config: Config, tell: (finding: Finding) => void): Promise<Finding[]> {
   const logger = sideLogger(config);
-  const signal = untilInterrupted('stopped before all was looked at');
+  const signal = untilInterrupted('interrupted before all checks had run');
   const findings: Finding[] = [];
   const options = { config, environment: process.env, logger, signal, withInbound: true };
   for await (const finding of modeOf(config).preflight(options)) {

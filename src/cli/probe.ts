@@ -18,7 +18,10 @@ import { openDestination } from './destination.ts';
 import { loadKeyConfig } from './load-config.ts';
 
 const OWN_PREFIX = '__etcd_syncer_probe__/';
-/** Name of the probe's node in ZooKeeper: it has no slash, since each part of a path is a node there. */
+/**
+ * Name prefix of the probe's ZooKeeper node. It has no slash, because in ZooKeeper every path
+ * segment is a node.
+ */
 const OWN_NODE = '__etcd_syncer_probe__-';
 const EXIT_MISSING = 1;
 
@@ -29,9 +32,11 @@ Examples:
   etcd-syncer probe --config=/etc/etcd-syncer/config.yaml --duration=10m --interval=1s
   etcd-syncer probe --source=zookeeper --source-client-endpoints=zk1:2181 --prefix=/dubbo --dest-endpoints=10.1.0.1:2379
 
-It writes small keys under ${OWN_PREFIX}, in the first --prefix when there is one, and removes them; a lease or
-session does when the probe is killed. Give it the filter of \`run\`, best by the same file. A signal ends it early. Exit code 0: all
-keys arrived; 1: some did not in time; 3: it could not be done.`;
+Writes small keys under ${OWN_PREFIX} (inside the first --prefix, if there is one) and deletes them
+afterwards. If the probe is killed, they expire with its lease or session. Use the same key filter as \`run\`,
+ideally by passing the same configuration file. Ctrl-C or SIGTERM ends the probe early.
+
+Exit code 0: all keys arrived; 1: some keys did not arrive in time; 3: the probe could not run.`;
 
 interface ProbeFlags {
   readonly count?: number;
@@ -44,24 +49,24 @@ interface ProbeFlags {
 
 export function probeCommand(parent: Command): void {
   addOptions(parent.command('probe'), 'probe')
-    .description('write keys at the source and time their arrival at the destination')
+    .description('measure replication latency by writing test keys to the source')
     .option(
       '--count <n>',
-      'keys to send (default: 100, or as many as --duration takes)',
+      'number of keys to write (default: 100, or unlimited with --duration)',
       parseCount,
     )
     .addOption(
-      new Option('--interval <duration>', 'between two keys')
+      new Option('--interval <duration>', 'time between keys')
         .argParser(parseMs)
         .default(100, '100ms'),
     )
-    .option('--duration <duration>', 'send for that long', parseMs)
+    .option('--duration <duration>', 'keep writing for this long', parseMs)
     .addOption(
-      new Option('--wait <duration>', 'how long the last keys may take to arrive')
+      new Option('--wait <duration>', 'how long to wait for the last keys to arrive')
         .argParser(parseMs)
         .default(30_000, '30s'),
     )
-    .option('--probe-prefix <prefix>', 'write under this prefix of the source')
+    .option('--probe-prefix <prefix>', 'write the keys under this prefix at the source')
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & ProbeFlags) => {
@@ -77,7 +82,7 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
   const stopped = new AbortController();
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     process.on(signal, () => {
-      // The lease removes what is left.
+      // A second signal skips the clean-up. The remaining keys expire with their lease.
       if (stopped.signal.aborted) process.exit(3);
       stopped.abort();
     });
@@ -99,13 +104,13 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
   });
 }
 
-/** The side that the probe writes to. */
+/** Connects to the source, where the probe writes its keys. */
 async function openProbed(
   config: Config,
   logger: Logger,
 ): Promise<{ readonly probed: ProbedSource } & Disposable> {
   if (config.source === 'zookeeper') {
-    // A probe that is ended still takes its nodes away.
+    // Use a signal that never aborts, so that an interrupted probe can still delete its nodes.
     const access = await openEnsembleAccess(config, logger, new AbortController().signal);
     return {
       probed: new ProbedEnsemble(access.connect),
@@ -129,15 +134,15 @@ function textOf(report: ProbeReport): string {
   const { sent, visible, lag, write, isClean } = report;
   const lines = [
     `sent ${sent}, visible ${visible}, not yet visible ${sent - visible}`,
-    `from sending to visible at the destination  ${percentilesText(lag)}`,
-    `of that, until the source has answered      ${percentilesText(write)}`,
-    ...(isClean ? [] : ['keys are still at the destination: they go with their lease']),
+    `latency until visible at the destination  ${percentilesText(lag)}`,
+    `of which the write to the source          ${percentilesText(write)}`,
+    ...(isClean ? [] : ['some probe keys are still at the destination; they will expire with their lease']),
   ];
   return `${lines.join('\n')}\n`;
 }
 
 function percentilesText(found: Percentiles | undefined): string {
-  if (found === undefined) return 'nothing to measure';
+  if (found === undefined) return 'no samples';
   const ms = (value: number) => `${value.toFixed(1)} ms`;
   return `p50 ${ms(found.p50)}, p99 ${ms(found.p99)}, max ${ms(found.max)}`;
 }

@@ -5,7 +5,10 @@ import { drawLine, type Screen } from './screen.ts';
 const DRAW_MS = 200;
 const WIDTH = 30;
 
-/** Draws a bar on a terminal while there is progress; elsewhere it does nothing, since the log has lines. */
+/**
+ * Draws a progress bar on a terminal. On any other output it does nothing, because progress is
+ * logged instead.
+ */
 export class ProgressBar implements Disposable {
   readonly #screen: Screen;
   readonly #progress: () => Progress | undefined;

@@ -33,22 +33,29 @@ import { sourceOf } from './sources.ts';
 import { fetchStatus } from './status.ts';
 
 const POLL_MS = 200;
-/** How long the promoting etcd-syncer may be silent: it carries on, and may be past the point of no return. */
+/**
+ * How long the etcd-syncer that is promoting may stay unresponsive. The promotion continues
+ * meanwhile, and may be past the point of no return.
+ */
 const PATIENCE_MS = 30_000;
-/** How long each endpoint of the destination has to say which cluster it is. */
+/** Timeout for reading the cluster ID from one destination endpoint. */
 const IDENTIFY_MS = 2_000;
 const EXIT_NOT_READY = 3;
-const LOOK = '`etcd-syncer status` shows how it stands, and the same command joins it';
+const LOOK = 'run `etcd-syncer status` to see its state, or repeat this command to follow it';
 
 const EXAMPLES = `
 Examples:
-  etcd-syncer promote --dry-run --config=/etc/etcd-syncer/config.yaml        # could it be done, and what would be missing?
-  etcd-syncer promote --config=/etc/etcd-syncer/config.yaml                  # the source lives, its clients are stopped
-  etcd-syncer promote --accept-loss --config=/etc/etcd-syncer/config.yaml    # the source is dead
+  etcd-syncer promote --dry-run --config=/etc/etcd-syncer/config.yaml        # check readiness and possible data loss
+  etcd-syncer promote --config=/etc/etcd-syncer/config.yaml                  # switchover: source up, its clients stopped
+  etcd-syncer promote --accept-loss --config=/etc/etcd-syncer/config.yaml    # failover: source down
 
-Calls the running etcd-syncer through the admin socket in --data-dir, or at --http-url with a token or certificate.
-In mirror mode, if none is running, this command promotes from --data-dir itself. Ctrl-C cancels the promotion until
-the destination is marked; after that, the same command resumes it. Exit code 0: done, or ready; 3: not, and why.`;
+Contacts the running etcd-syncer through the admin socket in --data-dir, or at --http-url with a token or
+certificate. In mirror mode, if none is running, this command promotes directly from --data-dir.
+
+Ctrl-C cancels the promotion until it is recorded at the destination. After that it cannot be undone; if it is
+interrupted, run the same command again to finish it.
+
+Exit code 0: promoted, or ready in a dry run; 3: failed or not ready, with the reason in the output.`;
 
 interface PromoteFlags {
   readonly dryRun?: boolean;
@@ -64,38 +71,38 @@ interface PromoteFlags {
 
 export function promoteCommand(parent: Command): void {
   addOptions(parent.command('promote'), 'promote')
-    .description('cut over to the destination: replication ends for good')
-    .option('--dry-run', 'say whether it could be done, and what would be missing; change nothing')
+    .description('make the destination ready for clients, and end replication permanently')
+    .option('--dry-run', 'report whether a promotion is possible and what would be lost, without changing anything')
     .option(
       '--accept-loss',
-      'go on though the source does not answer or is still written to: its last writes may be missing',
+      'promote even if the source is unreachable or still receiving writes; its last writes may be lost',
     )
-    .option('--check', 'compare with the source before replication ends')
+    .option('--check', 'compare the destination with the source before ending replication')
     .option(
       '--bump-revision [margin]',
-      "raise the destination's revision above the source's, by this much more, or refuse; otherwise that is done where it is quick",
+      "raise the destination's revision above the source's by this margin, or refuse to promote; without this flag it is raised only if that is quick",
       parseCount,
     )
     .option(
       '--bump-limit <seconds>',
-      `how long clients are kept out at the most for the revision to be raised, as measured before replication ends (default: ${BUMP_LIMIT_SECONDS}, ${ASKED_BUMP_LIMIT_SECONDS} with --bump-revision); 0 = leave it`,
+      `maximum time that raising the revision may delay clients, as estimated before replication ends (default: ${BUMP_LIMIT_SECONDS}, or ${ASKED_BUMP_LIMIT_SECONDS} with --bump-revision); 0 = do not raise it`,
       parseCount,
     )
     .option(
       '--lease-grace <seconds>',
-      'time that leases get beyond their TTLs, for clients to find the destination',
+      'extra time that leases get beyond their TTLs, so that clients can reconnect to the destination',
       parseCount,
       0,
     )
     .option(
       '--lease-limit <seconds>',
-      'how long clients are kept out at the most for leases to get their own TTLs back; 0 = leave the raised ones',
+      "maximum time that restoring the leases' original TTLs may delay clients; 0 = keep the raised TTLs",
       parseCount,
       LEASE_LIMIT_SECONDS,
     )
     .option(
       '--leases-in-background',
-      'end as soon as clients may come: the running etcd-syncer settles the leases',
+      'exit as soon as clients can switch, and let the running etcd-syncer settle the leases',
     )
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
@@ -109,7 +116,7 @@ export function promoteCommand(parent: Command): void {
     });
 }
 
-/** Has the running replicator promote; when there is none, this process does it alone. */
+/** Promotes through the running etcd-syncer, or in this process if none is running. */
 async function promote(
   config: Config,
   flags: PromoteFlags,
@@ -129,7 +136,7 @@ async function promote(
     if (!isRefused(error)) throw error;
     logger.info(
       { url: running.url },
-      'no etcd-syncer runs there: promoting with --data-dir; a silent source is given some seconds to answer',
+      'no etcd-syncer is running at this address; promoting from --data-dir, which waits a few seconds if the source does not respond',
     );
     const status = await byOurselves(config, request, logger);
     return { status: answerOf(status, {}, request.dryRun) };
@@ -142,13 +149,17 @@ function givenOptions(options: Record<string, unknown>): ReadonlySet<string> {
   return new Set(given.map(({ name }) => name));
 }
 
-/** When the process of --data-dir is down, the default port may belong to one that replicates another source. */
+/**
+ * Throws CONFIG_INVALID if the process at `url` replicates a different source than --data-dir
+ * belongs to. When that directory's process is down, another etcd-syncer may own the default port.
+ */
 async function refuseOtherSource(
   { dataDir }: Config,
   url: string,
   { source }: Status,
 ): Promise<void> {
-  // A user who may not read the directory relies on the port and a token, and this check does not apply.
+  // A user who cannot read the directory is relying on the port and a token, so the check is
+  // skipped.
   const meant = (await dataDir.clusterId().catch(() => undefined))?.toString(16);
   if (meant === undefined || [meant, '0'].includes(source.cluster_id)) return;
   const text = `the etcd-syncer at ${url} replicates cluster ${source.cluster_id}, but ${dataDir} belongs to cluster ${meant}: pass the --http-listen of the process that used this directory`;
@@ -156,8 +167,9 @@ async function refuseOtherSource(
 }
 
 /**
- * Refuses an etcd-syncer that writes to another destination than the one meant: a promotion can't be taken back. Cluster
- * IDs are compared, since one cluster may have several addresses. Errors: CONFIG_INVALID.
+ * Throws CONFIG_INVALID if the process at `url` writes to a different destination than
+ * --dest-endpoints, because promoting the wrong cluster cannot be undone. Compares cluster IDs,
+ * since one cluster may have several addresses.
  */
 async function refuseOtherPair(
   config: Config,
@@ -171,29 +183,36 @@ async function refuseOtherPair(
   const { cluster_id, endpoint } = destination;
   const there = `replicates cluster ${source.cluster_id} to cluster ${cluster_id} (${endpoint})`;
   const text = `the etcd-syncer at ${url} ${there}, but --dest-endpoints is cluster ${meant}`;
-  const action = 'ask another one with --http-url, or this one with an empty --dest-endpoints=';
+  const action = 'select the right etcd-syncer with --http-url, or pass an empty --dest-endpoints= to skip this check';
   throw new SyncerError('CONFIG_INVALID', `${text}: ${action}`);
 }
 
-/** Returns the cluster ID of --dest-endpoints in hex; undefined on any failure, which must not block a cut-over. */
+/**
+ * Returns the cluster ID of --dest-endpoints in hex, or undefined on any failure, which must not
+ * block a promotion.
+ */
 async function destinationId(config: Config, logger: Logger): Promise<string | undefined> {
   try {
     const options = { deadlineMs: IDENTIFY_MS };
     using client = await openDestinationClient(contextOf(config, logger), options);
-    // A member that has lost the others answers this, too, and to any user that writes there.
+    // A serializable read works without a quorum, and any user that replicates to this cluster may
+    // read this key.
     const key = fromByteString(utf8ToByteString(config.checkpointPrefix));
     const request = { key, serializable: true, count_only: true };
     const { header } = await askEachEndpoint(config.destEndpoints, () => client.range(request));
     return toId(header?.cluster_id).toString(16);
   } catch (error) {
     const { code, message } = toSyncerError(error);
-    const text = '--dest-endpoints does not tell whether it is the destination of that etcd-syncer';
+    const text = 'could not verify that the running etcd-syncer writes to --dest-endpoints; continuing';
     logger.warn({ code, reason: message }, text);
     return undefined;
   }
 }
 
-/** Asks the running etcd-syncer to promote. Stopping the command calls the promotion off, lest it go on unnoticed. */
+/**
+ * Asks the running etcd-syncer to promote, and waits for the result. Interrupting the command
+ * cancels the promotion, so that it does not continue unnoticed.
+ */
 async function askRunning(
   running: RunningSyncer,
   request: PromotionRequest,
@@ -201,7 +220,7 @@ async function askRunning(
   logger: Logger,
 ): Promise<PromotionStatus> {
   const body = promotionBody(request);
-  const stopped = untilInterrupted('the command was stopped');
+  const stopped = untilInterrupted('the command was interrupted');
   try {
     const call = { method: 'POST', path: PROMOTE_PATH, body, asOperator: true } as const;
     const asked = (await running.call(call)) as Partial<PromotionStatus>;
@@ -212,7 +231,10 @@ async function askRunning(
   }
 }
 
-/** Calls the promotion off and returns its final status. Errors: INTERRUPTED when it goes on, or may do so. */
+/**
+ * Cancels the promotion and returns its final status. Throws INTERRUPTED if it continues, or if its
+ * state is unknown.
+ */
 async function callOff(running: RunningSyncer, body: unknown): Promise<PromotionStatus> {
   const path = CALL_OFF_PATH;
   let promotion: Partial<PromotionStatus>;
@@ -220,18 +242,21 @@ async function callOff(running: RunningSyncer, body: unknown): Promise<Promotion
     const call = { method: 'POST', path, body, asOperator: true, timeoutMs: PATIENCE_MS } as const;
     promotion = (await running.call(call)) as Partial<PromotionStatus>;
   } catch (error) {
-    const text = `nothing tells whether the promotion is called off (${errorText(error)}): ${LOOK}`;
+    const text = `could not confirm that the promotion was cancelled (${errorText(error)}): ${LOOK}`;
     throw new SyncerError('INTERRUPTED', text, {}, { cause: error });
   }
   if (!isStatus(promotion)) {
-    throw new SyncerError('INTERRUPTED', `no promotion is under way any more: ${LOOK}`);
+    throw new SyncerError('INTERRUPTED', `the promotion is no longer in progress: ${LOOK}`);
   }
   if (hasEnded(promotion)) return promotion;
-  const text = `too late to call it off: it goes on without this command (${promotion.step}); ${LOOK}`;
+  const text = `too late to cancel: the promotion continues in the background (${promotion.step}); ${LOOK}`;
   throw new SyncerError('INTERRUPTED', text);
 }
 
-/** Shows the promotion's steps until it has ended. Errors: those of patientStatus; INTERRUPTED. */
+/**
+ * Polls the promotion and prints its steps until it ends. Throws INTERRUPTED if etcd-syncer
+ * restarts in the meantime.
+ */
 async function follow(
   running: RunningSyncer,
   flags: PromoteFlags,
@@ -244,7 +269,7 @@ async function follow(
     const { promotion } = await patientStatus(running, stopped);
     watch.show(promotion);
     if (promotion === undefined && isSeen) {
-      throw new SyncerError('INTERRUPTED', 'it was started anew: run the same command again');
+      throw new SyncerError('INTERRUPTED', 'etcd-syncer restarted during the promotion: run the same command again');
     }
     if (promotion !== undefined) {
       isSeen = true;
@@ -256,7 +281,7 @@ async function follow(
   }
 }
 
-/** Errors: those of fetchStatus, after PATIENCE_MS without an answer; the signal's reason. */
+/** Fetches the status, retrying for up to RESPONSE_TIMEOUT_MS while etcd-syncer is unreachable. */
 async function patientStatus(running: RunningSyncer, signal: AbortSignal): Promise<Status> {
   const startedMs = performance.now();
   for (;;) {
@@ -283,7 +308,7 @@ async function byOurselves(
     throw new SyncerError('CONFIG_INVALID', text);
   }
   await requireRunnable(config, process.env);
-  // The steps are drawn on a terminal, and log lines of the replication would get between them.
+  // On a terminal, replication log lines would garble the list of steps.
   if (process.stderr.isTTY === true && config.logLevel === 'info') logger.level = 'error';
   const context = contextOf(config, logger);
   const replicator = new Server(context, run => new MirrorMode(run, sourceOf(config)));
@@ -301,7 +326,8 @@ async function byOurselves(
   try {
     await replicator.run();
   } catch (error) {
-    // A refused promotion is reported by its status, as with a running replicator.
+    // A refused promotion is reported through its status, as it is when a running etcd-syncer
+    // promotes.
     if (replicator.status().promotion?.error === undefined) throw error;
   } finally {
     clearInterval(timer);
@@ -309,7 +335,7 @@ async function byOurselves(
   if (standby !== undefined) throw new SyncerError('PROMOTE_STANDBY', standby);
   const { promotion } = replicator.status();
   if (promotion === undefined || !hasEnded(promotion)) {
-    throw new SyncerError('INTERRUPTED', 'stopped before it was done: run the same command again');
+    throw new SyncerError('INTERRUPTED', 'interrupted before the promotion had finished: run the same command again');
   }
   return promotion;
 }
@@ -328,7 +354,7 @@ function requestOf(flags: PromoteFlags): PromotionRequest {
   };
 }
 
-/** Returns true when an answer holds a status: it is empty when there is nothing to tell. */
+/** The promotion routes respond with an empty object when there is no status to report. */
 function isStatus(answer: Partial<PromotionStatus>): answer is PromotionStatus {
   return answer.step !== undefined;
 }
@@ -338,11 +364,14 @@ function hasEnded({ step, error }: PromotionStatus): boolean {
 }
 
 function describeWriter({ writer }: NonNullable<Status['ha']>): string {
-  const who = writer === undefined ? 'another replica' : `${writer.name} at ${writer.url}`;
-  return `${who} writes: run this command on its host, or name it with --http-url`;
+  const who = writer === undefined ? 'another instance' : `${writer.name} at ${writer.url}`;
+  return `${who} is active: run this command on its host, or pass its address with --http-url`;
 }
 
-/** Returns true when the connection was refused, so nobody listens. A hung or unreachable process does not count. */
+/**
+ * Returns true if the connection was refused, which shows that no process is listening. A hung or
+ * unreachable process does not count.
+ */
 function isRefused(error: unknown): boolean {
   const code: ErrorCode = 'STATUS_UNREACHABLE';
   if (!(error instanceof SyncerError) || error.code !== code) return false;

@@ -5,14 +5,16 @@ import { describeStep, type StepProgress } from '../server/promotion/types.ts';
 import { interimText } from './promote-report.ts';
 import { drawLine, type Screen } from './screen.ts';
 
-/** How often a log tells how far a step is. */
+/** Interval between log lines about the progress of one step. */
 const PROGRESS_MS = 2_000;
-/** When settling leases takes longer than this, an interim report shows what was lost. */
+/**
+ * If settling leases takes longer than this, an interim report shows whether any writes were lost.
+ */
 const SETTLING_MS = 2_000;
 
 /**
- * Tells each step of a promotion, how far it is, and when clients may come: as a list that is ticked off on a terminal, as
- * log lines elsewhere. Call `show` several times a second.
+ * Prints the steps of a promotion and their progress, and announces when clients can switch. The
+ * output is a checklist on a terminal, and log lines otherwise. Call `show` several times a second.
  */
 export class PromotionSteps implements Disposable {
   readonly #screen: Screen;
@@ -38,13 +40,13 @@ export class PromotionSteps implements Disposable {
       this.#sinceMs = nowMs;
     }
     const isOpen = complete !== undefined;
-    // Say nothing if clients had been let in before this command was given.
-    if (isOpen && this.#isOpen === false) this.#say('Clients may come now.');
+    // Announce only the transition: the promotion may have completed before this command started.
+    if (isOpen && this.#isOpen === false) this.#say('Promotion complete. Switch clients to the destination now.');
     this.#isOpen = isOpen;
     if (this.#screen.isTTY === true) this.#draw(promotion);
     else if (isNew || (promotion.progress !== undefined && nowMs - this.#toldMs > PROGRESS_MS)) {
       const { confirmed, committed, progress } = promotion;
-      const text = promotion.dry_run ? 'dry run of the promotion' : 'promoting';
+      const text = promotion.dry_run ? 'promotion dry run' : 'promoting';
       this.#logger.info({ step, confirmed, committed, ...progress }, text);
       this.#toldMs = nowMs;
     }
@@ -55,12 +57,12 @@ export class PromotionSteps implements Disposable {
     }
   }
 
-  /** Clears the line, so that the next output begins on an empty one. */
+  /** Clears the current line for the next output. */
   [Symbol.dispose](): void {
     if (this.#screen.isTTY === true) drawLine(this.#screen, '');
   }
 
-  /** Ticks off the step that has just ended. */
+  /** Prints the step that has just ended, with its outcome and duration. */
   #tick(nowMs: number, mark: string): void {
     if (this.#screen.isTTY !== true || this.#step === undefined) return;
     const took = formatSeconds((nowMs - this.#sinceMs) / 1_000);
@@ -74,7 +76,7 @@ export class PromotionSteps implements Disposable {
     drawLine(this.#screen, `  ${step}${far === undefined ? '' : `: ${describeStep(far)}`}`);
   }
 
-  /** Prints text on lines of its own, first clearing a step that may be drawn at the cursor. */
+  /** Prints text on its own lines, after clearing any step that is drawn at the cursor. */
   #say(text: string): void {
     if (this.#screen.isTTY === true) drawLine(this.#screen, '');
     this.#screen.write(`${text}\n`);

@@ -8,12 +8,14 @@ import { sourceOf } from './sources.ts';
 
 const EXAMPLES = `
 Examples:
-  etcd-syncer resync --dry-run --config=/etc/etcd-syncer/config.yaml    # what was found, and what would be done?
+  etcd-syncer resync --dry-run --config=/etc/etcd-syncer/config.yaml    # show the findings and the plan
   etcd-syncer resync --config=/etc/etcd-syncer/config.yaml
   etcd-syncer resync --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379
 
-For a source that was restored from a backup, started with --force-new-cluster, or set up anew. It needs no data directory,
-and may run on any host that reaches both sides. Exit code 0: asked for, or it was before; 3: not, and why.`;
+Use this after the source was restored from a backup, started with --force-new-cluster, or rebuilt. It needs no
+data directory, and can run on any host that reaches both clusters.
+
+Exit code 0: the resync was requested, now or earlier; 3: it was not, with the reason in the output.`;
 
 interface ResyncFlags {
   readonly dryRun?: boolean;
@@ -23,9 +25,9 @@ interface ResyncFlags {
 
 export function resyncCommand(parent: Command): void {
   addOptions(parent.command('resync'), 'run')
-    .description('go on with a source that has another history: have the standby compared with it')
-    .option('--dry-run', 'say what was found and what would be done; change nothing')
-    .option('--force', 'also when nothing says that it is needed')
+    .description('resynchronize the destination after the source was restored from a backup or rebuilt')
+    .option('--dry-run', 'show the findings and the plan without changing anything')
+    .option('--force', 'resynchronize even if there is no sign that it is needed')
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & ResyncFlags) => {
@@ -45,7 +47,6 @@ export function resyncCommand(parent: Command): void {
     });
 }
 
-/** IDs are hex strings, as everywhere. */
 function jsonOf(
   { clusterId, sourceRevision, reason, before, next }: ResyncReport,
   dryRun: boolean,
@@ -62,31 +63,30 @@ function jsonOf(
   };
 }
 
-/** The report for people. */
 function resyncText(report: ResyncReport, dryRun: boolean): string {
   const { clusterId, sourceRevision, reason, before, next } = report;
   const at = sourceRevision === undefined ? '' : `, at revision ${sourceRevision}`;
   const lines = [
     `Source:   cluster ${clusterId.toString(16)}${at}`,
-    `Standby:  ${before === undefined ? 'nothing of ours' : standing(before)}`,
+    `Standby:  ${before === undefined ? 'no checkpoint' : standing(before)}`,
     `Found:    ${reason}`,
     '',
   ];
-  if (next === undefined) lines.push('Nothing was changed: the comparison is still to be done.');
+  if (next === undefined) lines.push('Nothing was changed: a resync has already been requested and is still pending.');
   else if (dryRun) lines.push('Nothing was changed. Without --dry-run:');
   const isFilled = before === undefined && next !== undefined;
   lines.push(
-    'Every etcd-syncer of this pair begins anew by itself, within a minute where it runs, else when it is started. The one',
-    'that writes compares the standby with the source as it is now, and changes what differs: what both have stays.',
+    'Every etcd-syncer of this pair starts over automatically: within a minute if it is running, otherwise at its next start.',
+    'The active instance compares the standby with the current source and rewrites what differs. Matching data is kept.',
     ...(isFilled
       ? []
-      : ['Until that is done the standby is a mixture of both, and cannot be promoted.']),
-    'Watch it with `etcd-syncer status --watch`. When it says `replicating`, run `etcd-syncer check`.',
+      : ['Until that finishes, the standby holds a mix of old and new data, and cannot be promoted.']),
+    'Follow the progress with `etcd-syncer status --watch`. When the phase is `replicating`, run `etcd-syncer check`.',
   );
   return `${lines.join('\n')}\n`;
 }
 
 function standing({ clusterId, index, revision }: NonNullable<ResyncReport['before']>): string {
   const of = `of cluster ${clusterId.toString(16)}`;
-  return index === 0 ? `to be compared with what is ${of}` : `revision ${revision} ${of}`;
+  return index === 0 ? `waiting to be compared with the data ${of}` : `revision ${revision} ${of}`;
 }

@@ -35,8 +35,9 @@ function examplesFor(configuration: Configuration): string {
 }
 
 /**
- * Objects that Node.js and gRPC keep per call survive young collections, so old space fills with garbage: V8 would let it
- * grow to four times the live data. Three times costs no measurable CPU; twice costs a tenth more.
+ * The per-call objects of Node.js and gRPC survive young-generation collections, so old space fills
+ * with garbage. By default V8 lets it grow to four times the live data. This flag limits it to
+ * three times, which costs no measurable CPU; a limit of two times costs 10% more.
  */
 const HEAP_GROWTH = '--heap-growing-percent=200';
 
@@ -57,13 +58,14 @@ export function runCommand(parent: Command): void {
       const stop = (): void => {
         if (stopping) process.exit(3);
         stopping = true;
-        logger.info('draining; a second signal stops at once');
+        logger.info('shutting down after the writes in flight; a second signal exits immediately');
         server.stop();
       };
-      // Without this, Node.js would end the process with its own exit code and no error code in the log.
+      // Without this handler, Node.js would exit with its own exit code, and the log would have no
+      // error code.
       const crash = (error: unknown): never => {
         const failure = toSyncerError(error);
-        logger.fatal({ code: failure.code, error: failure }, 'an error that nobody handled');
+        logger.fatal({ code: failure.code, error: failure }, 'unhandled error');
         process.exit(3);
       };
       process.on('uncaughtException', crash);

@@ -1,9 +1,9 @@
 import { stripVTControlCharacters } from 'node:util';
 
-/** An output, usually a terminal, on which text is redrawn. */
+/** An output stream, usually a terminal, on which text can be redrawn. */
 export interface Screen {
   readonly isTTY?: boolean;
-  /** The terminal's width; undefined, or 0 on some terminals, = unknown. */
+  /** The terminal's width. It is unknown if undefined, or 0 on some terminals. */
   readonly columns?: number;
   readonly rows?: number;
   write(text: string): unknown;
@@ -12,12 +12,18 @@ export interface Screen {
 /** Escape codes: move to the upper left corner; clear the rest of the line; clear the rest of the screen. */
 const [HOME, CLEAR_LINE, CLEAR_BELOW] = ['\u001b[H', '\u001b[K', '\u001b[J'];
 
-/** Redraws the current line. It is cut to the terminal's width, since a wrapped line would leave its beginning behind. */
+/**
+ * Redraws the current line. The line is truncated to the terminal's width, because only the last
+ * row of a wrapped line could be redrawn.
+ */
 export function drawLine(screen: Screen, line: string): void {
   screen.write(`\r${cut(line, screen)}${CLEAR_LINE}`);
 }
 
-/** Redraws the screen without flicker. Lines beyond its height are dropped, or the first ones would scroll away. */
+/**
+ * Redraws the screen without flicker. Lines beyond its height are dropped, so that the first ones
+ * do not scroll away.
+ */
 export function drawPage(screen: Screen, text: string): void {
   const { rows = 0 } = screen;
   const lines = text.split('\n').map(line => `${cut(line, screen)}${CLEAR_LINE}\n`);
@@ -25,7 +31,10 @@ export function drawPage(screen: Screen, text: string): void {
   screen.write(`${HOME}${shown.join('')}${CLEAR_BELOW}`);
 }
 
-/** Cuts a line so that the last column stays free, where a terminal would wrap. A line that is cut loses its colours. */
+/**
+ * Truncates a line to leave the last column empty, where a terminal would wrap. A truncated line
+ * loses its colours.
+ */
 function cut(line: string, { columns = 0 }: Screen): string {
   const bare = stripVTControlCharacters(line);
   return columns <= 1 || bare.length < columns ? line : bare.slice(0, columns - 1);

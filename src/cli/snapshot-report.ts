@@ -3,7 +3,7 @@ import type { User } from '../base/model/changes.ts';
 import type { SnapshotCounts, SnapshotMeta } from '../storage/snapshot/snapshot-file.ts';
 import type { Survey } from '../storage/snapshot/survey.ts';
 
-/** Prefixes that are shown. */
+/** How many prefixes the report lists. */
 const TOP_PREFIXES = 20;
 const PERMISSION_TYPES = ['read', 'write', 'readwrite'];
 const ALARM_TYPES = ['NONE', 'NOSPACE', 'CORRUPT'];
@@ -82,17 +82,17 @@ export function snapshotReport(
   };
 }
 
-/** Tells only whether a password is set; its hash is never shown. */
+/** Reports only whether a password is set. The hash is never shown. */
 function passwordState({ password, noPassword }: User): 'none' | 'set' {
   return noPassword === true || password.length === 0 ? 'none' : 'set';
 }
 
-/** Printable ASCII as it is, other bytes and the backslash as \xNN. */
+/** Escapes the backslash and every byte that is not printable ASCII as \xNN. */
 export function escaped(text: ByteString): string {
   return text.replaceAll(/[^\x20-\x5b\x5d-\x7e]/g, escapeUnit);
 }
 
-/** Escapes the characters in text from the file that could move a terminal's cursor. */
+/** Escapes control characters, so that text from the file cannot move a terminal's cursor. */
 function printable(text: string): string {
   return text.replaceAll(/[^\x20-\x5b\x5d-\x7e\u00a1-\uffff]/g, escapeUnit);
 }
@@ -101,20 +101,19 @@ function escapeUnit(char: string): string {
   return `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
 }
 
-/** The report for people. */
 export function formatReport(report: SnapshotReport): string {
   const { keys, leases, auth } = report;
-  const hash = report.hash === 'right' ? 'SHA-256 is right' : 'no SHA-256';
+  const hash = report.hash === 'right' ? 'SHA-256 verified' : 'no SHA-256';
   const compacted = report.compactRevision === '-1' ? 'never' : `at ${report.compactRevision}`;
   return [
     table([
       ['file', report.file],
-      ['database', `${report.bytes} bytes, pages of ${report.pageSize}, ${hash}`],
+      ['database', `${report.bytes} bytes, page size ${report.pageSize}, ${hash}`],
       ['revision', `${report.revision}, compacted ${compacted}`],
       ['index', `${report.index}, term ${report.term ?? 'unknown'}`],
       ['versions', `cluster ${report.clusterVersion}, storage ${report.storageVersion ?? '< 3.6'}`],
       ['keys', `${keys.live} live, ${keys.valueBytes} bytes of values`],
-      ['rows', `${keys.rows}, of which ${keys.tombstones} tombstones`],
+      ['rows', `${keys.rows}, including ${keys.tombstones} tombstones`],
       ['leases', leaseText(leases)],
       ['auth', `${auth.enabled ? 'on' : 'off'}, revision ${auth.revision}`],
     ]),
@@ -122,7 +121,7 @@ export function formatReport(report: SnapshotReport): string {
       'Buckets',
       Object.entries(report.buckets).map(([name, count]) => [name, String(count)]),
     ),
-    section('Prefixes (keys, bytes of values)', prefixRows(report)),
+    section('Prefixes (keys, value bytes)', prefixRows(report)),
     section(
       'Users (password, roles)',
       auth.users.map(({ name, password, roles }) => [name, password, roles.join(' ')]),
@@ -159,7 +158,7 @@ export function formatReport(report: SnapshotReport): string {
 function leaseText({ count, minTtl, maxTtl, boundKeys }: SnapshotReport['leases']): string {
   return count === 0
     ? 'none'
-    : `${count}, TTL ${minTtl} to ${maxTtl} s, ${boundKeys} keys bound to them`;
+    : `${count}, TTL ${minTtl} to ${maxTtl} s, ${boundKeys} keys attached`;
 }
 
 function prefixRows({ prefixes, keysOfOtherPrefixes: others }: SnapshotReport): string[][] {
@@ -175,7 +174,7 @@ function rangeText(key: string, rangeEnd: string): string {
   return rangeEnd === '' ? key : `[${key}, ${rangeEnd === '\\x00' ? 'end' : rangeEnd})`;
 }
 
-/** Nothing when there are no rows. */
+/** Returns an empty string if there are no rows. */
 function section(title: string, rows: readonly (readonly string[])[]): string {
   return rows.length === 0 ? '' : `\n${title}\n${table(rows, '  ')}`;
 }

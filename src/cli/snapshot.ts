@@ -13,7 +13,7 @@ import { formatReport, snapshotReport } from './snapshot-report.ts';
 
 const MAX_PREFIX_DEPTH = 16;
 const EXPORT_HINT =
-  'name the --data-dir of a process with --source=raft, or a file with --snapshot';
+  'pass the --data-dir of an etcd-syncer with --source=raft, or a file with --snapshot';
 
 interface ExportFlags extends Record<string, unknown> {
   readonly snapshot?: string;
@@ -23,7 +23,7 @@ interface ExportFlags extends Record<string, unknown> {
 export function snapshotCommand(parent: Command): void {
   const snapshot = parent
     .command('snapshot')
-    .description('look into database files of etcd, and make backups of received ones');
+    .description('inspect etcd database files, and export received snapshots as backups');
   addInspect(snapshot);
   addExport(snapshot);
 }
@@ -31,9 +31,9 @@ export function snapshotCommand(parent: Command): void {
 function addInspect(snapshot: Command): void {
   acceptOptions(snapshot.command('inspect'))
     .argument('<file>', 'a snapshot, or the database of a stopped member')
-    .description('check a database file and say what is in it; values and hashes are not shown')
+    .description('verify a database file and summarize its contents; values and password hashes are not shown')
     .option('--json', 'print a JSON object')
-    .option('--prefix-depth <n>', 'path components that keys are grouped by', parseDepth, 1)
+    .option('--prefix-depth <n>', 'number of path components by which keys are grouped', parseDepth, 1)
     .addHelpText('after', '\nExample:\n  etcd-syncer snapshot inspect backup.db --prefix-depth=2')
     .action(async (path: string, options: { json?: boolean; prefixDepth: number }) => {
       await using file = await SnapshotFile.open(path);
@@ -50,12 +50,12 @@ function addInspect(snapshot: Command): void {
 
 function addExport(snapshot: Command): void {
   addOptions(snapshot.command('export'), 'snapshot-export')
-    .description('write a received database as a file that `etcdutl snapshot restore` takes')
+    .description('export a received snapshot as a file for `etcdutl snapshot restore`')
     .option(
       '--snapshot <file>',
       'the database of a stopped member, instead of the newest snapshot in --data-dir',
     )
-    .requiredOption('--out <file>', 'the file to write; it may not exist')
+    .requiredOption('--out <file>', 'the file to write; it must not exist yet')
     .addHelpText(
       'after',
       '\nExample:\n  etcd-syncer snapshot export --data-dir=/var/lib/etcd-syncer --out=backup.db\n' +
@@ -68,14 +68,17 @@ function addExport(snapshot: Command): void {
     });
 }
 
-/** --snapshot overrides a data directory from the environment or the configuration file, but conflicts with the flag. */
+/**
+ * Returns the file to export. --snapshot overrides a data directory from the environment or the
+ * configuration file, but conflicts with the --data-dir flag.
+ */
 async function sourceOf(flags: ExportFlags): Promise<string> {
   if (flags.snapshot === undefined) return await newestReceived(configOf(flags).dataDir);
   if (flags.dataDir === undefined) return flags.snapshot;
-  throw new SyncerError('CONFIG_INVALID', 'name either --snapshot or --data-dir');
+  throw new SyncerError('CONFIG_INVALID', '--snapshot cannot be combined with --data-dir');
 }
 
-/** The newest database in the folder that snapshots are received into. */
+/** Returns the path of the newest completely received snapshot in the data directory. */
 async function newestReceived({ snapshots: dir }: DataDir): Promise<string> {
   let newest: { readonly path: string; readonly time: number } | undefined;
   try {
@@ -94,14 +97,14 @@ async function newestReceived({ snapshots: dir }: DataDir): Promise<string> {
     );
   }
   if (newest === undefined)
-    throw new SyncerError('SNAPSHOT_READ', `${dir} holds no database; ${EXPORT_HINT}`);
+    throw new SyncerError('SNAPSHOT_READ', `${dir} contains no snapshot; ${EXPORT_HINT}`);
   return newest.path;
 }
 
 function parseDepth(value: string): number {
   const depth = Number(value);
   if (!Number.isInteger(depth) || depth < 1 || depth > MAX_PREFIX_DEPTH) {
-    throw new InvalidArgumentError(`a number from 1 to ${MAX_PREFIX_DEPTH}.`);
+    throw new InvalidArgumentError(`must be a whole number from 1 to ${MAX_PREFIX_DEPTH}.`);
   }
   return depth;
 }

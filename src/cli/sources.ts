@@ -6,13 +6,17 @@ import { lookAtWatchInstead } from '../sources/watch/preflight.ts';
 import { watchSource } from '../sources/watch/source.ts';
 import { zookeeperSource } from '../sources/zookeeper/source.ts';
 
-/** The raft source, with the two things that it has to know about the watch as its alternative. */
+/**
+ * The raft source, plus the two behaviours that involve the watch source: preflight reports the
+ * watch as an alternative, and raft does not resume from a data directory that a watch has used.
+ */
 const raft: Source = {
   ...raftSource,
   async *preflight(options) {
     const { config, withInbound, signal } = options;
     const identity = yield* raftSource.preflight(options);
-    // `run` has made its choice, so only the `preflight` command names the alternative.
+    // Only the `preflight` command mentions the alternative. By the time of `run`, the choice has
+    // been made.
     const hasChoice = withInbound && config.mode === 'mirror' && config.sourceEndpoints.length > 0;
     if (hasChoice && !signal.aborted) yield await lookAtWatchInstead(options);
     return identity;

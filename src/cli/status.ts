@@ -15,7 +15,7 @@ const EXAMPLES = `
 Examples:
   etcd-syncer status
   etcd-syncer status --watch
-  etcd-syncer status --watch --interval=10 >> status.log    # a line each time
+  etcd-syncer status --watch --interval=10 >> status.log    # one line per update
   etcd-syncer status --json --http-url=https://10.0.0.9:9380 --http-server-ca-file=/etc/etcd-syncer/ca.crt`;
 
 interface StatusFlags {
@@ -26,10 +26,10 @@ interface StatusFlags {
 
 export function statusCommand(parent: Command): void {
   addOptions(parent.command('status'), 'status')
-    .description('what a running replicator does')
-    .option('--json', 'print the answer of /status')
-    .option('--watch', 'again and again: redrawn on a terminal, a line each time elsewhere')
-    .option('--interval <seconds>', 'how often, with --watch', parseSeconds, 1)
+    .description('show the status of a running etcd-syncer')
+    .option('--json', 'print the JSON response of /status')
+    .option('--watch', 'keep updating: redraw on a terminal, otherwise print one line per update')
+    .option('--interval <seconds>', 'with --watch: time between updates', parseSeconds, 1)
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & StatusFlags) => {
       const config = configOf(options);
@@ -40,12 +40,15 @@ export function statusCommand(parent: Command): void {
     });
 }
 
-/** Asks a running replicator. Errors: STATUS_UNREACHABLE, TLS_*, HTTP_REQUEST. */
+/** Throws STATUS_UNREACHABLE if the process does not respond. */
 export async function fetchStatus(running: Pick<RunningSyncer, 'call'>): Promise<Status> {
   return (await running.call({ path: '/status' })) as Status;
 }
 
-/** Shows the status repeatedly until interrupted; an unreachable replicator is waited for. */
+/**
+ * Shows the status repeatedly until interrupted. While the process is unreachable, it shows the
+ * error and keeps polling.
+ */
 async function watch(running: RunningSyncer, flags: StatusFlags): Promise<void> {
   const isDrawn = process.stdout.isTTY === true && flags.json !== true;
   if (isDrawn) process.stdout.write(CLEAR_ALL);
@@ -81,7 +84,7 @@ function paper(): Paper {
 function parseSeconds(text: string): number {
   const seconds = Number(text);
   if (!(seconds >= 0.1 && seconds <= 86_400)) {
-    throw new InvalidArgumentError('must be a number of seconds, 0.1 or more.');
+    throw new InvalidArgumentError('must be a number of seconds from 0.1 to 86400.');
   }
   return seconds;
 }

@@ -4,7 +4,7 @@ import { acceptOptions } from './command-options.ts';
 
 export function versionCommand(parent: Command): void {
   acceptOptions(parent.command('version'))
-    .description('the version of this program and of the Node.js that runs it')
+    .description('print the versions of etcd-syncer and Node.js')
     .action(() => {
       const { versions, platform, arch } = process;
       process.stdout.write(

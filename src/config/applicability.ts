@@ -6,9 +6,9 @@ import { type Config, OPTIONS, type OptionName } from './options.ts';
 
 /** Why a setting that the user gave cannot take effect. */
 export interface Mismatch {
-  /** True when ignoring the setting is not acceptable. */
+  /** True if the setting must be rejected rather than ignored. */
   readonly isRefused: boolean;
-  /** Names the option and where it was set, and never its value. */
+  /** Names the option and where it was set. Never includes its value. */
   readonly text: string;
 }
 
@@ -16,7 +16,10 @@ export function appliesIn(name: OptionName, config: Pick<Config, 'source' | 'mod
   return OPTIONS[name].appliesTo.includes(configurationOf(config));
 }
 
-/** Returns undefined when the setting takes effect, or asks for nothing: a default, `false`, or an empty list. */
+/**
+ * Explains why a setting cannot take effect. Returns undefined if it can, or if it requests
+ * nothing: a default, `false`, or an empty list.
+ */
 export function mismatchOf(setting: Setting, config: Config): Mismatch | undefined {
   const { name, option, value, origin, from } = setting;
   if (origin === 'default' || value === false || isEmptyList(value)) return undefined;

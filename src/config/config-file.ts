@@ -4,7 +4,7 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
 import { OPTIONS } from './options.ts';
 
-/** A value and the place it came from, for errors and for `etcd-syncer config`. */
+/** An unparsed value and its origin, for error messages and `etcd-syncer config`. */
 export interface Given {
   readonly value: unknown;
   readonly origin: 'flag' | 'variable' | 'file' | 'default';
@@ -14,14 +14,18 @@ export interface Given {
 
 const NAMES = Object.values(OPTIONS).map(option => option.flag);
 /**
- * An option at the beginning of its line, as editors and chats write it: with the colon or the blanks of another script, or
- * with none behind the colon. YAML takes neither for an option.
+ * Matches an option name at the start of a line, followed by a colon. Text pasted from editors and
+ * chats may have a full-width colon, non-ASCII spaces, or no space after the colon. YAML would not
+ * see a key there, so these are normalized first.
  */
 const OPTION = new RegExp(`^(${NAMES.join('|')})[^\\S\\n]*[:：][^\\S\\n]*(?=\\S|$)`, 'gmu');
-/** Quotes that word processors put in the place of " and '. */
+/** Quotation marks that word processors substitute for " and '. */
 const TYPOGRAPHIC = /^[“”„‟‘’‚‛«»]/u;
 
-/** The options of the YAML file at `path`, by flag name. Errors: CONFIG_FILE, CONFIG_INVALID; both name the line. */
+/**
+ * Reads the options in a YAML file, keyed by flag name. Throws CONFIG_FILE or CONFIG_INVALID with
+ * the line at fault.
+ */
 export function readConfigFile(path: string): Map<string, Given> {
   let source: string;
   try {
@@ -36,10 +40,10 @@ export function readConfigFile(path: string): Map<string, Given> {
   };
   const document = parseDocument(source.replaceAll(/\r\n?/g, '\n').replaceAll(OPTION, '$1: '), {
     lineCounter: lines,
-    // Text stays as it is written, also that of numbers; only what is not there is null.
+    // Keep all scalars as strings, including numbers. Only missing values become null.
     schema: 'failsafe',
     customTags: ['null'],
-    // Pretty errors quote the lines around the fault, and those may hold a password.
+    // Pretty errors quote the surrounding lines, which may contain a password.
     prettyErrors: false,
   });
   const [fault] = document.errors;
@@ -48,17 +52,17 @@ export function readConfigFile(path: string): Map<string, Given> {
   }
   const values = valuesOf(document, path);
   if (typeof values !== 'object' || values === null || Array.isArray(values)) {
-    throw new SyncerError('CONFIG_FILE', `${path}: must hold options as \`name: value\``);
+    throw new SyncerError('CONFIG_FILE', `${path}: must contain options in the form \`name: value\``);
   }
   const given = new Map<string, Given>();
   for (const [name, value] of Object.entries(values)) {
     const node = document.get(name, true) as { range?: [number, number, number] } | undefined;
     const from = place(node?.range?.[0] ?? 0);
     if (!NAMES.includes(name as (typeof NAMES)[number])) {
-      throw new SyncerError('CONFIG_INVALID', `${from}: there is no option ${name}${hint(name)}`);
+      throw new SyncerError('CONFIG_INVALID', `${from}: unknown option ${name}${hint(name)}`);
     }
     if (isQuotedOddly(node)) {
-      const text = `${from}: ${name} has typographic quotes: write " instead`;
+      const text = `${from}: ${name} has typographic quotes: use " instead`;
       throw new SyncerError('CONFIG_INVALID', text);
     }
     if (value !== null) given.set(name, { value, origin: 'file', from });
@@ -66,9 +70,9 @@ export function readConfigFile(path: string): Map<string, Given> {
   return given;
 }
 
-/** Words the parser's error for readers who know YAML only from examples. */
+/** Rewords parser errors for readers who are not YAML experts. */
 function reasonOf({ code, message }: Document['errors'][number]): string {
-  if (code === 'MULTIPLE_DOCS') return 'a second document begins here: take out the line ---';
+  if (code === 'MULTIPLE_DOCS') return 'a second YAML document starts here: remove the --- line';
   if (code === 'MULTILINE_IMPLICIT_KEY' || code === 'MISSING_CHAR') {
     return `a line here is not \`name: value\` (${message})`;
   }
@@ -90,7 +94,7 @@ function isQuotedOddly(node: unknown): boolean {
   return isScalar(node) && node.type === Scalar.PLAIN && TYPOGRAPHIC.test(String(node.value));
 }
 
-/** Errors: CONFIG_FILE for an alias (`*name`) of nothing. */
+/** Throws CONFIG_FILE if an alias (`*name`) has no anchor. */
 function valuesOf(document: Document, path: string): unknown {
   try {
     return document.toJS() ?? {};

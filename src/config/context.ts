@@ -6,7 +6,7 @@ import type { Config } from './options.ts';
 /** The process-wide dependencies of every command. Pass it on whole, and do not spread it into other objects. */
 export interface Context {
   readonly config: Config;
-  /** The source of passwords, which the configuration never holds. */
+  /** Passwords are read from here when needed, rather than copied into `config`. */
   readonly environment: NodeJS.ProcessEnv;
   readonly logger: Logger;
 }

@@ -4,7 +4,7 @@ import { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { Context } from './context.ts';
 import { loadLogin, tlsFilesOf } from './load.ts';
 
-/** Errors: those of loadLogin and TlsSource. */
+/** Creates a client for --dest-endpoints, with the configured credentials and TLS files. */
 export async function openDestinationClient(
   context: Context,
   { onTlsTrouble, ...limits }: DestinationClientOptions = {},

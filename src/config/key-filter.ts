@@ -5,12 +5,17 @@ import type { DestinationConfig } from './options/destination.ts';
 import type { ReplicationConfig } from './options/replication.ts';
 import type { SourceConfig } from './options/source.ts';
 
-/** The options that decide whether a key is replicated, and where it lands. */
+/**
+ * The options that decide which keys are replicated, and what they are called at the destination.
+ */
 export type FilterConfig = ReplicationConfig &
   Pick<DestinationConfig, 'checkpointPrefix'> &
   Pick<SourceConfig, 'source'>;
 
-/** Which keys are replicated, and where they land. Errors: CONFIG_INVALID. */
+/**
+ * Builds the key filter from the prefix options. Throws CONFIG_INVALID if they are malformed or
+ * conflict.
+ */
 export function keyFilterOf(config: FilterConfig): KeyFilter {
   if (config.source === 'zookeeper') {
     requirePaths('--prefix', config.prefix);
@@ -39,7 +44,7 @@ function destinationPrefix({
   noDestPrefix,
 }: ReplicationConfig): ByteString | undefined {
   if (noDestPrefix && destPrefix !== undefined) {
-    const text = '--dest-prefix and --no-dest-prefix say where keys land: give one of them';
+    const text = '--dest-prefix and --no-dest-prefix cannot be used together';
     throw new SyncerError('CONFIG_INVALID', text);
   }
   if (noDestPrefix) return utf8ToByteString('');

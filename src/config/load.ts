@@ -9,13 +9,19 @@ import { type Config, environmentName, OPTIONS, type OptionName } from './option
 import { parseBoolean } from './values.ts';
 import { isZooKeeperFlag, normalizeZooKeeperEndpoints } from './zookeeper-endpoints.ts';
 
-/** Endings of the variables that Kubernetes sets in each container for a Service; their names may begin as ours do. */
+/**
+ * Suffixes of the variables that Kubernetes injects for each Service. For a Service named
+ * etcd-syncer, they start with ETCD_SYNCER_ too.
+ */
 const OF_SERVICES = /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_[A-Z]+(_(PROTO|PORT|ADDR))?)?)$/;
 
-/** Given by variables only, which go before the `...-file` that the configuration file names. */
+/**
+ * Settings that exist only as environment variables. Each overrides the matching `...-file` option
+ * in the configuration file.
+ */
 const PASSWORDS = ['source-password', 'dest-password'] as const;
 
-/** Flags as the command line gave them, by option name; undefined = not given. */
+/** Command-line flags by option name; undefined if a flag was not given. */
 export type GivenFlags = Readonly<Partial<Record<OptionName, unknown>>>;
 
 /** One option after loading. */
@@ -40,10 +46,11 @@ export function loadConfig(flags: GivenFlags, environment: NodeJS.ProcessEnv): C
 }
 
 /**
- * Puts the configuration together: flag before environment before file before default. As with etcd, an empty
- * variable counts as one that is not there, and so does an option of the file without a value.
+ * Loads the configuration. Flags override the environment, which overrides the file, which
+ * overrides the defaults. As in etcd, an empty variable counts as unset, and so does a key without
+ * a value in the file.
  *
- * Errors: CONFIG_INVALID naming flag, variable or line; CONFIG_FILE.
+ * Throws CONFIG_FILE, or CONFIG_INVALID naming the flag, variable or line.
  */
 export function loadSettings(flags: GivenFlags, environment: NodeJS.ProcessEnv): LoadedConfig {
   const { config: path } = OPTIONS;
@@ -77,11 +84,12 @@ function toConfig(settings: readonly Setting[]): Config {
   const entries = settings.map(({ name, value }) => [name, value]);
   const values = Object.fromEntries(entries) as Omit<Config, 'ensemble'>;
   if (values.source !== 'zookeeper') return { ...values, ensemble: [] };
-  // Nobody must speak to these ports as to an etcd, and ZooKeeper has no users that an etcd could have.
+  // Clear sourceEndpoints so that no etcd client connects to ZooKeeper's ports. ZooKeeper has no
+  // users that etcd could replicate.
   return { ...values, ensemble: values.sourceEndpoints, sourceEndpoints: [], auth: 'skip' };
 }
 
-/** Names of variables that look like ours and that nothing reads: most likely mistyped. */
+/** Returns the ETCD_SYNCER_* variables that match no option, and are probably misspelled. */
 export function unknownVariables(environment: NodeJS.ProcessEnv): readonly string[] {
   const flags = Object.values(OPTIONS).map(option => option.flag);
   const known = new Set([...flags, ...PASSWORDS].map(environmentName));
@@ -90,7 +98,7 @@ export function unknownVariables(environment: NodeJS.ProcessEnv): readonly strin
   );
 }
 
-/** The prefix of options that both sides have: sourceUser, destUser ... */
+/** The prefix of options that exist for both clusters, such as sourceUser and destUser. */
 export type Side = 'source' | 'dest';
 
 /** The name of the variable that holds a side's password, if that variable is set. */
@@ -100,10 +108,13 @@ export function passwordVariable(side: Side, environment: NodeJS.ProcessEnv): st
 }
 
 /**
- * A user and its password. As with etcdctl, the user may be given as `name:password`, which then wins; a
- * process list shows it, so the environment or a file is better. etcd lets no user log in without a password: a
- * client certificate names its user by itself.
- * Errors: CONFIG_FILE; CONFIG_INVALID for a user without a password.
+ * Loads the user and password for one cluster. As with etcdctl, the user may be given as
+ * `name:password`, which takes precedence. That form is visible in the process list, so a file or
+ * the environment is safer.
+ *
+ * Throws CONFIG_FILE for an unusable password file, and CONFIG_INVALID for a user without a
+ * password. etcd has no login without a password, and a client certificate identifies its user
+ * without this option.
  */
 export function loadLogin<S extends Side>(
   side: S,
@@ -120,7 +131,7 @@ export function loadLogin<S extends Side>(
   const variable = environmentName(`${side}-password`);
   const password = loadPassword(variable, file, environment);
   if (password === undefined) {
-    const text = `--${side}-user has no password: name its file with --${side}-password-file, or set ${variable}`;
+    const text = `--${side}-user has no password: use --${side}-password-file, or set ${variable}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   return { user: given, password };
@@ -134,13 +145,16 @@ export function tlsFilesOf<S extends Side>(
   return { ca: config[`${side}Cacert`], cert: config[`${side}Cert`], key: config[`${side}Key`] };
 }
 
-/** The certificate files for members, in both directions. */
+/** The certificate files for inbound and outbound peer connections with the source. */
 export function peerFilesOf(config: SeatConfig): TlsFiles {
   const { peerTrustedCaFile: ca, peerCertFile: cert, peerKeyFile: key } = config;
   return { ca, cert, key };
 }
 
-/** The certificate files for the members of the standby in replica mode. Those for the source serve where none are given. */
+/**
+ * The certificate files for peer connections with the standby in replica mode. They default to the
+ * source's peer files.
+ */
 export function standbyFilesOf(config: SeatConfig & StandbyConfig): TlsFiles {
   const {
     standbyPeerTrustedCaFile: ca,
@@ -193,7 +207,8 @@ function parse(option: Option, { value, from }: Given): unknown {
   const shaped = shape(option, value);
   const result = option.schema.safeParse(shaped);
   if (result.success) return result.data;
-  // A value may hold a password, as in http://user:password@host, and a comma in the password may have split it in two.
+  // Never quote a value that may contain a password, as in http://user:password@host. Test the
+  // whole value, because a comma in the password splits it into two items.
   const holdsPassword = String(value).includes('@');
   const reason = result.error.issues
     .map(({ message, path: [index] }) => {
@@ -207,7 +222,10 @@ function parse(option: Option, { value, from }: Given): unknown {
   });
 }
 
-/** Lists may be given with commas, flags as text. Items of a list in the file are whole: a prefix may have a comma. */
+/**
+ * Converts comma-separated text to a list, and text to a boolean for on/off flags. Items of a YAML
+ * list are not split, so a prefix can contain a comma.
+ */
 function shape(option: Option, value: unknown): unknown {
   if (option.kind === 'flag') return parseBoolean(String(value)) ?? value;
   if (option.kind === 'list') {

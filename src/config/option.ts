@@ -2,34 +2,46 @@ import type { z } from 'zod';
 import type { Configuration } from '../base/model/configuration.ts';
 import { path } from './values.ts';
 
-/** An option as its table has it. */
+/** An option as it is declared in the option table. */
 interface OptionRow {
   readonly schema: z.ZodType;
-  /** The default in command-line form: a list for an option that takes several, false for one that is on or off. */
+  /** The default in command-line form: an array for a list option, and false for an on/off flag. */
   readonly default?: string | readonly string[] | false;
   readonly placeholder?: string;
   readonly help: string;
   readonly commands: readonly Command[];
   /** The configurations in which the option has an effect. Setting it in another one draws a warning. */
   readonly appliesTo: readonly Configuration[];
-  /** Configurations outside `appliesTo` that refuse the option instead, each with the reason. */
+  /**
+   * Configurations outside `appliesTo` that reject the option instead of ignoring it, each with the
+   * reason.
+   */
   readonly refusedIn?: Readonly<Partial<Record<Configuration, string>>>;
-  /** Configurations outside `appliesTo` that always behave as with one value. Giving that value is correct. */
+  /**
+   * Configurations outside `appliesTo` that always behave as if the option had one fixed value.
+   * Setting that value draws no warning.
+   */
   readonly fixedIn?: Readonly<Partial<Record<Configuration, string>>>;
   /** `file`: the named file holds a secret. `login`: the value may be `name:password`. */
   readonly secret?: 'file' | 'login';
-  /** Another option without which this one has no effect. It must be set, or have `value` if there is one. */
+  /**
+   * Another option that this one depends on. It must be set, or must equal `value` if that is
+   * given.
+   */
   readonly needs?: { readonly option: string; readonly value?: string };
 }
 
-/** An option with its flag and kind, which follow from its name and its default. */
+/** An option with its flag and kind, which are derived from its name and default. */
 export interface Option extends OptionRow {
-  /** Without dashes; the environment's and the file's names follow from it. */
+  /**
+   * The flag without leading dashes. The environment variable and the key in the file are derived
+   * from it.
+   */
   readonly flag: string;
   readonly kind: 'text' | 'list' | 'flag';
 }
 
-/** Every command that takes options of the table. */
+/** The commands that take options from the table. */
 const COMMANDS = [
   'run',
   'bootstrap',
@@ -58,15 +70,15 @@ export const NEEDING = {
   httpClient: ['run', 'check', 'status', 'promote'],
 } as const satisfies Readonly<Record<string, readonly Command[]>>;
 
-/** Options by the names that they have in the code. */
+/** Options by their camelCase names. */
 export type OptionTable = Readonly<Record<string, OptionRow>>;
 
-/** A file that need not be given. */
+/** Declares an optional file path. */
 export function file(help: string) {
   return { schema: path.optional(), placeholder: '<file>', help } as const;
 }
 
-/** A file with a password, token or private key. */
+/** Declares an optional path to a file with a password, token or private key. */
 export function secretFile(help: string) {
   return { ...file(help), secret: 'file' } as const;
 }
@@ -81,7 +93,7 @@ function flagOf(name: string): string {
   return name.replaceAll(/[A-Z]/g, letter => `-${letter.toLowerCase()}`);
 }
 
-/** The option that another one needs, as it is typed: `--ha`, `--auth=replicate`. */
+/** Formats a dependency as it is typed on the command line: `--ha`, `--auth=replicate`. */
 export function describeNeed({ option, value }: NonNullable<Option['needs']>): string {
   return `--${flagOf(option)}${value === undefined ? '' : `=${value}`}`;
 }

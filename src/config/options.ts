@@ -9,11 +9,9 @@ import { STANDBY_OPTIONS } from './options/replica.ts';
 import { REPLICATION_OPTIONS } from './options/replication.ts';
 import { SOURCE_OPTIONS } from './options/source.ts';
 
-/*
- * Options from flags, environment and file. Read this file, then load.ts. Nothing here connects to anybody.
- */
+/* The option table. load.ts fills it from flags, the environment and the configuration file. */
 
-/** The groups by their headings, in the order of the help and of docs/options.md. */
+/** The option groups by heading, in the order that the help and docs/options.md use. */
 const GROUPS = {
   Source: SOURCE_OPTIONS,
   'Learner at the source': SEAT_OPTIONS,
@@ -23,7 +21,7 @@ const GROUPS = {
   'Scheduled checks': CHECKS_OPTIONS,
   'High availability': HA_OPTIONS,
   'HTTP port': HTTP_OPTIONS,
-  'This program': PROGRAM_OPTIONS,
+  'Data directory, logging and general options': PROGRAM_OPTIONS,
 } as const;
 
 const ROWS = {
@@ -40,18 +38,27 @@ const ROWS = {
 
 export type OptionName = keyof typeof ROWS;
 
-/** Every option, once: flags, environment, file, help and docs/options.md come from it. */
+/**
+ * All options. The flags, environment variables, file keys, help and docs/options.md are all
+ * derived from this table.
+ */
 export const OPTIONS = Object.fromEntries(
   Object.entries(ROWS).map(([name, row]) => [name, optionOf(name, row)]),
 ) as Readonly<Record<OptionName, Option>>;
 
-/** All parsed values. Code that needs only one group takes SourceConfig, HttpConfig ... */
+/**
+ * All parsed values. Code that needs only one group takes a narrower type, such as SourceConfig or
+ * HttpConfig.
+ */
 export interface Config extends ValuesOf<typeof ROWS> {
-  /** With --source=zookeeper what --source-endpoints names: the quorum ports of its servers, where no etcd answers. */
+  /**
+   * With --source=zookeeper, the quorum addresses given in --source-endpoints. `sourceEndpoints` is
+   * then empty.
+   */
   readonly ensemble: readonly string[];
 }
 
-/** The table in its order, each option with the heading that it stands under. */
+/** Lists the options in table order, each with its heading. */
 export function optionsByHeading(): readonly (readonly [OptionName, Option, string])[] {
   return Object.entries(GROUPS).flatMap(([heading, group]) =>
     (Object.keys(group) as OptionName[]).map(name => [name, OPTIONS[name], heading] as const),

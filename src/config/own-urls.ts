@@ -4,13 +4,13 @@ import type { HttpConfig } from './options/http.ts';
 import type { SeatConfig } from './options/learner.ts';
 import { isWildcard } from './values.ts';
 
-/** The peer URLs of our seat. */
+/** The peer URLs that the learner advertises to the source. */
 export function advertiseUrls(config: SeatConfig): readonly string[] {
   const { initialAdvertisePeerUrls, listenPeerUrls } = config;
   return initialAdvertisePeerUrls.length > 0 ? initialAdvertisePeerUrls : listenPeerUrls;
 }
 
-/** Where standbys follow us when we write. */
+/** The URL at which passive instances reach this instance while it is active. */
 export function replicaUrl({
   replicaUrl,
   httpListen,
@@ -20,14 +20,15 @@ export function replicaUrl({
 }
 
 /**
- * Returns true when other replicas can reach us at our replica URL. With a loopback address a standby on another host
- * would follow itself, and hold nothing when it has to take over.
+ * True if other instances can reach this one at its instance URL. With a loopback address, a
+ * passive instance on another host would connect to itself, and have no data when it has to take
+ * over.
  */
 export function isReplicaReached(config: SeatConfig & HaConfig & HttpConfig): boolean {
   const url = replicaUrl(config);
-  // An operator who sets --replica-url knows where the other replicas are.
+  // Trust an explicit --replica-url: the operator knows where the other instances run.
   if (config.replicaUrl !== undefined) return !isWildcard(url);
-  // Members of the source on this host only: the replicas are here, too.
+  // Loopback peer URLs mean that the source runs on this host, so the other instances must too.
   const isAtHome = advertiseUrls(config).every(isLoopback);
   return !isWildcard(url) && (isAtHome || !isLoopback(url));
 }

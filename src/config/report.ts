@@ -7,7 +7,7 @@ const MASK = '********';
 export interface ReportedSetting extends Pick<Setting, 'origin' | 'from'> {
   /** The flag without dashes, which is also the key in the configuration file. */
   readonly name: string;
-  /** In the form that the configuration file takes; null = not set. */
+  /** The value as it would be written in the configuration file; null if it is not set. */
   readonly value: string | boolean | readonly string[] | null;
   /** True when the setting was given and has no effect. */
   readonly ignored: boolean;

@@ -8,7 +8,7 @@ import { isReplicaReached, replicaUrl } from './own-urls.ts';
 import { txnLimits } from './txn-limits.ts';
 import { isWildcard } from './values.ts';
 
-/** Errors: CONFIG_INVALID when the client URLs of a cluster are missing. */
+/** Throws CONFIG_INVALID if the client URLs of a cluster are missing. */
 export function requireEndpoints<S extends Side>(
   side: S,
   config: Pick<Config, `${S}Endpoints`> & Partial<Pick<Config, 'source'>>,
@@ -16,29 +16,30 @@ export function requireEndpoints<S extends Side>(
   const urls: readonly string[] = config[`${side}Endpoints`];
   if (urls.length > 0) return;
   if (side === 'source' && config.source === 'zookeeper') {
-    const text = 'this needs an etcd as the source, and --source=zookeeper names none';
+    const text = 'this command needs an etcd source, and does not work with --source=zookeeper';
     throw new SyncerError('CONFIG_INVALID', text);
   }
   const cluster = side === 'source' ? 'source' : 'destination';
-  const text = `--${side}-endpoints names the ${cluster} and is missing`;
+  const text = `--${side}-endpoints is required: set it to the client URLs of the ${cluster}`;
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
-/** Errors: CONFIG_INVALID when nothing says where the source serves its clients. */
+/** Throws CONFIG_INVALID if the source's client addresses are missing, for etcd or ZooKeeper. */
 export function requireClientPorts(
   config: Pick<Config, 'source' | 'sourceEndpoints' | 'sourceClientEndpoints'>,
 ): void {
   if (config.source !== 'zookeeper') requireEndpoints('source', config);
   else if (config.sourceClientEndpoints.length === 0) {
     const text =
-      'with --source=zookeeper this speaks to the ports of clients: name them with --source-client-endpoints, such as zk1:2181';
+      'with --source=zookeeper this command needs the client ports: set --source-client-endpoints, for example to zk1:2181';
     throw new SyncerError('CONFIG_INVALID', text);
   }
 }
 
 /**
- * Validates the options and the destination's files for mirror mode. This must happen before anything is touched: a
- * learner that was added by then would stay in the source, which often has room for only one.
+ * Validates the options and the destination's files for mirror mode. Call it before changing
+ * anything: a failure after the learner was added would leave it in the source, which often allows
+ * only one.
  */
 export async function requireRunnable(
   config: Config,
@@ -77,7 +78,7 @@ export function requireReplica(config: Config): void {
     flawOfPeerPort(config) ??
     (standbyPeers.length === 0 ? '--mode=replica needs --standby-peers' : undefined) ??
     (standbyListenPeerUrls.length <= standbyPeers.length
-      ? '--standby-listen-peer-urls needs one URL more than --standby-peers has'
+      ? '--standby-listen-peer-urls needs one more URL than --standby-peers'
       : undefined);
   if (flaw !== undefined) throw new SyncerError('CONFIG_INVALID', flaw);
 }
@@ -89,7 +90,7 @@ function flawOfPeerPort(config: Config): string | undefined {
 function flawOfWildcard({ initialAdvertisePeerUrls, listenPeerUrls }: Config): string | undefined {
   const wildcard = listenPeerUrls.find(isWildcard);
   if (wildcard === undefined || initialAdvertisePeerUrls.length > 0) return undefined;
-  return `members cannot dial ${wildcard}: name our address with --initial-advertise-peer-urls`;
+  return `members cannot connect to ${wildcard}: set --initial-advertise-peer-urls to an address of this host that they can reach`;
 }
 
 function flawOf(config: Config): string | undefined {
@@ -110,10 +111,10 @@ function flawOf(config: Config): string | undefined {
 function flawOfEnsemble(config: Config): string | undefined {
   const { ensemble, sourceClientEndpoints, ha } = config;
   if (ensemble.length + sourceClientEndpoints.length === 0) {
-    return '--source=zookeeper needs --source-endpoints (quorum ports), or --source-client-endpoints where only those are open';
+    return '--source=zookeeper needs --source-endpoints (quorum ports), or --source-client-endpoints if only the client ports are reachable';
   }
   if (ha && ensemble.length === 0) {
-    return '--ha needs the quorum ports in --source-endpoints: two clients of ZooKeeper do not see the same steps';
+    return '--ha needs the quorum ports in --source-endpoints: two ZooKeeper clients do not see the same sequence of changes';
   }
   return undefined;
 }
@@ -122,7 +123,7 @@ function flawOfAllowed(config: SeatConfig): string | undefined {
   const { peerCertAllowedCn, peerCertAllowedHostname, peerTrustedCaFile } = config;
   const given = [...peerCertAllowedCn, ...peerCertAllowedHostname].length > 0;
   if (peerCertAllowedCn.length > 0 && peerCertAllowedHostname.length > 0) {
-    return '--peer-cert-allowed-cn and --peer-cert-allowed-hostname exclude each other';
+    return '--peer-cert-allowed-cn and --peer-cert-allowed-hostname cannot be used together';
   }
   if (given && peerTrustedCaFile === undefined) {
     return '--peer-cert-allowed-cn and --peer-cert-allowed-hostname need --peer-trusted-ca-file';
@@ -135,10 +136,10 @@ function flawOfReplica(config: Config): string | undefined {
     return '--ha needs --join and --source-endpoints';
   }
   if (config.httpTokenFile === undefined && config.httpClientCaFile === undefined) {
-    return '--ha needs --http-token-file or --http-client-ca-file: replicas ask each other';
+    return '--ha needs --http-token-file or --http-client-ca-file, so that the instances can authenticate to each other';
   }
   if (!isReplicaReached(config)) {
-    return `--ha needs --replica-url, or an address in --http-listen that other hosts reach: ${replicaUrl(config)} is none`;
+    return `--ha needs --replica-url, or an address in --http-listen that other hosts can reach: they cannot reach ${replicaUrl(config)}`;
   }
   return undefined;
 }

@@ -6,11 +6,11 @@ import { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { Context } from './context.ts';
 import { loadLogin, tlsFilesOf } from './load.ts';
 
-/*
- * Clients for both sides, made of options and passwords.
- */
 
-/** A client of the source's --source-endpoints, or of some of its members. Errors: those of loadLogin and TlsSource. */
+/**
+ * Creates a client for --source-endpoints, or for specific members, with the configured credentials
+ * and TLS files.
+ */
 export async function openSourceClient(
   context: Context,
   options: SourceClientOptions = {},
@@ -28,7 +28,7 @@ export async function openSourceClient(
   });
 }
 
-/** Returns true when a member answers at one of --source-endpoints. Errors: those of openSourceClient. */
+/** True if a member responds at one of --source-endpoints. */
 export async function isEtcdAnswering(options: Context): Promise<boolean> {
   const { config, logger } = options;
   if (config.sourceEndpoints.length === 0) return false;
@@ -38,15 +38,15 @@ export async function isEtcdAnswering(options: Context): Promise<boolean> {
     return true;
   } catch (error) {
     const { code, message } = toSyncerError(error);
-    logger.info({ code, reason: message }, 'the source does not answer');
+    logger.info({ code, reason: message }, 'the source does not respond');
     return false;
   }
 }
 
 interface SourceClientOptions extends Pick<EtcdClientOptions, 'usesHttp2' | 'clusterId'> {
-  /** --source-endpoints unless given. */
+  /** Defaults to --source-endpoints. */
   readonly endpoints?: readonly string[];
-  /** For each call; the client's own unless given. */
+  /** The deadline for each call. Defaults to that of EtcdClient. */
   readonly deadlineMs?: number;
   readonly onTlsTrouble?: OnTlsTrouble | undefined;
 }

@@ -1,33 +1,43 @@
 import { SyncerError } from '../base/errors/errors.ts';
 
-/** Operations of a batch when many wait: larger ones are no faster (docs/internals/decisions.md). */
+/**
+ * The target number of operations per batch when there is a backlog. Larger batches are no faster
+ * (docs/internals/decisions.md).
+ */
 const BATCH_OPS = 2_000;
-/** Bytes of a usual batch. */
+/** The target size of a batch. */
 const BATCH_BYTES = 512 * 1024;
-/** Bytes of a request beside its operations: guard, checkpoint, header, user name, auth revision. */
+/**
+ * Bytes reserved in each request for everything but its operations: guard, checkpoint, header, user
+ * name and auth revision.
+ */
 const ENVELOPE_BYTES = 4 * 1024;
 
 /**
- * How operations are laid out within --max-txn-ops, which counts depth and not siblings
- * (v3rpc checkTxnRequest): a list of k nested transactions and the checkpoint takes k+1, and leaves
- * the rest for each of them.
+ * How many operations fit into one destination request. etcd applies --max-txn-ops along each path
+ * of nested transactions, not to their total (v3rpc checkTxnRequest). A list of k nested
+ * transactions plus the checkpoint uses k+1, and each nested transaction may use the rest.
  */
 export interface TxnLimits {
-  /** Operations of one nested transaction; 0 = all lie flat. */
+  /** Operations per nested transaction; 0 if operations are not nested. */
   readonly childOps: number;
-  /** Operations that fit into one request at all. */
+  /** The most operations that one request can hold. */
   readonly maxOps: number;
   readonly maxBytes: number;
-  /** Where a batch of several entries ends. */
+  /** The size at which a batch stops taking more entries. */
   readonly batchOps: number;
   readonly batchBytes: number;
 }
 
-/** The part of --max-txn-ops taken by the nested transaction that checks who owns a key: see leasesOfOurs. */
+/**
+ * The part of --max-txn-ops used by the nested transaction that checks who owns a key: see
+ * `leasesOfOurs`.
+ */
 const ASKING_OPS = 3;
 
 /**
- * Errors: CONFIG_INVALID for limits that leave no room.
+ * Derives the batch limits from the destination's limits. Throws CONFIG_INVALID if they are too low
+ * for any write.
  *
  * @param sharesKeys see KeyFilter.sharesKeys
  */
@@ -39,7 +49,7 @@ export function txnLimits(
   const maxTxnOps = sharesKeys ? mostTxnOps - ASKING_OPS : mostTxnOps;
   if (maxTxnOps < 2) {
     const least = 2 + mostTxnOps - maxTxnOps;
-    const text = `--max-txn-ops must be at least ${least}: an operation and the checkpoint`;
+    const text = `--max-txn-ops must be at least ${least}, to fit one operation and the checkpoint`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   const maxBytes = maxRequestBytes - ENVELOPE_BYTES;
@@ -49,8 +59,8 @@ export function txnLimits(
       `--max-request-bytes must be at least ${2 * ENVELOPE_BYTES}`,
     );
   }
-  // Half of the depth for the list, half for its children holds the most: (n/2)^2. Small limits hold more without
-  // nesting.
+  // Splitting the limit evenly between the list and its children fits the most operations, about
+  // (n/2)^2. With a small limit, a flat list fits more.
   const nestedOps = Math.max(0, Math.floor(maxTxnOps / 2) - 1);
   const nestedMax = nestedOps * (maxTxnOps - nestedOps - 1);
   const nests = nestedMax > maxTxnOps - 1;

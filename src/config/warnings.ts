@@ -5,7 +5,10 @@ import { mismatchOf } from './applicability.ts';
 import { type LoadedConfig, passwordVariable, type Setting, unknownVariables } from './load.ts';
 import type { Config } from './options.ts';
 
-/** Everything that is questionable about a configuration but does not prevent a start. Connects to nothing. */
+/**
+ * Returns warnings about a configuration that is questionable but valid. Makes no network
+ * connections.
+ */
 export function configWarnings(
   loaded: LoadedConfig,
   environment: NodeJS.ProcessEnv,
@@ -30,11 +33,14 @@ export function optionWarnings(
   ];
 }
 
-/** Warns of environment variables that match no option. Their values are not shown: one may be a password. */
+/**
+ * Warns about environment variables that match no option. Their values are not shown, because one
+ * may be a password.
+ */
 export function checkVariables(environment: NodeJS.ProcessEnv): readonly Finding[] {
   const names = unknownVariables(environment).join(', ');
   if (names === '') return [];
-  return [{ check: 'environment', state: 'warning', text: `there is no option for ${names}` }];
+  return [{ check: 'environment', state: 'warning', text: `no option matches ${names}` }];
 }
 
 /** Describes each password that loadLogin does not use, because there is no user or another password wins. */

@@ -29,22 +29,28 @@ import { exportCounters, pipelineStatus, trafficOf } from './status.ts';
  * and source/source.ts. Nothing in this folder imports a particular source.
  */
 
-/** Shortest deadline for the calls that keep leadership. */
+/** Minimum deadline for the requests that maintain the leadership. */
 const LEAST_DEADLINE_MS = 500;
 
-/** --mode=mirror. Decides when this process replicates: under --ha only while it is active, and again after a resync. */
+/**
+ * --mode=mirror. Decides when this process replicates: under --ha only while it is the active
+ * instance, and from scratch after a resync.
+ */
 export class MirrorMode implements Mode {
   readonly routes: readonly Route[];
   readonly #context: ModeContext;
   readonly #source: Source;
   readonly #driver: SourceDriver;
   readonly #promoter: Promoter;
-  /** `seating` lasts until there is a pipeline, whose phase counts from then on. */
+  /**
+   * `seating` (connecting to the source) lasts until there is a pipeline. From then on, the
+   * pipeline's phase is reported.
+   */
   #phase: Phase = 'starting';
   #pipeline: Pipeline | undefined;
-  /** undefined without --check-interval. */
+  /** Undefined without --check-interval. */
   #checks: ScheduledCheck | undefined;
-  /** undefined without --ha. */
+  /** Undefined without --ha. */
   #instance: Contender<unknown> | undefined;
 
   constructor(context: ModeContext, source: Source, options: DriverOptions = {}) {
@@ -92,12 +98,18 @@ export class MirrorMode implements Mode {
     this.#promoter.start(request);
   }
 
-  /** For the `promote` command, before `run`: promotes as soon as the source is open, or after a timeout without it. */
+  /**
+   * Called by the `promote` command before `run`. Promotes as soon as the source is open, or
+   * without the source after a timeout.
+   */
   promoteAtStart(request: PromotionRequest): void {
     this.#promoter.beginAtStart(request);
   }
 
-  /** Starts over with an empty data directory whenever a resync has declared a new history of the source. */
+  /**
+   * Replicates until stopped. Starts over with an empty data directory whenever a resync declares a
+   * new history of the source.
+   */
   async run(): Promise<void> {
     const { config, errors, logger, signal } = this.#context;
     const promoter = this.#promoter;
@@ -107,7 +119,8 @@ export class MirrorMode implements Mode {
       onWaiting: () => {
         this.#phase = 'stopped';
         this.#pipeline = undefined;
-        // It takes no part in the election now, so it must not refuse a promotion as a passive instance.
+        // The process has left the election, so it must not refuse a promotion on the grounds that
+        // it is passive.
         this.#instance = undefined;
       },
     });
@@ -123,7 +136,7 @@ export class MirrorMode implements Mode {
         errors.report(failure);
         this.#pipeline = undefined;
         await emptyDataDir(config.dataDir);
-        logger.warn('emptied the data directory, to begin anew');
+        logger.warn('emptied the data directory to start over');
       }
     }
   }
@@ -132,15 +145,18 @@ export class MirrorMode implements Mode {
     return this.#phase === 'seating' ? (this.#pipeline?.phase ?? this.#phase) : this.#phase;
   }
 
-  /** Empties a data directory of another kind of source, or of other keys. A promotion needs the data, and fails instead. */
+  /**
+   * Empties a data directory that was written for another kind of source, or other prefixes. The
+   * `promote` command needs the data, so it fails instead.
+   */
   async #emptyUnfitData(): Promise<void> {
     const { config, logger } = this.#context;
-    const text = `${config.dataDir} is of another --source or --prefix than --source=${config.source} with these prefixes`;
+    const text = `${config.dataDir} was written with another --source or --prefix, and does not match --source=${config.source} with these prefixes`;
     if (!this.#promoter.mayBeginAnew) {
-      throw new SyncerError('DATA_DIR', `${text}: give those that \`run\` had`);
+      throw new SyncerError('DATA_DIR', `${text}: use the same options as \`run\` did`);
     }
     await emptyDataDir(config.dataDir);
-    logger.warn(`${text}: begins anew, and compares the destination`);
+    logger.warn(`${text}: starting over with a full comparison of the destination`);
   }
 
   async #replicate(term: Term<unknown> | undefined): Promise<void> {
@@ -170,7 +186,7 @@ export class MirrorMode implements Mode {
         findClusterId(this.#context, this.#source.identify, until),
       );
       await lookAtCheckpoint(this.#context, clusterId);
-      // The election writes keys at the destination, so this comes first.
+      // This check comes first, because the election writes keys to the destination.
       if (!promoter.awaitsSeat) await refuseReversed(this.#context);
       using client = await openDestinationClient(this.#context, {
         deadlineMs: Math.max(LEAST_DEADLINE_MS, (config.haLeaseTtl * 1_000) / 3),
@@ -199,7 +215,7 @@ export class MirrorMode implements Mode {
       signal,
       standBy: async () => {
         this.#phase = 'standby';
-        // An instance that would refuse to write says so now, and not when the active one is gone.
+        // If this instance would refuse to write, report that now rather than at takeover.
         const diverged = await readDivergence(config.dataDir);
         if (diverged !== undefined) errors.report(diverged);
         return await passive.standBy();
@@ -222,7 +238,10 @@ export class MirrorMode implements Mode {
     });
   }
 
-  /** Answers a passive instance that reaches the source and wants to take over. A promotion is finished where it began. */
+  /**
+   * Handles a step-down request from a passive instance. It is declined during a promotion, which
+   * must finish on the instance that started it.
+   */
   #stepDown(): boolean {
     if (this.#context.promotions.current?.phase !== undefined) return false;
     const contact = this.#pipeline?.source.contact;

@@ -20,17 +20,17 @@ export interface ReplicationOptions {
   readonly source: Source;
   readonly driver: SourceDriver;
   readonly promoter: Promoter;
-  /** undefined without --ha. */
+  /** Undefined without --ha. */
   readonly term: Term<unknown> | undefined;
-  /** Aborted when the process is told to stop. */
+  /** Aborted when the process is asked to stop. */
   readonly stopping: AbortSignal;
   readonly onPipeline: (pipeline: Pipeline) => void;
   readonly onChecks: (checks: ScheduledCheck | undefined) => void;
 }
 
 /**
- * The start-up path of mirror mode, for every source: identify it, validate the checkpoint, open it, replicate, promote.
- * It lasts until the process stops or, under --ha, the term ends.
+ * The start-up path of mirror mode, for every kind of source: identify it, validate the checkpoint,
+ * open it, replicate, promote. It runs until the process stops or, under --ha, the term ends.
  */
 export class Replication {
   readonly #context: RunContext;
@@ -55,7 +55,7 @@ export class Replication {
     }
   }
 
-  /** Returns true when replication is to start again. */
+  /** Returns true if replication should start again. */
   async #attempt(): Promise<boolean> {
     const { promoter } = this.#options;
     const known = await this.#storedClusterId();
@@ -65,12 +65,13 @@ export class Replication {
       return false;
     } catch (error) {
       if (this.#signal.aborted) {
-        // A failure that the source can repair is no reason to exit: `recover` reports it, and rejects with the signal's reason.
+        // A failure that the source can recover from is no reason to exit: `recover` reports it,
+        // and rejects with the signal's reason.
         await this.#session.recover?.(toSyncerError(error));
         throw error;
       }
       if (promoter.shouldSeekSeatAgain(error)) return true;
-      // A first run has learned the cluster ID since it started.
+      // On a first run, the cluster ID may have been stored since the attempt started.
       const clusterId = known ?? (await this.#storedClusterId());
       if (clusterId === undefined) throw promoter.explainEmptyDataDir(error);
       const promotion = promoter.beginWithoutSeat(error, clusterId);
@@ -89,7 +90,10 @@ export class Replication {
     return await this.#awaitSource(signal => findClusterId(this.#context, identify, signal));
   }
 
-  /** Everything that can refuse the start comes first: opening a source may add a member to it. */
+  /**
+   * Runs every check that can refuse the start before it opens the source, because opening may add
+   * a member to it.
+   */
   async #follow(clusterId: bigint): Promise<void> {
     const { config } = this.#context;
     const { promoter, term } = this.#options;
@@ -99,7 +103,8 @@ export class Replication {
       judgeHistory(checkpoint, { history: (await config.dataDir.history.read()) ?? 0 });
     }
     const follow = async (): Promise<void> => {
-      // A promotion ends this direction anyway. Under --ha the check was made when the instance started.
+      // A promotion ends this direction anyway. Under --ha, the check ran when the instance
+      // started.
       if (!promoter.awaitsSeat && term === undefined) await this.#refuseReversed();
       await this.#session.follow({
         clusterId,
@@ -151,7 +156,8 @@ export class Replication {
     onChecks(checks);
     try {
       await pipeline.run(signal);
-      // Clients may write to the destination from now on, which must not count as differences.
+      // Clients may write to the destination from now on, and their writes must not be reported as
+      // differences.
       await checks?.stop();
       if (promoter.isOpen) await promoter.settle(source.storage.state, client, stopping);
     } finally {
@@ -162,7 +168,10 @@ export class Replication {
     }
   }
 
-  /** Promotes from the data directory alone. Returns false when that was refused, or was a dry run. */
+  /**
+   * Promotes from the data directory alone. Returns false if the promotion was refused, or was a
+   * dry run.
+   */
   async #promoteOffline(promotion: CutOver, clusterId: bigint): Promise<boolean> {
     const { promoter, term } = this.#options;
     const gate = term?.leadership;
@@ -193,7 +202,7 @@ export class Replication {
     // Only a learner receives keys that its user may not read.
     if (this.#hasWarnedOfRights || this.#context.config.source !== 'raft') return;
     this.#hasWarnedOfRights = true;
-    const text = `our user may not read ${JSON.stringify(config.checkpointPrefix)} at the source: whether another etcd-syncer goes the other way is known only when we have caught up`;
+    const text = `the source user may not read ${JSON.stringify(config.checkpointPrefix)}: replication in the opposite direction can only be detected after catching up`;
     logger.warn({ code: unknown.code }, text);
   };
 }

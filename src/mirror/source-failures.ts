@@ -7,21 +7,22 @@ import { State } from '../storage/state/state.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
 import type { Checkpoint } from './writer/types.ts';
 
-/** The back-off between attempts, as a supervisor would have it. */
+/** Exponential back-off between attempts, similar to a supervisor's. */
 const RETRY_MS = { first: 10_000, last: 300_000 };
 
 interface SourceFailuresOptions {
-  /** True when a promotion waits for replication to be started again. */
+  /** Returns true if a promotion is waiting for replication to start again. */
   readonly isPromotionRequested: () => boolean;
   /** Called when the process stays up without replicating. */
   readonly onWaiting: () => void;
 }
 
 /**
- * Keeps leased keys at the destination from expiring after an error at the source has stopped replication.
+ * Keeps leased keys at the destination from expiring after a source error has stopped replication.
  *
- * The process renews the leases and exits, so every restart by a supervisor renews them again. A ZooKeeper registry is in
- * live use at the destination and must not depend on a supervisor: while it has leased keys, the process stays up instead.
+ * Normally the process renews the leases and exits, so each restart by a supervisor renews them
+ * again. A ZooKeeper registry is in live use at the destination and must not depend on a
+ * supervisor, so the process stays up for as long as there are leased keys.
  */
 export class SourceFailures {
   readonly #context: ModeContext;
@@ -35,9 +36,9 @@ export class SourceFailures {
   }
 
   /**
-   * Returns true when replication is to be started again, false when the process is to exit with the failure. The caller
-   * holds the lock of the data directory and has closed the state. Rejects with the signal's reason when the process is
-   * told to stop while it waits.
+   * Returns true if replication should start again, and false if the process should exit with the
+   * failure. The caller must hold the data directory's lock, and must have closed the state.
+   * Rejects if the process is asked to stop while it waits.
    */
   async handle(failure: SyncerError): Promise<boolean> {
     const { config, errors, logger, signal } = this.#context;
@@ -58,7 +59,10 @@ export class SourceFailures {
     return mayResume;
   }
 
-  /** Waits for a promotion, a resync or, unless only an operator can resolve the failure, for the next attempt. */
+  /**
+   * Waits for a promotion or a resync. Unless only an operator can resolve the failure, also
+   * returns when the next attempt is due.
+   */
   async #wait(hold: LeaseHold, isDiverged: boolean): Promise<boolean> {
     const { config, signal } = this.#context;
     const { isPromotionRequested } = this.#options;
@@ -66,11 +70,12 @@ export class SourceFailures {
     const isOver = (checkpoint: Checkpoint): boolean => {
       const isResynced =
         (checkpoint.history ?? 0) !== history || checkpoint.successor !== undefined;
-      // With --ha the instance waits among the others, which are halted by the mark in the checkpoint.
+      // Under --ha, rejoin the other instances, which the divergence recorded in the checkpoint has
+      // halted.
       const isHalted = config.ha && isDiverged && checkpoint.diverged !== undefined;
       return isResynced || isHalted || isPromotionRequested();
     };
-    // An instance under --ha has to rejoin the others even if the mark could not be written.
+    // Under --ha, the instance must rejoin the others even if the divergence could not be recorded.
     const until = isDiverged && !config.ha ? signal : withTimeout(signal, this.#nextDelayMs());
     return await hold.keepUntil(until, isOver);
   }
@@ -82,7 +87,7 @@ export class SourceFailures {
     return delayMs;
   }
 
-  /** undefined when the data directory has no state, or it cannot be read. */
+  /** Returns undefined if the data directory has no readable state. */
   async #readLeases(): Promise<LeaseHold | undefined> {
     const { config, environment, logger } = this.#context;
     try {

@@ -44,7 +44,8 @@ export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
       blocked: pipeline.isBlocked,
     },
     log_bytes: backlog.sizeBytes,
-    // A log of confirmed entries is trimmed when the next entry arrives.
+    // A log that holds only confirmed entries is trimmed when the next entry arrives, so it does
+    // not count as full.
     log_full: isBacklogFull && entries > 0,
     ...sections,
     auth_held: auth?.held ?? [],

@@ -5,34 +5,42 @@ import type { Message } from '../etcd/wire/types.ts';
 import { MessageType } from '../etcd/wire/types.ts';
 
 const NO_NODE = 0n;
-/** raft's campaignTransfer, the context of a vote request that a leader transfer caused (raft.go). */
+/**
+ * raft's campaignTransfer: the context of a vote request caused by a leadership transfer (raft.go).
+ */
 const CAMPAIGN_TRANSFER = new TextEncoder().encode('CampaignTransfer');
 
-/** The state that a vote depends on, besides the log. 0n = none. */
+/** The state that a vote depends on, apart from the log. 0n means no node. */
 interface Voter {
   readonly vote: bigint;
   readonly leader: bigint;
   readonly term: number;
 }
 
-/** Our vote is free or already theirs, or it is a pre-vote about a term to come (raft.go Step, canVote). */
+/**
+ * True if this node already voted for the sender, or has neither a vote nor a leader, or the
+ * request is a pre-vote for a future term (raft.go Step, canVote).
+ */
 export function canVote(voter: Voter, { type, from, term }: Message): boolean {
   if (voter.vote === from) return true;
   if (voter.vote === NO_NODE && voter.leader === NO_NODE) return true;
   return type === MessageType.PreVote && term > voter.term;
 }
 
-/** The candidate's last entry is at least ours (raft log.isUpToDate). */
+/** True if the candidate's log is at least as up to date as the local log (raft log.isUpToDate). */
 export function isUpToDate(
   { lastTerm, lastIndex }: LogTerms,
   { index, logTerm }: Message,
 ): boolean {
-  // Our last term is not known: there is nothing to compare with.
+  // The term of the last local entry is unknown, so the logs cannot be compared.
   if (lastTerm === 0 && lastIndex > 0) return false;
   return logTerm > lastTerm || (logTerm === lastTerm && index >= lastIndex);
 }
 
-/** A vote request that is admitted even while a leader is heard. */
+/**
+ * True for a vote request from a leadership transfer, which is considered even while the leader is
+ * alive.
+ */
 export function isTransfer(received: Message): boolean {
   return compareBytes(received.context, CAMPAIGN_TRANSFER) === 0;
 }
@@ -41,7 +49,7 @@ export function answerToVote(id: bigint, { from, term }: Message, granted: boole
   return raftMessage({ type: MessageType.VoteResp, to: from, from: id, term, reject: !granted });
 }
 
-/** A grant carries the candidate's future term, a refusal our own. */
+/** A grant carries the candidate's future term, and a rejection the local term. */
 export function answerToPreVote(
   id: bigint,
   { from, term }: Message,

@@ -6,8 +6,8 @@ interface Acknowledgement {
 }
 
 /**
- * Answers that wait for the disk. Time is cut into epochs by the start of each fsync: what was written
- * in an epoch is durable when an fsync that started after it has ended.
+ * Holds responses until the state that they promise is on disk. The start of each fsync ends an
+ * epoch, and that epoch's writes are durable once the fsync completes.
  */
 export class DurableAnswers {
   #epoch = 1;
@@ -16,17 +16,17 @@ export class DurableAnswers {
   #messages: { readonly epoch: number; readonly message: Message }[] = [];
   #acknowledgements: Acknowledgement[] = [];
 
-  /** Something waits for an fsync. */
+  /** True if any response is waiting for an fsync. */
   get waiting(): boolean {
     return this.#messages.length > 0 || this.#acknowledgements.length > 0;
   }
 
-  /** Entries are here whose acknowledgement waits for an fsync. */
+  /** True if an acknowledgement of entries is waiting for an fsync. */
   get isAcknowledging(): boolean {
     return this.#acknowledgements.length > 0;
   }
 
-  /** No change of term or vote is on its way to the disk. */
+  /** True if no change of term or vote is waiting for an fsync. */
   get hardStateIsDurable(): boolean {
     return this.#hardStateEpoch <= this.#syncedEpoch;
   }
@@ -39,14 +39,14 @@ export class DurableAnswers {
     this.#messages.push({ epoch: this.#epoch, message });
   }
 
-  /** The log up to `index` is to be acknowledged. */
+  /** Queues an acknowledgement of the log up to `index`. */
   acknowledge(index: number): void {
     const last = this.#acknowledgements.at(-1);
     if (last?.epoch === this.#epoch) last.index = Math.max(last.index, index);
     else this.#acknowledgements.push({ epoch: this.#epoch, index });
   }
 
-  /** Called when a new term begins: acknowledgements for the old leader are of no use any more. */
+  /** Called when a new term starts, since acknowledgements for the old leader are obsolete. */
   forgetAcknowledgements(): void {
     this.#acknowledgements = [];
   }
@@ -57,7 +57,7 @@ export class DurableAnswers {
     return token;
   }
 
-  /** Returns the answers that may go out now that the fsync started at `token` has ended. */
+  /** Returns the responses that can be sent now that the fsync for `token` has completed. */
   synced(token: number): { messages: Message[]; acknowledged: number | undefined } {
     this.#syncedEpoch = Math.max(this.#syncedEpoch, token);
     const messages = this.#messages.filter(({ epoch }) => epoch <= token).map(m => m.message);

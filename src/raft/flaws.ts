@@ -1,22 +1,28 @@
 import type { ConfState, Message } from '../etcd/wire/types.ts';
 import { EntryType } from '../etcd/wire/types.ts';
 
-/** Terms and indexes from here on fit into no record of ours, and no cluster lives so long. */
+/**
+ * Exclusive upper bound for terms and indexes. Larger values do not fit in the log's records, and
+ * no cluster lives long enough to reach them.
+ */
 const POSITION_END = 2 ** 48;
 
-/** Why no member can have sent a message; undefined when one can. Checked before the message may change anything. */
+/**
+ * Returns the reason why no real member could have sent this message, or undefined if it is valid.
+ * Must run before the message changes any state.
+ */
 export function messageFlaw(received: Message): string | undefined {
   const { term, index, commit, entries, snapshot } = received;
   const positions = [term, index, commit, snapshot?.index ?? 0, snapshot?.term ?? 0];
   const over = positions.find(position => position >= POSITION_END);
-  if (over !== undefined) return `a term or index of ${over}`;
+  if (over !== undefined) return `term or index ${over} is out of range`;
   const odd = entries.find(entry => !ENTRY_TYPES.has(entry.type) || entry.index >= POSITION_END);
-  return odd === undefined ? undefined : `entry ${odd.index} of type ${odd.type}`;
+  return odd === undefined ? undefined : `entry ${odd.index} of type ${odd.type} is invalid`;
 }
 
 const ENTRY_TYPES: ReadonlySet<number> = new Set(Object.values(EntryType));
 
-/** Why an append can't be what a leader sends; undefined when it can. */
+/** Returns the reason why no leader could have sent this append, or undefined if it is valid. */
 export function appendFlaw({ index, logTerm, term, entries }: Message): string | undefined {
   let last = index;
   let lastTerm = logTerm;
@@ -30,7 +36,10 @@ export function appendFlaw({ index, logTerm, term, entries }: Message): string |
   return undefined;
 }
 
-/** raft.go restore: a snapshot that does not know of us is of another time or cluster. */
+/**
+ * True if the configuration includes `id`. A snapshot that does not is from another time or another
+ * cluster (raft.go restore).
+ */
 export function namesMember(
   { voters, learners, votersOutgoing, learnersNext }: ConfState,
   id: bigint,

@@ -1,45 +1,63 @@
-/** After this long without part of an append, none is on its way. More than a round trip plus queueing. */
+/**
+ * An append counts as no longer in flight after this long without data. Longer than a round trip
+ * plus queueing.
+ */
 const QUIET_MS = 300;
-/** Longest time between answers if we may be a voter. Less than etcd's election timeout, in which a leader must hear one. */
+/**
+ * Maximum time between responses while this node might be a voter. Shorter than etcd's election
+ * timeout, within which a leader must hear from its quorum.
+ */
 const LONGEST_MS = 800;
-/** etcd promotes a learner that has so much of the leader's log (readyPercentThreshold). */
+/**
+ * etcd allows a learner to be promoted once it has this share of the leader's log
+ * (readyPercentThreshold).
+ */
 const PROMOTABLE = 0.9;
 
 /**
- * Decides which heartbeats a learner answers. A leader that probes a member resends its next append, up to 1 MiB, for
- * each answer (raft.go stepLeader, MsgHeartbeatResp), even while the first copy is on its way. If an append takes longer
- * over the link than the heartbeat interval, the copies pile up in front of all that follows. So no heartbeat is answered
- * until the append is here and acknowledged, or has stopped coming: then it was lost and must be sent again.
+ * Decides which heartbeats the learner responds to. While a leader is probing a member, every
+ * heartbeat response makes it resend the next append, up to 1 MiB, even if the first copy is still
+ * in flight (raft.go stepLeader, MsgHeartbeatResp). On a link where an append takes longer than the
+ * heartbeat interval, the copies pile up and delay everything else. Responses are therefore
+ * withheld until the append has arrived and been acknowledged, or until data stops arriving, which
+ * means that it was lost and must be resent.
  *
- * A learner's answers count for nothing else. One that may have been promoted, and does not know it yet, is still heard in time.
+ * A learner's responses serve no other purpose. One that may have been promoted without knowing it
+ * yet still responds within the election timeout.
  */
 export class HeartbeatAnswers {
   #underWayMs = Number.NEGATIVE_INFINITY;
   #answeredMs = Number.NEGATIVE_INFINITY;
   #leaderIndex = 0;
 
-  /** Notes that an append is on its way: a part of it came, or we have just sent an answer that triggers one. */
+  /**
+   * Records that an append is in flight: part of it has arrived, or a response that triggers one
+   * has just been sent.
+   */
   underWay(nowMs: number): void {
     this.#underWayMs = nowMs;
   }
 
-  /** Notes that answers which waited for the disk have gone out. Once acknowledged, a leader sends the rest unasked, once. */
+  /**
+   * Records that the responses waiting for an fsync have been sent. After an acknowledgement, the
+   * leader sends the remaining entries once, without prompting.
+   */
   sent(): void {
     this.#underWayMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** The leader's log reaches so far at least. */
+  /** Records a lower bound on the leader's last index. */
   leaderHas(index: number): void {
     this.#leaderIndex = Math.max(this.#leaderIndex, index);
   }
 
-  /** True when a learner whose log ends at `lastIndex` should answer a heartbeat now. */
+  /** True if a learner whose log ends at `lastIndex` should respond to a heartbeat now. */
   allow(nowMs: number, lastIndex: number): boolean {
     const isQuiet = nowMs - this.#underWayMs >= QUIET_MS;
     const mayVote = lastIndex >= PROMOTABLE * this.#leaderIndex;
     if (!isQuiet && !(mayVote && nowMs - this.#answeredMs >= LONGEST_MS)) return false;
     this.#answeredMs = nowMs;
-    // This answer makes the leader send the entries that we lack.
+    // This response makes the leader send the missing entries.
     if (lastIndex < this.#leaderIndex) this.#underWayMs = nowMs;
     return true;
   }

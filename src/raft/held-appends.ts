@@ -1,56 +1,63 @@
 import type { Message } from '../etcd/wire/types.ts';
 
-/** Appends held at once; the leader's own window is 512 unacknowledged ones. */
+/** Maximum number of buffered appends. The leader allows 512 unacknowledged ones. */
 const MAX_HELD = 512;
 const MAX_HELD_BYTES = 256 * 1024 * 1024;
 /**
- * How long a gap may stay open while nothing closes it. 3.7 sends each batch in reverse: the gap closes with its last append,
- * over a slow link minutes after the first.
+ * How long a gap may stay open without progress. 3.7 sends each batch in reverse order, so the gap
+ * closes only with the last append, which on a slow link can be minutes after the first.
  */
 const HOLD_MS = 150;
-/** A gap may stay open for longer once part of the next append is here: the rest follows on its stream, later after a lost packet. */
+/**
+ * A longer limit for when part of the next append has arrived. The rest follows on the same stream,
+ * but packet loss can delay it.
+ */
 const REST_MS = 1_000;
 /**
- * After so many rejections in vain the lowest append is dropped, and the next one is rejected instead: a leader ignores a
- * rejection at an index that it believes acknowledged.
+ * After this many rejections without effect, the lowest append is dropped and the next one is
+ * rejected instead. A leader ignores a rejection at an index that it considers acknowledged.
  */
 const MAX_REJECTIONS = 30;
 
 /**
- * Appends that came before their predecessors. Rejecting them at once would throw the leader back
- * to probing and have everything resent, so they wait for the gap to close; only when it stays open
- * is the lowest one rejected.
+ * Buffers appends that arrive before their predecessors. Rejecting one immediately would put the
+ * leader back into probing and make it resend everything, so they wait for the gap to close. Only
+ * if it stays open is the lowest one rejected.
  */
 export class HeldAppends {
-  /** Ascending by prev index. */
+  /** Sorted by previous index, ascending. */
   readonly #held: { readonly message: Message; readonly bytes: number }[] = [];
   #bytes = 0;
   #deadlineMs = Number.POSITIVE_INFINITY;
-  /** The last append that came was the lowest one: the next may close the gap. */
+  /** True if the latest append became the lowest one, so the next may close the gap. */
   #isClosing = false;
-  /** How often the lowest held append was rejected. */
+  /** How many times the lowest append has been rejected. */
   #rejections = 0;
-  /** The prev index of the lowest one once it was rejected. */
+  /** The previous index of the lowest append, once it has been rejected. */
   #rejectedIndex: number | undefined;
 
   get size(): number {
     return this.#held.length;
   }
 
-  /** Notes that part of an append has come. Extends the deadline, but only if the last append was the lowest one held. */
+  /**
+   * Records that part of an append has arrived. Extends the deadline only if the gap is closing.
+   */
   arriving(nowMs: number): void {
     if (this.#isClosing && this.size > 0) this.#deadlineMs = nowMs + REST_MS;
   }
 
   /**
-   * Holds a message; false when the bounds are reached (it is dropped: the leader resends). The highest ones go first:
-   * without the lowest no gap would ever close.
+   * Buffers an append. When the buffer is full, the highest appends are evicted first, because the
+   * gap cannot close without the lowest. Returns false if this append was dropped; the leader will
+   * resend it.
    */
   hold(message: Message, nowMs: number): boolean {
     const found = this.#held.findIndex(held => held.message.index >= message.index);
     const at = found < 0 ? this.#held.length : found;
     const next = this.#held[at];
-    // A probing leader repeats the append at one index, longer each time: that must not restart the gap's clock.
+    // A probing leader repeats the append at the same index, longer each time. That must not extend
+    // the deadline.
     const same = next?.message.index === message.index ? next : undefined;
     this.#isClosing = at === 0 && same === undefined;
     if (same !== undefined && same.message.entries.length >= message.entries.length) return true;
@@ -68,7 +75,10 @@ export class HeldAppends {
     return true;
   }
 
-  /** Takes the lowest one whose gap is closed, i.e. whose prev is at most `lastIndex`. */
+  /**
+   * Removes and returns the lowest append if its gap has closed, that is, if its previous index is
+   * at most `lastIndex`.
+   */
   takeNext(lastIndex: number): Message | undefined {
     const first = this.#held[0];
     if (first === undefined || first.message.index > lastIndex) return undefined;
@@ -77,8 +87,8 @@ export class HeldAppends {
   }
 
   /**
-   * The lowest one when the gap before it has stayed open for too long: the caller rejects it. It stays held, since the
-   * missing entries may still come, until MAX_REJECTIONS were in vain.
+   * Returns the lowest append, for the caller to reject, if the gap before it has been open too
+   * long. It stays buffered for up to MAX_REJECTIONS, since the missing entries may still arrive.
    */
   toReject(nowMs: number): Message | undefined {
     if (nowMs < this.#deadlineMs) return undefined;
@@ -98,9 +108,10 @@ export class HeldAppends {
   }
 
   /**
-   * Progress was made: the clock starts again. If the gap is still open though its append was rejected, the leader
-   * has heard of it and sends everything from there: the rejected one goes, since one more rejection would throw
-   * the leader back again (tracker Progress.MaybeDecrTo believes any index above Match).
+   * Restarts the deadline after the log has advanced. If the gap is still open and its append was
+   * already rejected, the leader has seen the rejection and is resending from there. That append is
+   * dropped, because another rejection would set the leader back again (tracker
+   * Progress.MaybeDecrTo accepts any index above Match).
    */
   progressed(nowMs: number): void {
     if (this.#rejectedIndex !== undefined && this.#held[0]?.message.index === this.#rejectedIndex) {

@@ -2,40 +2,50 @@ import { isSameEntry, UNKNOWN_TERM } from '../etcd/wire/entry-id.ts';
 import type { Entry, Message } from '../etcd/wire/types.ts';
 
 type Verdict =
-  /** The entries that the append shares with our log are equal. */
+  /** The entries that overlap the local log match it. */
   | { readonly kind: 'same' }
-  /** The append begins after entries that were not compared: the leader has to begin earlier. */
+  /**
+   * The append starts after entries that have not been compared yet, so the leader must back up.
+   */
   | { readonly kind: 'earlier' }
-  /** The leader has another entry with the index and the term of one of ours. */
+  /** The leader has a different entry with the same index and term as a local one. */
   | { readonly kind: 'other'; readonly index: number };
 
 /**
- * Checks that our log is a part of a leader's log. raft takes entries of the same index and term for equal, which holds
- * within one history of a cluster. A member that was started with `--force-new-cluster`, or restored from a backup,
- * writes other entries under numbers that were used before. So a leader has to send the end of our log once more, from
- * the last entry that has an ID of its own: a log with that entry also has all before it.
+ * Verifies that the local log is a prefix of the leader's. Raft assumes that entries with the same
+ * index and term are equal, but that holds only within one history of a cluster. A member that was
+ * started with `--force-new-cluster`, or restored from a backup, reuses indexes and terms for
+ * different entries.
+ *
+ * A leader must therefore resend the tail of the local log, starting at the last entry that has a
+ * unique request ID. A log that contains that entry also contains everything before it.
  */
 export class HistoryProof {
   readonly #held: readonly Entry[];
   #upTo: number;
 
-  /** @param held the end of our log, one entry at least */
+  /** @param tail the end of the local log, at least one entry */
   constructor(held: readonly Entry[]) {
     this.#held = held;
     this.#upTo = this.#first - 1;
   }
 
-  /** Up to here the log of the leader is known to be ours, if it goes so far. */
+  /**
+   * The index up to which the leader's log, if it is that long, is known to match the local log.
+   */
   get upTo(): number {
     return this.#upTo;
   }
 
-  /** All of our log was compared. */
+  /** True once the whole tail has been compared. */
   get isDone(): boolean {
     return this.#upTo >= this.#first + this.#held.length - 1;
   }
 
-  /** Compares an append with our log where they overlap. Its previous entry must be at most our last one. */
+  /**
+   * Compares an append with the local log where they overlap. Its previous index must not exceed
+   * the last local index.
+   */
   judge({ index: previous, entries }: Pick<Message, 'index' | 'entries'>): Verdict {
     if (previous > this.#upTo) return { kind: 'earlier' };
     const end = this.#first + this.#held.length - 1;
@@ -44,7 +54,8 @@ export class HistoryProof {
       const ours = this.#held[index - this.#first] as Entry;
       const theirs = entries[index - previous - 1] as Entry;
       if (ours.term !== UNKNOWN_TERM && ours.term !== theirs.term) {
-        // From here on raft replaces ours, or finds that it was committed: nothing is left to compare.
+        // The terms differ, so raft's own rules replace the local entry or find that it was
+        // committed. Nothing is left to compare.
         this.#upTo = end;
         break;
       }

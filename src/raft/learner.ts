@@ -14,8 +14,8 @@ import { RejectThrottle } from './reject-throttle.ts';
 import type { RaftEvent, Ready } from './types.ts';
 
 /*
- * The learner as a function of messages and time. Read this file; the seat does what it says. Pure: no socket, file or
- * clock.
+ * The learner's raft state machine, a function of messages and time. It has no sockets, files or
+ * clock: the raft source does the I/O that each `Ready` asks for.
  */
 
 const NO_NODE = 0n;
@@ -23,25 +23,27 @@ const NO_INDEX = 0;
 
 interface LearnerOptions {
   readonly id: bigint;
-  /** The terms of the log's entries; the learner keeps its own copy. */
+  /** The terms of the log's entries. The learner keeps its own copy. */
   readonly terms: LogTerms;
   readonly hardState: HardState;
   /**
-   * While a leader was heard within this time, vote requests of other candidates stay unanswered (raft's lease,
+   * Vote requests are ignored if the leader was heard from within this time (raft's leader lease,
    * checkQuorum).
    */
   readonly electionTimeoutMs: number;
 }
 
 /**
- * A raft follower that never campaigns: the learner's seat, and a safe follower if somebody promotes
- * it. Pure: it takes messages and time, and returns what to write and send. It never answers
- * before the disk has what the answer promises, and never uses a term that it was not given.
+ * A raft follower that never campaigns. It runs as a learner, and remains a safe follower if it is
+ * promoted to voter. It takes messages and the time, and returns what to write and send. It never
+ * sends a response before the state that the response promises is on disk, and never increments its
+ * term by itself.
  *
- * Rules: raft.go Step, stepFollower, handleAppendEntries, handleHeartbeat, handleSnapshot (raft v3.6).
+ * It follows Step, stepFollower, handleAppendEntries, handleHeartbeat and handleSnapshot in raft.go
+ * (raft v3.6).
  */
 export class Learner {
-  /** Messages of our own to the leader. */
+  /** Builds the learner's own requests to the leader. */
   readonly proposals: Proposals;
   readonly #id: bigint;
   readonly #electionTimeoutMs: number;
@@ -57,12 +59,14 @@ export class Learner {
   #leaderHeardMs = Number.NEGATIVE_INFINITY;
   #installing = false;
   #lostLogAt = NO_INDEX;
-  /** The proof of history that the leader owes before its entries are taken; undefined = none is pending. */
+  /**
+   * The history check that the leader must pass before its entries are accepted, if one is pending.
+   */
   #proof: HistoryProof | undefined;
 
   readonly #answers = new DurableAnswers();
 
-  /** Gathered during one step. */
+  /** Output accumulated for the next `Ready`. */
   #entries: Entry[] = [];
   #immediate: Message[] = [];
   #events: RaftEvent[] = [];
@@ -76,7 +80,7 @@ export class Learner {
     this.#terms = options.terms.clone();
     this.#term = options.hardState.term;
     this.#vote = options.hardState.vote;
-    // A commit index from the disk never exceeds what the disk holds.
+    // A stored commit index must not exceed the stored log.
     this.#commit = Math.max(
       this.#terms.base.index,
       Math.min(options.hardState.commit, this.#terms.lastIndex),
@@ -100,15 +104,19 @@ export class Learner {
   }
 
   /**
-   * Has a leader prove that it goes on with our history: to be called before the first append of each leader.
+   * Requires the leader to show that it continues the local history. Call this before each leader's
+   * first append.
    *
-   * @param held the end of our log, from the last committed entry on that has an ID; empty = there is none
+   * @param tail the end of the local log, starting at the last committed entry that has a request
+   *   ID; empty if there is none
    */
   compare(held: readonly Entry[]): void {
     this.#proof = held.length === 0 ? undefined : new HistoryProof(held);
   }
 
-  /** Takes one message from the wire. Messages that are not ours or not understood change nothing. */
+  /**
+   * Processes one received message. Messages for other nodes and unknown messages change nothing.
+   */
   step(received: Message, nowMs: number): Ready {
     if (received.to !== this.#id) return this.#ready();
     const flaw = messageFlaw(received);
@@ -118,40 +126,45 @@ export class Learner {
     return this.#ready();
   }
 
-  /** Lets time pass: the gap before held appends may have stayed open too long. */
+  /** Advances time, and rejects a buffered append if the gap before it has been open too long. */
   tick(nowMs: number): Ready {
     const stuck = this.#held.toReject(nowMs);
     if (stuck !== undefined) this.#reject(stuck, nowMs);
     return this.#ready();
   }
 
-  /** Part of an append has come; the rest is on its way. */
+  /** Records that part of an append has arrived and the rest is in flight. */
   arriving(nowMs: number): void {
     this.#heartbeats.underWay(nowMs);
     this.#held.arriving(nowMs);
   }
 
   /**
-   * Appends of a member were lost on their way. The leader sends all again that is not acknowledged, so none is held any more: a new
-   * batch in reverse order would be taken for a gap behind the old one, and its rejection would have the leader begin once more.
+   * Called when a member's in-flight appends were lost. The leader resends everything
+   * unacknowledged, so the reorder buffer is cleared. Otherwise a new batch in reverse order would
+   * look like a gap after the old one, and rejecting it would make the leader start over.
    */
   appendsLost(from: bigint): void {
     if (from === this.#leader) this.#held.clear();
   }
 
-  /** Somebody has made us a voter: from now on the leader waits for each of our answers. */
+  /**
+   * Records that this node was promoted to voter. The leader now depends on its responses, so
+   * heartbeats are no longer throttled.
+   */
   promoted(): void {
     this.#isPromoted = true;
   }
 
-  /** Call right before an fsync starts; hand the token to `synced` when it is done. */
+  /** Call just before starting an fsync, and pass the token to `synced` when it completes. */
   syncToken(): number {
     return this.#answers.syncToken();
   }
 
   /**
-   * Everything written before `token` was taken is durable. Returns the answers that waited for it;
-   * acknowledgements are one message with the highest index, never above `durableIndex`.
+   * Reports that everything written before `token` was taken is durable, and returns the responses
+   * that were waiting for it. Acknowledgements are merged into one message with the highest index,
+   * capped at `durableIndex`.
    */
   synced(token: number, durableIndex: number): Message[] {
     const { messages, acknowledged } = this.#answers.synced(token);
@@ -164,7 +177,7 @@ export class Learner {
     return messages;
   }
 
-  /** The shell has installed the snapshot: the log is empty behind it. */
+  /** Reports that the caller has installed the snapshot. The log is empty after it. */
   snapshotInstalled(terms: LogTerms): Ready {
     this.#installing = false;
     this.#proof = undefined;
@@ -176,19 +189,24 @@ export class Learner {
     return this.#ready();
   }
 
-  /** The snapshot could not be taken; the leader is told nothing and tries again. */
+  /**
+   * Reports that the snapshot could not be installed. No response is sent, and the leader retries.
+   */
   snapshotFailed(): void {
     this.#installing = false;
   }
 
-  /** Rules on terms (raft.go Step). False when the message goes no further. */
+  /**
+   * Applies raft's term rules (raft.go Step). Returns false if the message needs no further
+   * processing.
+   */
   #admitTerm(received: Message, nowMs: number): boolean {
     const { type, term } = received;
     if (term === 0) return type === MessageType.ReadIndexResp;
     const campaign = type === MessageType.Vote || type === MessageType.PreVote;
     if (term > this.#term) {
       if (campaign && this.#leaderIsFresh(nowMs) && !isTransfer(received)) return false;
-      // A pre-vote asks about a term that does not exist yet.
+      // A pre-vote refers to a term that has not started yet.
       if (type === MessageType.PreVote || type === MessageType.PreVoteResp) return true;
       this.#newTerm(term);
       return true;
@@ -202,8 +220,9 @@ export class Learner {
   }
 
   /**
-   * Handles a leader whose term is before that of our last committed entry, while no other is heard. It may not know yet
-   * that it was replaced; but if it answers a ReadIndex it has a quorum, so the source has lost that entry.
+   * Handles a leader whose term is older than the last committed local entry, while no other leader
+   * is heard from. It may simply not know yet that it was replaced. But if it responds to a
+   * ReadIndex it has a quorum, which means that the source has lost that entry.
    */
   #outdated({ type, from, term, commit, index, entries }: Message): void {
     if (term >= (this.#terms.termAt(this.#commit) ?? 0)) return;
@@ -211,7 +230,7 @@ export class Learner {
     if (type === MessageType.Heartbeat) {
       this.#events.push({ kind: 'behind', shown: commit, commit: this.#commit, outdated: from });
     } else if (type === MessageType.ReadIndexResp && context !== undefined) {
-      // Entries that this leader has written in place of our last committed one do not count.
+      // Ignore entries that this leader has written in place of the last committed local entry.
       this.#events.push({ kind: 'read-index', context, index: Math.min(index, this.#commit - 1) });
     }
   }
@@ -286,7 +305,7 @@ export class Learner {
     if (this.#installing) return;
     if (this.#proof !== undefined && !this.#isProven(this.#proof, received, nowMs)) return;
     if (received.index > this.#terms.lastIndex) {
-      // Appends can arrive out of order: keep this one until the entries before it are here.
+      // Appends can arrive out of order. Buffer this one until the preceding entries arrive.
       this.#held.hold(received, nowMs);
       this.#heartbeats.underWay(nowMs);
       return;
@@ -296,7 +315,7 @@ export class Learner {
     if (this.#proof === undefined) this.#appendHeld(this.#terms.lastIndex > before, nowMs);
   }
 
-  /** Takes those held appends whose gap is closed. */
+  /** Processes the buffered appends whose gap has closed. */
   #appendHeld(hasMore: boolean, nowMs: number): void {
     let hasProgress = hasMore;
     for (let next = this.#held.takeNext(this.#terms.lastIndex); next !== undefined; ) {
@@ -307,10 +326,13 @@ export class Learner {
     if (hasProgress) this.#held.progressed(nowMs);
   }
 
-  /** True when the append may be processed: as far as it reaches, it does not contradict or skip the end of our log. */
+  /**
+   * Returns true if the append may be processed: it neither contradicts a committed entry in the
+   * tail of the local log nor skips part of that tail.
+   */
   #isProven(proof: HistoryProof, received: Message, nowMs: number): boolean {
     const { index: previous } = received;
-    // If even the terms differ there is nothing to compare: the ordinary rules refuse the append.
+    // If even the terms differ, there is nothing to compare. The normal rules reject the append.
     if (previous <= this.#terms.lastIndex && !this.#isOurs(previous, received.logTerm)) return true;
     const verdict = proof.judge(received);
     if (verdict.kind === 'earlier') {
@@ -323,7 +345,7 @@ export class Learner {
         this.#diverged(verdict.index);
         return false;
       }
-      // Our entry was never committed or applied: the leader's takes its place.
+      // The local entry was never committed or applied, so the leader's entry replaces it.
       this.#terms.truncate(verdict.index - 1);
       this.#answers.forgetAcknowledgements();
     }
@@ -358,9 +380,11 @@ export class Learner {
     this.#throttle.reset();
     const last = prev + entries.length;
     this.#commitTo(Math.min(received.commit, last));
-    // An append that lies before our commit index is answered with that index, as far as this leader has shown to
-    // have it: one that was put back to a backup ends there, and panics when it is told of more.
-    // A leader that has not proven its history is told of no more than it has shown: it could not go back before that.
+    // An append below the local commit index is acknowledged with that index, but only as far as
+    // this leader is known to have it. A leader that was restored from a backup has a shorter log,
+    // and panics if more is acknowledged.
+    // Until the history check has passed, acknowledge only what the leader has sent, because it
+    // cannot back up past an acknowledged index.
     const isProven = this.#proof === undefined;
     const shown = isProven ? Math.max(last, Math.min(received.commit, this.#commit)) : last;
     if (shown < this.#commit) this.#events.push({ kind: 'behind', shown, commit: this.#commit });
@@ -372,8 +396,8 @@ export class Learner {
   }
 
   /**
-   * True when our log has the entry. Below the base everything is committed, and so equal; the base itself is committed
-   * even where its term is not known (a 3.4 database has none).
+   * True if the local log has this entry. Everything below the base is committed and therefore
+   * matches. So does the base itself when its term is unknown (a 3.4 snapshot has none).
    */
   #isOurs(index: number, term: number): boolean {
     const { base } = this.#terms;
@@ -381,17 +405,20 @@ export class Learner {
     return this.#terms.termAt(index) === term;
   }
 
-  /** Entries gathered in this very step may be replaced by a later message of it. */
+  /**
+   * A later append in the same step may replace entries that have not been returned in a `Ready`
+   * yet.
+   */
   #truncateGathered(index: number): void {
     while ((this.#entries.at(-1)?.index ?? -1) >= index) this.#entries.pop();
   }
 
   #reject(received: Message, nowMs: number): void {
     if (!this.#throttle.allow(received.index, nowMs)) return;
-    // The leader answers by an append.
+    // The leader responds to a rejection with an append.
     this.#heartbeats.underWay(nowMs);
     const highest = Math.min(received.index, this.#proof?.upTo ?? received.index);
-    // The entry that a leader has to show may lie before the base of our log.
+    // The entry that the leader must resend may precede the base of the local log.
     const isHeld = highest >= this.#terms.base.index;
     const hint = isHeld ? this.#terms.lastIndexWithTermAtMost(highest, received.logTerm) : highest;
     this.#sendWhenTermIsDurable(
@@ -408,7 +435,9 @@ export class Learner {
     this.#events.push({ kind: 'diverged', index, commit: this.#commit });
   }
 
-  /** Reported once for each index and term: the leader repeats it ten times a second. */
+  /**
+   * Reported once per index and term, because the leader repeats its heartbeat ten times a second.
+   */
   #lostLog(acknowledged: number): void {
     if (acknowledged === this.#lostLogAt) return;
     this.#lostLogAt = acknowledged;
@@ -416,18 +445,21 @@ export class Learner {
   }
 
   #heartbeat(received: Message, nowMs: number): void {
-    // The leader counts on entries that we acknowledged before our restart, so it had proven its history then.
+    // The leader relies on entries that were acknowledged before a restart, so it passed the
+    // history check then.
     if (this.#proof !== undefined && received.commit > this.#proof.upTo) {
       this.#proof = undefined;
       this.#appendHeld(false, nowMs);
     }
-    // A heartbeat commits only what we have acknowledged to this leader. If our log has lost the end of that, the
-    // remaining entries may be older than the acknowledged ones, and may never have been committed.
+    // A heartbeat commits only what was acknowledged to this leader. If the local log has lost the
+    // end of that, its remaining entries may be older than the acknowledged ones, and may never
+    // have been committed.
     if (received.commit > this.#terms.lastIndex) this.#lostLog(received.commit);
     else this.#commitTo(received.commit);
     if (this.#answers.isAcknowledging) this.#heartbeats.underWay(nowMs);
     if (!this.#isPromoted && !this.#heartbeats.allow(nowMs, this.#terms.lastIndex)) return;
-    // This answer waits for the disk: more answers queued with it would each bring a copy of the leader's append.
+    // This response waits for an fsync. Any others queued with it would each trigger a copy of the
+    // leader's append.
     if (!this.#answers.hardStateIsDurable) this.#heartbeats.underWay(nowMs);
     this.#sendWhenTermIsDurable(
       this.#answer(MessageType.HeartbeatResp, { context: received.context }),
@@ -441,13 +473,15 @@ export class Learner {
       return;
     }
     if (!namesMember(snapshot.confState, this.#id)) {
-      this.#malformed(received, 'a snapshot of a cluster that we are no member of');
+      this.#malformed(received, 'the snapshot does not list this learner as a member');
       return;
     }
     if (snapshot.index <= this.#commit) {
-      // Do not acknowledge our commit index: this leader may have no more than the snapshot.
+      // Do not acknowledge the local commit index: this leader may have nothing beyond the
+      // snapshot.
       this.#answers.acknowledge(snapshot.index);
-      // A leader whose snapshot lies past the compared entries no longer has those that it would have to show.
+      // If the snapshot is past the verified entries, the leader has discarded the entries that the
+      // check needs.
       if (snapshot.index > (this.#proof?.upTo ?? snapshot.index)) this.#proof = undefined;
     } else if (this.#terms.termAt(snapshot.index) === snapshot.term && this.#proof === undefined) {
       this.#commitTo(snapshot.index);
@@ -459,7 +493,8 @@ export class Learner {
   }
 
   /**
-   * Grants as raft.go Step does for MsgVote; a learner may be asked by a candidate that knows of its promotion first.
+   * Handles MsgVote as raft.go Step does. A learner can be asked to vote by a candidate that
+   * learned of its promotion first.
    */
   #answerVote(received: Message): void {
     const granted = this.#grants(received);
@@ -477,7 +512,7 @@ export class Learner {
     return canVote(voter, candidate) && isUpToDate(this.#terms, candidate);
   }
 
-  /** Answers a pre-vote, which changes neither our term nor our vote. */
+  /** A pre-vote changes neither the term nor the vote. */
   #answerPreVote(received: Message, granted: boolean): void {
     this.#sendWhenTermIsDurable(answerToPreVote(this.#id, received, granted, this.#term));
   }
@@ -492,7 +527,7 @@ export class Learner {
     return raftMessage({ type, to: this.#leader, from: this.#id, term: this.#term, ...fields });
   }
 
-  /** Term and vote must survive a crash before anybody hears of them. */
+  /** The term and vote must be durable before any other node learns of them. */
   #sendWhenTermIsDurable(answer: Message): void {
     if (this.#answers.hardStateIsDurable) this.#immediate.push(answer);
     else this.#answers.enqueue(answer);

@@ -5,7 +5,10 @@ import { EntryType, MessageType } from '../etcd/wire/types.ts';
 
 const NO_NODE = 0n;
 
-/** Builds our own messages to the leader; each method returns undefined while there is no leader. */
+/**
+ * Builds the learner's own requests to the leader. Each method returns undefined while there is no
+ * leader.
+ */
 export class Proposals {
   readonly #id: bigint;
   readonly #leader: () => bigint;
@@ -16,16 +19,16 @@ export class Proposals {
   }
 
   /**
-   * Asks the leader for its commit index (raft ReadOnlySafe): once entries up to the answer are applied,
-   * everything acknowledged to clients before the question has been seen.
+   * Requests the leader's commit index (raft ReadOnlySafe). Once the entries up to that index are
+   * applied, every write acknowledged to a client before the request has been seen.
    */
   readIndex(context: Uint8Array, leader = this.#leader()): Message | undefined {
     return this.#send(leader, MessageType.ReadIndex, entry(EntryType.Normal, context));
   }
 
   /**
-   * Proposes the removal of our own seat. `requestId` must be unique and not zero: a proposal that
-   * carries none kills every member.
+   * Proposes removing this learner from the cluster. `requestId` must be unique and non-zero: a
+   * proposal without one crashes every member.
    */
   leave(requestId: bigint): Message | undefined {
     const data = encodeConfChange({
@@ -37,7 +40,10 @@ export class Proposals {
     return this.#send(this.#leader(), MessageType.Prop, entry(EntryType.ConfChange, data));
   }
 
-  /** Proposes a normal entry whose bytes the caller vouches for; undefined also when there are none. */
+  /**
+   * Proposes a normal entry. The caller must ensure that `data` is valid. Returns undefined for
+   * empty data.
+   */
   propose(data: Uint8Array): Message | undefined {
     if (data.length === 0) return undefined;
     return this.#send(this.#leader(), MessageType.Prop, entry(EntryType.Normal, data));
@@ -49,7 +55,7 @@ export class Proposals {
   }
 }
 
-/** An entry without index and term: the leader assigns them. */
+/** Builds an entry without index or term, which the leader assigns. */
 function entry(type: number, data: Uint8Array): Entry {
   return { type, term: 0, index: 0, data };
 }

@@ -1,17 +1,18 @@
 /**
- * How a member's attributes stand in the log: a bare request of the v2 store, or ClusterMemberAttrSet
- * (field 1301 of InternalRaftRequest).
+ * How a member's attributes are encoded in the log: as a bare v2 request, or as
+ * ClusterMemberAttrSet (field 1301 of InternalRaftRequest).
  */
 export type PublishForm = 'v2' | 'attributes';
 
-/** Why nothing may be proposed. */
+/** The reason why no attributes entry can be proposed safely. */
 interface PublishRefusal {
   readonly refused: string;
 }
 
 /**
- * The forms that members of a line survive. The others panic on them, and again at each start, since the
- * entry stays in the log: 3.4 has no applier for field 1301, 3.7 does not decode v2 requests any more.
+ * The forms that each minor version can apply. Any other form makes a member panic, and panic again
+ * at every restart, since the entry stays in the log. 3.4 has no applier for field 1301, and 3.7 no
+ * longer decodes v2 requests.
  */
 const SURVIVED: ReadonlyMap<string, ReadonlySet<PublishForm>> = new Map([
   ['3.4', new Set<PublishForm>(['v2'])],
@@ -21,8 +22,9 @@ const SURVIVED: ReadonlyMap<string, ReadonlySet<PublishForm>> = new Map([
 ]);
 
 /**
- * 3.7 dies of v2 requests that 3.5 members left in a log without a snapshot since. Members of 3.5 write
- * them at every start, so a v2 entry from the time of 3.4 is never the last of its kind; one from later could be.
+ * v2 is the last resort, because 3.7 crashes on a v2 request in a log that has had no snapshot
+ * since. 3.5 members write such requests at every start, so a v2 entry proposed under 3.4 is never
+ * the last of its kind. One proposed later could be.
  */
 const PREFERRED: readonly PublishForm[] = ['attributes', 'v2'];
 
@@ -30,41 +32,43 @@ const SERVER_VERSION = /^(\d+)\.(\d+)\.\d+$/;
 const CLUSTER_VERSION = /^(\d+)\.(\d+)\.0$/;
 
 /**
- * The form of an attributes entry that every member survives, or why there is none for certain.
+ * Chooses a form of attributes entry that every member can apply, or returns the reason why none is
+ * known to be safe.
  *
- * @param versions etcdserver of each member, learners included and we not; undefined = not known
- * @param clusterVersion as the cluster agreed on it, N.N.0; '' = it has not
+ * @param versions the etcdserver version of every other member, including learners; undefined if
+ *   unknown
+ * @param clusterVersion the agreed cluster version, N.N.0; '' if none has been agreed
  */
 export function publishForm(
   versions: readonly (string | undefined)[],
   clusterVersion: string,
 ): PublishForm | PublishRefusal {
-  if (versions.length === 0) return { refused: 'no member is known' };
+  if (versions.length === 0) return { refused: 'no members are known' };
   const minors: number[] = [];
   for (const version of versions) {
-    if (version === undefined) return { refused: 'the version of a member is not known' };
+    if (version === undefined) return { refused: "a member's version is unknown" };
     const minor = minorOf(version, SERVER_VERSION);
     if (minor === undefined)
-      return { refused: `a member runs ${version}, which is not known here` };
+      return { refused: `a member runs ${version}, which etcd-syncer does not recognize` };
     minors.push(minor);
   }
   const oldest = Math.min(...minors);
   const agreed = minorOf(clusterVersion, CLUSTER_VERSION);
-  // The cluster version is that of the oldest member; while it is not, an upgrade or a downgrade is under way.
+  // The cluster version matches the oldest member, except during an upgrade or downgrade.
   if (agreed !== oldest) {
-    const text = clusterVersion === '' ? 'not agreed on' : clusterVersion;
-    return { refused: `the cluster version is ${text}, the oldest member runs 3.${oldest}` };
+    const text = clusterVersion === '' ? 'not decided yet' : clusterVersion;
+    return { refused: `the cluster version is ${text}, but the oldest member runs 3.${oldest}` };
   }
   if (Math.max(...minors) - oldest > 1) {
-    return { refused: 'the members are of lines that cannot be in one cluster' };
+    return { refused: 'the members are more than one minor version apart' };
   }
   const form = PREFERRED.find(wanted =>
     minors.every(minor => SURVIVED.get(`3.${minor}`)?.has(wanted)),
   );
-  return form ?? { refused: 'no form suits all members' };
+  return form ?? { refused: 'no entry format is safe for all members' };
 }
 
-/** The minor number of a version whose line is known; undefined for all others. */
+/** Returns the minor version number, or undefined if it is not a known one. */
 function minorOf(version: string, pattern: RegExp): number | undefined {
   const [, major, minor] = pattern.exec(version) ?? [];
   return SURVIVED.has(`${major}.${minor}`) ? Number(minor) : undefined;

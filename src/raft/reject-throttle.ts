@@ -1,18 +1,19 @@
-/** Rejections of one prev index that go out at once, before one a second. */
+/** Number of rejections of the same previous index that are sent without delay. */
 const FREE_REJECTIONS = 3;
 const INTERVAL_MS = 1_000;
 
 /**
- * A leader from 3.6 on never goes back below what it believes acknowledged: if our log lost that, it
- * resends and we reject, more than ten thousand rounds a second. This lets the first few rejections of
- * an index through and then one a second, which still lets the leader send a snapshot in the end.
+ * Rate-limits rejections. From 3.6 on, a leader never backs up below the index that it considers
+ * acknowledged. If the local log has lost that entry, append and rejection repeat more than ten
+ * thousand times a second. The first few rejections of an index are let through, then one per
+ * second, which still lets the leader send a snapshot eventually.
  */
 export class RejectThrottle {
   #index = -1;
   #count = 0;
   #lastMs = Number.NEGATIVE_INFINITY;
 
-  /** True when a rejection of `index` may go out now. */
+  /** True if a rejection of `index` may be sent now. */
   allow(index: number, nowMs: number): boolean {
     if (index !== this.#index) {
       this.#index = index;

@@ -2,37 +2,55 @@ import type { Entry, Message } from '../etcd/wire/types.ts';
 import type { HardState } from '../storage/log/records.ts';
 
 /**
- * The work that the shell must do after a step, in this order: append `entries` (the first one's index may be at or below
- * the last: then the log is truncated from there), store `hardState`, send `immediate`; when `needsSync`, fsync both and
- * send what `Learner.synced` returns.
+ * The work that the caller must do after a step, in this order: append `entries`, store
+ * `hardState`, send `immediate`. If `needsSync` is set, it must then fsync both and send what
+ * `Learner.synced` returns. If the first entry's index is already in the log, the log is truncated
+ * from there.
  */
 export interface Ready {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
-  /** Messages that promise nothing about the disk (heartbeat answers in an unchanged term, rejections). */
+  /**
+   * Messages that do not depend on an fsync: rejections, and heartbeat responses in an unchanged
+   * term.
+   */
   readonly immediate: readonly Message[];
-  /** An answer waits for the disk. */
+  /** True if a response is waiting for an fsync. */
   readonly needsSync: boolean;
-  /** The last index that is known to be committed and is in our log: entries up to it may be applied. */
+  /**
+   * The highest index that is both committed and in the local log. Entries up to it may be applied.
+   */
   readonly commit: number;
-  /** The MsgSnap to install; the shell answers with `snapshotInstalled` or `snapshotFailed`. */
+  /**
+   * A MsgSnap to install. The caller reports the result with `snapshotInstalled` or
+   * `snapshotFailed`.
+   */
   readonly install: Message | undefined;
   readonly events: readonly RaftEvent[];
 }
 
-/** Things an operator or the rest of the process should hear of. */
+/** Events for the operator or the rest of the process. */
 export type RaftEvent =
   | { readonly kind: 'leader-changed'; readonly leader: bigint; readonly term: number }
-  /** The leader believes that more is acknowledged than we hold: our log lost entries. */
+  /**
+   * The leader considers more entries acknowledged than the local log has, so the local log has
+   * lost entries.
+   */
   | { readonly kind: 'lost-log'; readonly acknowledged: number; readonly last: number }
-  /** The leader's log contradicts what we know to be committed: the source's history was replaced. */
+  /** The leader's log contradicts a committed entry, so the source's history was replaced. */
   | { readonly kind: 'diverged'; readonly index: number; readonly commit: number }
-  /** A leader shows less than what we know to be committed: its message is late, or it has lost the rest. */
+  /**
+   * A leader's message reaches only to `leaderIndex`, below the local commit index. Either the
+   * message is delayed, or the leader has lost entries.
+   */
   | {
       readonly kind: 'behind';
       readonly shown: number;
       readonly commit: number;
-      /** The sender when its term is older than ours: it has to be asked directly, since we do not follow it. */
+      /**
+       * The sender's ID, if its term is older than the local term. The learner does not follow it,
+       * so it must be queried directly.
+       */
       readonly outdated?: bigint;
     }
   | { readonly kind: 'read-index'; readonly context: Uint8Array; readonly index: number }

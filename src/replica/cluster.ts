@@ -3,24 +3,31 @@ import type { Member } from '../base/model/changes.ts';
 import { type ClusterView, fetchMembers } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
 
-/** The name of our members in a standby that we have filled: it holds the cluster ID of the source. */
+/**
+ * Matches the names of the virtual members of a seeded standby. The name contains the source's
+ * cluster ID.
+ */
 const OWN_NAME = /^etcd-syncer-of-([0-9a-f]{1,16})-\d+$/;
 
-/** A cluster that can be led: its real members, and ours, which are the majority. */
+/**
+ * The membership of a standby: its real etcd members, and the virtual members that etcd-syncer
+ * impersonates. The virtual members form the majority, so no real member can be elected.
+ */
 export interface StandbyCluster {
   readonly clusterId: bigint;
   readonly real: readonly Member[];
-  /** Our members; the first one speaks for the leader. */
+  /** The first virtual member acts as the leader. */
   readonly own: readonly [Member, ...Member[]];
 }
 
 /**
- * Asks the members of the standby for its list of members.
+ * Fetches the standby's member list from its real members, and validates it.
  *
- * Errors: STANDBY_UNREACHABLE when none answers; STANDBY_MEMBERS, STANDBY_OTHER_SOURCE, STANDBY_REMOVED.
+ * Throws STANDBY_UNREACHABLE if no member responds. See `classifyMembers` for the other errors.
  *
- * @param peers --standby-peers: the real members
- * @param hasEnded true = the standby's promotion has begun for good, and it may lead itself already
+ * @param peers the peer URLs of the real members (--standby-peers)
+ * @param hasEnded true if a promotion has passed the point of no return, so the standby may have
+ *   its own leader already
  */
 export async function meetStandby(
   http: PeerHttp,
@@ -30,26 +37,32 @@ export async function meetStandby(
 ): Promise<StandbyCluster> {
   const answers = await Promise.allSettled(peers.map(url => fetchMembers(http, url)));
   const views = answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : []));
-  // The most common list wins: a member that was away may have an old one.
+  // Use the most common list: a member that was disconnected may have a stale one.
   const [view] = views.toSorted((a, b) => alike(views, b) - alike(views, a));
   if (view === undefined) {
     const reasons = answers.map(answer => ('reason' in answer ? errorText(answer.reason) : ''));
-    throw new SyncerError('STANDBY_UNREACHABLE', `no member answers: ${reasons.join('; ')}`);
+    throw new SyncerError('STANDBY_UNREACHABLE', `no standby member is reachable: ${reasons.join('; ')}`);
   }
   if (views.some(({ clusterId }) => clusterId !== view.clusterId)) {
-    throw unfit('--standby-peers names members of several clusters');
+    throw unfit('--standby-peers lists members of different clusters');
   }
   return judgeStandby(view, peers, source, hasEnded);
 }
 
-/** Sorts a list of members into real ones and ours, and checks it. Errors: those of meetStandby but the first. */
+/**
+ * Splits a member list into real and virtual members, and validates it.
+ *
+ * Throws STANDBY_MEMBERS if the membership is unusable, STANDBY_OTHER_SOURCE if the standby was
+ * seeded from another cluster, and STANDBY_REMOVED if a promotion has removed the virtual members.
+ */
 export function judgeStandby(
   { clusterId, members }: ClusterView,
   peers: readonly string[],
   source: bigint | undefined,
   hasEnded = false,
 ): StandbyCluster {
-  // In a filled standby our members are known by name: real ones may have been replaced since.
+  // Once the standby is seeded, identify the virtual members by name: real members may have been
+  // replaced since.
   const hasNames = members.some(({ name }) => OWN_NAME.test(name));
   const isReal = ({ name, peerUrls }: Member): boolean =>
     hasNames ? !OWN_NAME.test(name) : peerUrls.some(url => peers.includes(url));
@@ -58,54 +71,64 @@ export function judgeStandby(
   const missing = hasNames
     ? undefined
     : peers.find(url => !real.some(({ peerUrls }) => peerUrls.includes(url)));
-  if (missing !== undefined) throw unfit(`${missing} is the peer URL of none of its members`);
+  if (missing !== undefined) throw unfit(`no member has the peer URL ${missing} from --standby-peers`);
   if (speaker === undefined && hasEnded) {
-    throw new SyncerError('STANDBY_REMOVED', 'the standby was promoted, and leads itself');
+    throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted and has its own leader');
   }
-  if (speaker === undefined) throw unfit('it has no members of ours');
+  if (speaker === undefined) throw unfit('it has no virtual members for etcd-syncer in its --initial-cluster');
   const own = [speaker, ...others] as const;
   const started = own.find(({ clientUrls }) => clientUrls.length > 0);
   if (started !== undefined) {
-    throw unfit(`${started.name} runs, and --standby-peers does not name it`);
+    throw unfit(`${started.name} is a real member, but is missing from --standby-peers`);
   }
-  if (members.some(({ isLearner }) => isLearner)) throw unfit('it has a learner');
+  if (members.some(({ isLearner }) => isLearner)) throw unfit('one of its members is a learner');
   const [other] = followedSources(own.map(({ name }) => name));
   if (other !== undefined && source !== undefined && other !== source.toString(16)) {
-    const text = `it holds what cluster ${other} has, and the source is ${source.toString(16)}`;
+    const text = `the standby holds the data of cluster ${other}, but the source is cluster ${source.toString(16)}`;
     throw new SyncerError('STANDBY_OTHER_SOURCE', text);
   }
   return { clusterId, real, own };
 }
 
-/** The source cluster IDs, in hex, that these member names of a standby carry. */
+/** Extracts the source cluster IDs, in hex, from the names of a standby's members. */
 export function followedSources(names: readonly string[]): readonly string[] {
   return names.flatMap(name => OWN_NAME.exec(name)?.[1] ?? []);
 }
 
-/** Returns true when we have given the standby a database: then the names of our members tell the source. */
+/**
+ * Returns true if the standby has installed a snapshot from etcd-syncer, which names the virtual
+ * members after the source.
+ */
 export function isFilled({ own }: StandbyCluster): boolean {
   return own.some(({ name }) => OWN_NAME.test(name));
 }
 
-/** Requires that our members are the majority, or a real member could be elected. Errors: STANDBY_MEMBERS. */
+/**
+ * Throws STANDBY_MEMBERS unless the virtual members are the majority. Otherwise a real member could
+ * be elected.
+ */
 export function requireMajority({ real, own }: StandbyCluster): void {
   if (own.length > real.length) return;
-  throw unfit(`of its members ${real.length} are real and ${own.length} ours, which must be more`);
+  throw unfit(`the virtual members must outnumber the real ones, but it has ${own.length} virtual and ${real.length} real`);
 }
 
 /**
- * Members make the IDs of their requests of the low 16 bits of their own: where a member of each side has the same, a client that writes
- * through the standby could be given the answer to another's request. Errors: STANDBY_MEMBERS.
+ * Throws STANDBY_MEMBERS if a standby member and a source member share the low 16 bits of their
+ * IDs. etcd builds request IDs from those bits, so a client whose write is forwarded could receive
+ * the response to another client's request.
  */
 export function refuseEqualIds({ real }: StandbyCluster, source: readonly Member[]): void {
   const low = (id: bigint): bigint => BigInt.asUintN(16, id);
   const found = real.find(({ id }) => source.some(other => low(other.id) === low(id)));
   if (found === undefined) return;
-  const text = `--forward-writes: the ID of ${found.name} ends as that of a member of the source; start the standby with another --initial-cluster-token`;
+  const text = `--forward-writes: the ID of ${found.name} has the same low 16 bits as the ID of a source member; recreate the standby with a different --initial-cluster-token`;
   throw unfit(text);
 }
 
-/** Lists all members as the standby is to know them: ours with the source's ID in their names. */
+/**
+ * Returns the member list to store in the standby's snapshots, with the virtual members named after
+ * the source.
+ */
 export function listOf({ real, own }: StandbyCluster, source: bigint): readonly Member[] {
   const named = own.map((member, i) => ({
     ...member,
@@ -114,12 +137,11 @@ export function listOf({ real, own }: StandbyCluster, source: bigint): readonly 
   return [...real, ...named];
 }
 
-/** Counts the views that list the same members as this one. */
 function alike(views: readonly ClusterView[], { members }: ClusterView): number {
   return views.filter(other => isSameSet(other.members, members)).length;
 }
 
-/** Returns true when two lists name members with the same IDs at the same addresses. */
+/** Returns true if both lists have the same member IDs and peer URLs. */
 export function isSameSet(some: readonly Member[], others: readonly Member[]): boolean {
   const text = (members: readonly Member[]): string =>
     members
@@ -130,5 +152,5 @@ export function isSameSet(some: readonly Member[], others: readonly Member[]): b
 }
 
 function unfit(text: string): SyncerError {
-  return new SyncerError('STANDBY_MEMBERS', `the standby can't be led: ${text}`);
+  return new SyncerError('STANDBY_MEMBERS', `the standby's membership is not valid for replica mode: ${text}`);
 }

@@ -3,9 +3,9 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
 
 /**
- * Writes down that the standby differs from the source, so that a restart after the failure does not go on. The record
- * of the standby's log is removed, so that all members begin anew when somebody removes the note. Returns the error to
- * end with. Never rejects.
+ * Writes a marker file saying that the standby has diverged, so that a restart does not resume
+ * replication. Also deletes the leader's record, so that all members are reseeded once an operator
+ * removes the marker. Returns the error to exit with. Never rejects.
  */
 export async function noteDiverged(
   { standby, standbyDiverged }: DataDir,
@@ -14,19 +14,22 @@ export async function noteDiverged(
   try {
     await standbyDiverged.write(message);
     await rm(standby, { force: true });
-    return new SyncerError('STANDBY_DIVERGED', `${message} (noted in ${standbyDiverged.path})`);
+    return new SyncerError('STANDBY_DIVERGED', `${message} (recorded in ${standbyDiverged.path})`);
   } catch (cause) {
-    const text = `${message}; do not start again: ${errorText(cause)}`;
+    const text = `${message}; do not restart etcd-syncer, because the divergence could not be recorded: ${errorText(cause)}`;
     return new SyncerError('STANDBY_DIVERGED', text, {}, { cause });
   }
 }
 
-/** Writes down that the standby leads itself. Errors: DATA_DIR. */
+/** Writes a marker file saying that the standby has been promoted. */
 export async function notePromoted({ standbyPromoted }: DataDir): Promise<void> {
   await standbyPromoted.write(`promoted at ${new Date().toISOString()}`);
 }
 
-/** Refuses to start after a noted divergence or promotion. Errors: STANDBY_DIVERGED, STANDBY_REMOVED, DATA_DIR. */
+/**
+ * Prevents a start if a marker file exists: throws STANDBY_DIVERGED after a divergence, and
+ * STANDBY_REMOVED after a promotion.
+ */
 export async function refuseEnded({ standbyDiverged, standbyPromoted }: DataDir): Promise<void> {
   for (const [slot, code] of [
     [standbyDiverged, 'STANDBY_DIVERGED'],

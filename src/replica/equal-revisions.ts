@@ -6,8 +6,9 @@ import type { Alignment, AlignOptions } from '../mirror/check/pair.ts';
 import { followedSources } from './cluster.ts';
 
 /**
- * Aligns `check` in replica mode, where both sides have equal revisions and there is no checkpoint. A linearizable read at
- * the standby waits for everything that the source has committed, so it also shows that replication is running.
+ * Chooses the revisions that `check` compares in replica mode, where both sides have equal
+ * revisions and there is no checkpoint. A linearizable read at the standby waits for everything
+ * that the source has committed, so it also proves that replication is running.
  */
 export async function alignEqualRevisions(options: AlignOptions): Promise<Alignment> {
   const { destination, clusterId, readable, patience } = options;
@@ -41,10 +42,10 @@ function requireFollowing(names: readonly string[], source: bigint): void {
   const [followed] = followedSources(names);
   if (followed === source.toString(16)) return;
   if (followed !== undefined) {
-    const text = `the standby follows cluster ${followed}, and the source is ${source.toString(16)}`;
+    const text = `the standby replicates cluster ${followed}, but the source is cluster ${source.toString(16)}`;
     throw new SyncerError('STANDBY_OTHER_SOURCE', text);
   }
   const text =
-    'the destination is not a standby of replica mode: it is not seeded yet, or was promoted';
+    'the destination is not a replica-mode standby: it has not been seeded yet, or it has been promoted';
   throw new SyncerError('CHECK_NO_PAIR', text);
 }

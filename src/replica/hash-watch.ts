@@ -4,19 +4,25 @@ import type { Member } from '../base/model/changes.ts';
 import { pause } from '../base/util/pause.ts';
 import { formatId, type PeerHttp, peerUrl } from '../transport/peer-http.ts';
 
-/** Wait after a compaction: members compact in the background, and know the hash only when that is over. */
+/**
+ * Delays between a compaction and the attempts to compare its hash. Members compact in the
+ * background, and have the hash only when they finish.
+ */
 const AFTER_COMPACTION_MS = [10_000, 40_000, 160_000];
 const LOOK_MS = 1_000;
-/** Time that a member has for a hash, for which it may read all its keys. */
+/** Timeout for a hash request, for which a member may have to read all its keys. */
 const HASH_MS = 120_000;
-/** Time that the other members get when a majority has answered: one may hang. */
+/** How long to wait for the remaining members once a majority has responded, since one may hang. */
 const STRAGGLER_MS = 3_000;
-/** How long a member of the standby may be behind what is compared. */
+/** How long to wait for a standby member to reach the revision being compared. */
 const BEHIND_MS = 30_000;
-/** Comparisons in a row that may fail before that is reported: a member may be restarting. */
+/**
+ * Consecutive failed comparisons before an error is reported. A single failure may just be a member
+ * restarting.
+ */
 const MAX_FAILURES = 3;
 
-/** A cluster whose members are asked. */
+/** A cluster whose members are queried for hashes. */
 export interface HashedCluster {
   readonly clusterId: bigint;
   readonly http: PeerHttp;
@@ -26,17 +32,17 @@ export interface HashedCluster {
 export interface HashWatchOptions {
   readonly source: HashedCluster;
   readonly standby: HashedCluster;
-  /** Pause between two comparisons of all keys; 0 = hashes are compared only after compactions. */
+  /** Interval between full comparisons; 0 to compare only after compactions. */
   readonly intervalSeconds: number;
   readonly logger: Logger;
-  /** Reports an error that an operator should know of, and that does not stop us. */
+  /** Reports a non-fatal error to the operator. */
   readonly report: (error: SyncerError) => void;
-  /** Called when a member of the standby differs from the source. */
+  /** Called when a standby member's hash differs from the source's. */
   readonly onDiverged: (error: SyncerError) => void;
   readonly signal: AbortSignal;
 }
 
-/** The hash of all keys up to `revision`, without the history before `compacted`. */
+/** The hash of all keys up to `revision`, excluding the history before `compacted`. */
 interface Hash {
   readonly hash: number;
   readonly revision: number;
@@ -45,24 +51,28 @@ interface Hash {
   readonly compacted: number;
 }
 
-/** A compaction whose hashes are still to be compared. */
+/** A compaction whose hashes have not been compared yet. */
 interface Compaction {
   readonly revision: number;
-  /** When it was sent to the members. */
+  /** When the compaction was sent to the members. */
   readonly atMs: number;
-  /** The attempts that are left, each so long after `atMs`. */
+  /** The remaining attempts, as delays after `atMs`. */
   readonly waitsMs: readonly number[];
 }
 
 /**
- * Compares the hashes of source and standby, which etcd's members tell each other at their peer ports. After a
- * compaction a member has the hash ready, at no cost; in between a member has to read all its keys.
+ * Detects divergence by comparing the key hashes that source and standby members serve on their
+ * peer ports. After a compaction, a member has the hash cached. At any other revision it has to
+ * read all its keys.
  */
 export class HashWatch {
   readonly #options: HashWatchOptions;
-  /** Revisions to compare, the newest last. */
+  /** Compactions to compare, oldest first. */
   #compactions: Compaction[] = [];
-  /** The newest compaction in the source's log. Each member is sent it, and it counts once. */
+  /**
+   * The latest compaction in the source's log. It is reported once per member, but must be counted
+   * only once.
+   */
   #lastCompaction = { index: 0, revision: 0 };
   #comparedMs = performance.now();
   #compared = 0;
@@ -79,8 +89,9 @@ export class HashWatch {
   }
 
   /**
-   * Returns the newest revision of the standby. Its members read all their keys for it, unless they have the hash of a
-   * compaction that we saw. Errors: STANDBY_UNREACHABLE when most of them do not tell.
+   * Returns the highest revision among the standby's members. A member has to read all its keys to
+   * respond, unless it has cached the hash of the last known compaction. Throws STANDBY_UNREACHABLE
+   * unless a majority responds.
    */
   async highestRevision(): Promise<number> {
     const { standby } = this.#options;
@@ -103,16 +114,20 @@ export class HashWatch {
       void Promise.all(answers).then(() => resolve());
     });
     if (hasMajority()) return Math.max(...told);
-    const text = `its members do not tell their revisions: ${reasons.join('; ')}`;
+    const text = `could not read the revision from a majority of the standby's members: ${reasons.join('; ')}`;
     throw new SyncerError('STANDBY_UNREACHABLE', text);
   }
 
-  /** Notes a compaction in the source's log. It may have been refused: then no member has a hash of it. */
+  /**
+   * Schedules a comparison for a compaction in the source's log. If etcd rejected the compaction,
+   * no member will have its hash.
+   */
   compacted(index: number, revision: number): void {
     if (this.#lastCompaction.index >= index) return;
     this.#lastCompaction = { index, revision };
-    // At most two compactions wait: the hash of the newest covers all before it. The older one takes the turn of the one
-    // that it replaces, or a source that is compacted every few seconds would never be compared.
+    // Keep at most two compactions, since a later hash covers all earlier ones. The older slot
+    // advances to the next revision but keeps its due time. Otherwise a source that compacts every
+    // few seconds would never be compared.
     const [oldest, newer] = this.#compactions;
     const kept = oldest === undefined ? [] : [{ ...oldest, revision: (newer ?? oldest).revision }];
     const newest = { revision, atMs: performance.now(), waitsMs: AFTER_COMPACTION_MS };
@@ -141,12 +156,15 @@ export class HashWatch {
     const { logger, report } = this.#options;
     this.#failures += 1;
     if (this.#failures % MAX_FAILURES === 0) {
-      const text = `${this.#failures} comparisons of the hashes in a row have failed: ${reason}`;
+      const text = `${this.#failures} consecutive hash comparisons failed: ${reason}`;
       report(new SyncerError('STANDBY_UNCOMPARED', text));
-    } else logger.info({ reason }, 'could not compare source and standby now');
+    } else logger.info({ reason }, 'could not compare the hashes of source and standby');
   }
 
-  /** Compares the oldest compaction that is due. The newest one is tried again while no member has its hash. */
+  /**
+   * Compares the oldest compaction if it is due. Only the latest compaction is retried when no
+   * member has its hash.
+   */
   async #lookAtCompaction(): Promise<void> {
     const [compaction] = this.#compactions;
     const [waitMs = 0, ...waitsMs] = compaction?.waitsMs ?? [];
@@ -157,18 +175,19 @@ export class HashWatch {
     this.#compactions.push({ ...compaction, waitsMs });
   }
 
-  /** Returns false when no member of the standby has the hash. */
+  /** Returns false if no standby member has cached the hash. */
   async #compareCompacted(revision: number): Promise<boolean> {
     const { source, standby } = this.#options;
     const isLeft = ({ compacted }: Hash): boolean => compacted < revision;
     const hashes: (readonly [Member, Hash])[] = [];
     for (const member of standby.members()) {
       const hash = await this.#ask(standby, member, revision).catch(() => undefined);
-      // A member without the stored hash was restarted since, or has not finished compacting.
+      // A member without the cached hash has restarted since, or is still compacting.
       if (hash !== undefined && isLeft(hash)) hashes.push([member, hash]);
     }
     if (hashes.length === 0) return false;
-    // The source is asked only for a hash that standby members had ready: it has compacted before them.
+    // Query the source only for a hash that standby members had cached. The source compacted
+    // earlier, so it should have it cached too.
     const expected = await this.#askAny(source, revision);
     if (isLeft(expected)) await this.#judge(hashes, expected);
     return true;
@@ -185,13 +204,13 @@ export class HashWatch {
           hashes.push([member, await this.#ask(standby, member, expected.revision)]);
           break;
         } catch {
-          // The member has not reached the revision yet, or is away.
+          // The member has not reached the revision yet, or is unreachable.
           if (performance.now() >= untilMs) break;
           await pause(LOOK_MS, signal);
         }
       }
     }
-    if (hashes.length === 0) throw new Error('no member of the standby has returned its hash');
+    if (hashes.length === 0) throw new Error('no standby member returned a hash');
     await this.#judge(hashes, expected);
   }
 
@@ -201,7 +220,7 @@ export class HashWatch {
     for (const [{ id, name }, { hash }] of comparable) {
       if (hash === expected.hash || (await this.#isDivided(hash, expected))) continue;
       const who = name === '' ? id.toString(16) : name;
-      const text = `${who} has the hash ${hash} at revision ${expected.revision}, the source ${expected.hash}`;
+      const text = `standby member ${who} has hash ${hash} at revision ${expected.revision}, but the source has ${expected.hash}`;
       this.#options.onDiverged(new SyncerError('STANDBY_DIVERGED', text));
       return;
     }
@@ -210,10 +229,13 @@ export class HashWatch {
     this.#failures = 0;
     this.#lastSuccess = new Date();
     const facts = { revision: expected.revision, members: comparable.length };
-    this.#options.logger.debug(facts, 'the standby has the hash of the source');
+    this.#options.logger.debug(facts, 'standby and source hashes match');
   }
 
-  /** Returns true when members of the source differ from each other, and one has the standby's hash. */
+  /**
+   * Returns true, and reports it, if the source's members disagree with each other and one of them
+   * has the standby's hash.
+   */
   async #isDivided(hash: number, { revision, compacted }: Hash): Promise<boolean> {
     const { source, report } = this.#options;
     const answers = await Promise.allSettled(
@@ -232,7 +254,7 @@ export class HashWatch {
 
   async #askAny(cluster: HashedCluster, revision: number): Promise<Hash> {
     const asked = cluster.members().filter(({ isLearner }) => !isLearner);
-    let failure: unknown = new Error('there is no member to ask');
+    let failure: unknown = new Error('the cluster has no voting member to query');
     for (const member of asked) {
       try {
         return await this.#ask(cluster, member, revision);
@@ -243,7 +265,7 @@ export class HashWatch {
     throw failure;
   }
 
-  /** @param revision 0 = the member's newest */
+  /** @param revision 0 for the member's current revision */
   async #ask({ clusterId, http }: HashedCluster, member: Member, revision: number): Promise<Hash> {
     const url = peerUrl(member.peerUrls[0] ?? '', '/members/hashkv');
     const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
@@ -251,10 +273,10 @@ export class HashWatch {
     const { signal } = this.#options;
     const { status, body } = await http.get(url, headers, question, { limitMs: HASH_MS, signal });
     const text = body.toString('utf8');
-    if (status !== 200) throw new Error(`${url} answers with status ${status}: ${text.trim()}`);
+    if (status !== 200) throw new Error(`${url} returned status ${status}: ${text.trim()}`);
     const { hash, compact_revision = 0, header } = JSON.parse(text);
     const of = revision === 0 ? header?.revision : revision;
-    if (typeof hash !== 'number' || typeof of !== 'number') throw new Error(`${url} tells no hash`);
+    if (typeof hash !== 'number' || typeof of !== 'number') throw new Error(`${url} returned no hash`);
     const current = Number(header?.revision ?? of);
     return { hash, revision: of, current, compacted: Number(compact_revision) };
   }

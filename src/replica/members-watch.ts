@@ -10,12 +10,15 @@ export interface MembersWatchOptions {
   /** --standby-peers */
   readonly peers: readonly string[];
   readonly source: bigint;
-  /** Returns true when a member follows our log: other members may have an old list of members. */
+  /**
+   * Returns true if a member is following the leader's log. Other members may have a stale member
+   * list.
+   */
   readonly isFollowing: (member: bigint) => boolean;
   readonly logger: Logger;
 }
 
-/** Notices that the standby has other members than we know, after `etcdctl member add` for example. */
+/** Detects changes to the standby's membership, for example after `etcdctl member add`. */
 export class MembersWatch {
   readonly #options: MembersWatchOptions;
 
@@ -24,8 +27,8 @@ export class MembersWatch {
   }
 
   /**
-   * Returns the standby as all following members list it; undefined = it is unchanged, or they do not agree yet. Never
-   * rejects.
+   * Returns the new membership once all following members agree on it; undefined if it is unchanged
+   * or they still disagree. Never rejects.
    */
   async look(): Promise<StandbyCluster | undefined> {
     const { http, cluster, peers, source, isFollowing, logger } = this.#options;
@@ -40,7 +43,7 @@ export class MembersWatch {
       if (!views.every(({ members }) => isSameSet(members, view.members))) return undefined;
       return judgeStandby(view, peers, source);
     } catch (error) {
-      logger.debug({ reason: errorText(error) }, 'members of the standby do not say who they are');
+      logger.debug({ reason: errorText(error) }, "could not read the standby's member list");
       return undefined;
     }
   }

@@ -15,11 +15,14 @@ import { type Figures, SourceFigures } from './source-figures.ts';
 import type { StandbyNode } from './standby-node.ts';
 
 const READ_INDEX_MS = 5_000;
-/** A log that hovers at its limit is reported once, not for every segment that is freed. */
+/**
+ * Minimum gap between dropped appends for LOG_FULL to be reported again, so that a log hovering at
+ * its limit is reported only once.
+ */
 const LOG_FULL_AGAIN_MS = 60_000;
 
 interface MonitoredParts {
-  /** Client of the source. */
+  /** A client for the source. */
   readonly client: EtcdClient;
   readonly log: SegmentedLog;
   readonly link: SourceLink;
@@ -30,7 +33,10 @@ interface MonitoredParts {
   readonly signal: AbortSignal;
 }
 
-/** Measures a replica session for the status and the metrics, and logs stalls and a full log. It changes nothing. */
+/**
+ * Collects a replica session's status and metrics, and reports stalls and a full log. It does not
+ * affect replication.
+ */
 export class ReplicaMonitor {
   readonly #context: RunContext;
   readonly #parts: MonitoredParts;
@@ -59,7 +65,7 @@ export class ReplicaMonitor {
     });
   }
 
-  /** Monitors until the session ends. Requires a started link to the source. */
+  /** Starts monitoring until the session ends. The link to the source must have been started. */
   start(): void {
     const { signal } = this.#parts;
     if (signal.aborted) return;
@@ -88,13 +94,16 @@ export class ReplicaMonitor {
     return this.#confirmedAt;
   }
 
-  /** The last entry that the source is known to have committed, whether or not it has arrived. */
+  /** The source's highest known commit index, whether or not that entry has been received. */
   get sourceCommitted(): number {
     const { link } = this.#parts;
     return Math.max(link.node.commit, link.leaderCommit.index);
   }
 
-  /** True when the standby cannot confirm entries. It does not depend on the lag, which an idle source leaves at 0. */
+  /**
+   * True if the standby cannot confirm entries. This is independent of the lag, which stays at 0
+   * while the source is idle.
+   */
   get isBlocked(): boolean {
     const { members, isLeading, hasEnded } = this.#parts.node.leader;
     const connected = members.filter(({ state }) => state !== 'away');
@@ -110,7 +119,7 @@ export class ReplicaMonitor {
     const { config, errors } = this.#context;
     const nowMs = performance.now();
     if (nowMs - this.#droppedMs >= LOG_FULL_AGAIN_MS) {
-      const text = `the local log holds its ${config.logMaxSize} bytes`;
+      const text = `the local log has reached its limit of ${config.logMaxSize} bytes (--log-max-size)`;
       errors.report(new SyncerError('LOG_FULL', text));
     }
     this.#droppedMs = nowMs;
@@ -120,7 +129,8 @@ export class ReplicaMonitor {
     const { confirmed } = this.#parts.node.leader;
     if (confirmed > this.#confirmed) {
       this.#confirmedAt = new Date();
-      // The index is 0 until the members have a snapshot, whose entries are not throughput.
+      // The index jumps from 0 when the members install a snapshot. Do not count that as
+      // throughput.
       if (this.#confirmed > 0) this.#confirmedEntries += confirmed - this.#confirmed;
     }
     this.#confirmed = confirmed;
@@ -130,14 +140,18 @@ export class ReplicaMonitor {
     const { link, node } = this.#parts;
     const { confirmed, hasEnded, needsFloor } = node.leader;
     const isBehind = !hasEnded && this.sourceCommitted > confirmed;
-    // The leader cannot campaign before the source has told its commit index.
+    // The leader cannot campaign until it has the source's commit index, so that wait is attributed
+    // to the source.
     const isAtStandby = !needsFloor && (link.node.commit > confirmed || this.isBlocked);
     const side = isAtStandby ? 'destination' : 'source';
     const snapshot = this.#snapshotProgress();
     return { waitingFor: isBehind ? side : undefined, confirmed, work: 0, snapshot };
   }
 
-  /** The snapshot that replication waits for. A snapshot for a minority of the members holds nothing up. */
+  /**
+   * The progress of the snapshot that replication is waiting for, if any. A snapshot for a minority
+   * of the members blocks nothing.
+   */
   #snapshotProgress(): StallSample['snapshot'] {
     const { link, node, seeder, sender } = this.#parts;
     const { isReceivingSnapshot, snapshotBytes } = link.transport;

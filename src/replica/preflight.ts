@@ -30,7 +30,8 @@ import { mayDiffer, refuseVersions } from './versions.ts';
 export async function* replicaPreflight(options: LookAtSourceOptions): AsyncGenerator<Finding> {
   yield* hostPreflight(options);
   const identity = yield* raftSource.preflight(options);
-  // A start that finishes a promotion finds the virtual members partly removed.
+  // Skip the standby checks when a start resumes a promotion, since some virtual members may have
+  // been removed already.
   const isPromoting =
     !options.withInbound &&
     (await readRecordHead(options.config.dataDir.standby))?.hasEnded === true;
@@ -48,7 +49,7 @@ async function* checkStandby(
   const close = (): void => {
     for (const part of [source, http, tls]) part.close();
   };
-  // Closing the source makes requests under way fail at once.
+  // Closing the connections makes in-flight requests fail immediately.
   signal.addEventListener('abort', close);
   try {
     const { standbyPeers: urls } = config;
@@ -87,12 +88,15 @@ async function* checkStandby(
 
 function describe(cluster: StandbyCluster): Finding {
   const { real, own } = cluster;
-  const members = `${real.length} real and ${own.length} of ours`;
-  const contents = isFilled(cluster) ? 'it follows this source' : 'it is new, and will be filled';
+  const members = `${real.length} real and ${own.length} virtual members`;
+  const contents = isFilled(cluster) ? 'already seeded from this source' : 'new, and will be seeded from the source';
   return ok('standby', `${members}; ${contents}`);
 }
 
-/** Errors: STANDBY_VERSION, STANDBY_MEMBERS. */
+/**
+ * Compares the etcd versions of both clusters. Throws STANDBY_VERSION if they are incompatible, and
+ * STANDBY_MEMBERS if member IDs collide under --forward-writes.
+ */
 async function lookAtReleases(
   config: Config,
   source: SourceAccess,
@@ -106,14 +110,14 @@ async function lookAtReleases(
     await versionsOf(source.http, members),
     await versionsOf(http, cluster.real),
   ];
-  if (theirs.length === 0 || ours.length === 0) return unknown(check, 'not all members tell them');
+  if (theirs.length === 0 || ours.length === 0) return unknown(check, 'could not read the etcd versions of both clusters');
   refuseVersions(theirs, ours);
-  const text = `the source runs ${theirs.join(', ')}, the standby ${ours.join(', ')}`;
+  const text = `the source runs ${theirs.join(', ')} and the standby runs ${ours.join(', ')}`;
   if (mayDiffer(theirs, ours)) return warning(check, 'STANDBY_RELEASE_DIFFERS', text);
   return ok(check, text);
 }
 
-/** Returns the distinct versions that the members run. */
+/** Returns the distinct etcd versions that the members run. */
 async function versionsOf(http: PeerHttp, members: readonly Member[]): Promise<readonly string[]> {
   const cache = new VersionCache(http, () => members, { onVersions: () => undefined });
   await cache.poll();
@@ -121,8 +125,8 @@ async function versionsOf(http: PeerHttp, members: readonly Member[]): Promise<r
 }
 
 /**
- * Compares the standby's quota with the source's. Members above their quota still follow, but refuse writes once
- * promoted.
+ * Compares the standby's quota with the source's. A member that exceeds its quota keeps
+ * replicating, but rejects writes after a promotion.
  */
 async function lookAtQuota(
   { sizes }: SourceAccess,
@@ -135,11 +139,11 @@ async function lookAtQuota(
   if (theirs.length === 0 || first === undefined) {
     return unknown(
       check,
-      'members tell it when they are led: give them the --quota-backend-bytes of the source',
+      'standby members report their quota only once they have a leader; give them the same --quota-backend-bytes as the source',
     );
   }
   const needed = Math.max(...theirs.map(assumedQuota));
   const least = Math.min(...ours.map(assumedQuota));
-  const text = `${formatBytes(least)}, that of the source ${formatBytes(needed)}`;
+  const text = `${formatBytes(least)} at the standby, ${formatBytes(needed)} at the source`;
   return least < needed ? warning(check, 'STANDBY_SPACE', text) : ok(check, text);
 }

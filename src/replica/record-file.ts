@@ -10,7 +10,7 @@ const FORMAT = 1;
 /** InternalRaftRequest: 1012 authenticate. */
 const LOGIN_TAG = Buffer.of(0xa2, 0x3f);
 
-/** Validates the numbers that are used as positions in the log. Other fields are taken as they are. */
+/** Validates the numbers that are used as log positions. Other fields are not checked. */
 const RECORD = z.object({
   term: NATURAL,
   ended: NATURAL.optional(),
@@ -25,31 +25,36 @@ const RECORD = z.object({
 });
 const MEMBER_IDS = validItems(HEX_ID).catch([]);
 
-/** The clusters that a record is about. */
+/** Identifies the clusters that a record belongs to. */
 export interface RecordOf {
   readonly source: bigint;
   readonly standby: bigint;
-  /** Our member ID in the source: the seat through which the standby got its entries. */
+  /**
+   * The member ID of the learner through which the standby received its entries. Stored as `seat`.
+   */
   readonly seat: bigint;
-  /** IDs of the source's members, for when the source no longer answers. */
+  /** The IDs of the source's members, for use when the source is unreachable. */
   readonly members: readonly bigint[];
 }
 
-/** The part of the record that is needed before both clusters are contacted. */
+/** The part of the record that is needed before either cluster is contacted. */
 export interface RecordHead {
-  /** Our member ID in the source; undefined = an older release has written the record. */
+  /** The learner's member ID; undefined in a record written by an older release. */
   readonly seat: bigint | undefined;
   readonly members: readonly bigint[];
-  /** True when the standby's promotion has passed the point of no return. */
+  /** True if a promotion has passed the point of no return. */
   readonly hasEnded: boolean;
 }
 
-/** undefined = there is no record, or none that can be read. Errors: DATA_DIR when the file can't be read, or is of a promotion that we can't finish. */
+/**
+ * Returns undefined if the record is missing or corrupt. Throws DATA_DIR if the file cannot be
+ * read, or describes a promotion that this release cannot finish.
+ */
 export async function readRecordHead(path: string): Promise<RecordHead | undefined> {
   const { rules, seat, members, record } = (await readJson(path)) ?? {};
   if (!isRecord(record)) return undefined;
   if (record.ended !== undefined && rules !== RULES) {
-    const text = `${path}: another release of etcd-syncer has begun to promote the standby: start that one to finish it`;
+    const text = `${path}: a different release of etcd-syncer started to promote the standby; run that release to finish the promotion`;
     throw new SyncerError('DATA_DIR', text);
   }
   return {
@@ -60,8 +65,8 @@ export async function readRecordHead(path: string): Promise<RecordHead | undefin
 }
 
 /**
- * Reads the record of the standby's log. undefined = there is none, or none that can be used: a record of other
- * clusters, of other rules, or a damaged one. Errors: DATA_DIR when the file can't be read.
+ * Reads the leader's record. Returns undefined if it is missing or corrupt, or was written for
+ * other clusters or other rewrite rules. Throws DATA_DIR if the file cannot be read.
  */
 export async function readRecord(
   path: string,
@@ -73,7 +78,7 @@ export async function readRecord(
   return isKnown && isRecord(record) ? record : undefined;
 }
 
-/** undefined = the file is missing or damaged. Errors: DATA_DIR when the file can't be read. */
+/** Returns undefined if the file is missing or corrupt. */
 async function readJson(path: string): Promise<Record<string, unknown> | undefined> {
   let text: string | undefined;
   try {
@@ -91,7 +96,7 @@ async function readJson(path: string): Promise<Record<string, unknown> | undefin
   }
 }
 
-/** Writes the record durably. Errors: DATA_DIR. */
+/** Writes the record durably. Throws DATA_DIR on failure. */
 export async function writeRecord(path: string, of: RecordOf, record: LeaderRecord): Promise<void> {
   const text = JSON.stringify(
     {
@@ -114,8 +119,9 @@ export async function writeRecord(path: string, of: RecordOf, record: LeaderReco
 }
 
 /**
- * Returns an entry of ours as it is written down. A login is stored empty, as it holds a client's token: a member that
- * is given the empty entry does not know the token, and has the client log in again.
+ * Returns the form in which an injected entry is stored. A login contains a client's token, so it
+ * is stored as an empty entry. A member that receives the empty entry does not know the token, and
+ * makes the client log in again.
  */
 function keptOf(data: Uint8Array): Buffer {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);

@@ -11,20 +11,25 @@ import {
 } from './versions.ts';
 
 interface ReleaseWatchOptions {
-  /** Returns the releases of the source's members; none while they are not known. */
+  /** Returns the etcd versions of the source's members; empty while they are unknown. */
   readonly source: () => readonly string[];
   readonly standby: StandbyLink['versions'];
   /** The real members of the standby. */
   readonly members: readonly Member[];
-  /** Called with a higher cluster version that the standby can have, until it has it. */
+  /**
+   * Called when the standby's cluster version can be raised, and on every check until it has been.
+   */
   readonly raiseTo: (version: string) => void;
-  /** Reports an error that an operator should know of, and that does not stop us. */
+  /** Reports a non-fatal error to the operator. */
   readonly report: (error: SyncerError) => void;
-  /** Called with STANDBY_VERSION when the standby can't apply the source's log. */
+  /** Called with STANDBY_VERSION when the standby cannot apply the source's log. */
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** Follows the releases of source and standby through their upgrades. */
+/**
+ * Checks that source and standby run compatible etcd versions, and raises the standby's cluster
+ * version after an upgrade.
+ */
 export class ReleaseWatch {
   readonly #options: ReleaseWatchOptions;
   #mayDiffer = false;
@@ -33,17 +38,17 @@ export class ReleaseWatch {
     this.#options = options;
   }
 
-  /** The highest cluster version that all members of the standby know, as N.N.0. */
+  /** The highest cluster version that all standby members support, as major.minor.0. */
   get clusterVersion(): string {
     return `${oldestLine(this.#running)}.0`;
   }
 
-  /** True when all members of the standby check permissions in nested transactions. */
+  /** True if all standby members check permissions in nested transactions. */
   get standbyChecksNested(): boolean {
     return allCheckNested(this.#running, this.#options.members.length);
   }
 
-  /** Judges what both sides have told last; to be called every few seconds. */
+  /** Checks the versions that both clusters last reported. Call it every few seconds. */
   compare(): void {
     const { source, standby, members, raiseTo, report, onFailed } = this.#options;
     const [theirs, running] = [source(), this.#running];
@@ -56,7 +61,7 @@ export class ReleaseWatch {
     const wasTold = this.#mayDiffer;
     this.#mayDiffer = mayDiffer(theirs, running);
     if (this.#mayDiffer && !wasTold) {
-      const text = `the source runs ${theirs.join(', ')}, the standby ${running.join(', ')}`;
+      const text = `the source runs ${theirs.join(', ')} and the standby runs ${running.join(', ')}`;
       report(new SyncerError('STANDBY_RELEASE_DIFFERS', text));
     }
     if (running.length < members.length || standby.body === undefined) return;
@@ -65,7 +70,7 @@ export class ReleaseWatch {
     if (next !== undefined) raiseTo(next);
   }
 
-  /** The releases that the members of the standby run, as far as they have told. */
+  /** The etcd versions of the standby members that have reported one. */
   get #running(): readonly string[] {
     const { standby, members } = this.#options;
     return members.map(({ id }) => standby.versionOf(id)).filter(version => version !== undefined);

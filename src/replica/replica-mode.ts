@@ -31,20 +31,30 @@ import { FedStandby, type FedStandbyOptions } from './session.ts';
 import { exportCounters, replicaStatus } from './status.ts';
 
 const MAX_DELAY_MS = 2_000;
-/** Time that a source is given to answer: its members may just be electing a leader. */
+/**
+ * How long to wait for the source before starting an offline session. Its members may just be
+ * electing a leader.
+ */
 const SILENT_MS = 3_000;
-/** Connecting waits 5 s for a silent member, on each side. After this time a promotion is admitted regardless. */
+/**
+ * Promotions are admitted after this long even if the session has not connected. Connecting waits
+ * up to 5 s for an unresponsive member in each cluster.
+ */
 const CONNECT_MS = 15_000;
 
 type Parts = Pick<FedStandbyOptions, 'source' | 'standbyTls' | 'storage' | 'cluster'>;
 type FedParts = Parts & Pick<FedStandbyOptions, 'seat' | 'isAlone' | 'signal'>;
 
 /*
- * Replica mode leads the raft of a dedicated standby, and gives its members the source's log, so revisions are equal. Read
- * this file, then session.ts and core/leader.ts. docs/internals/standby.md has the invariants.
+ * In replica mode, etcd-syncer is the raft leader of a dedicated standby and replicates the
+ * source's log to its members, so both clusters have the same revisions. Read this file, then
+ * session.ts and core/leader.ts. The invariants are in docs/internals/standby.md.
  */
 
-/** --mode=replica. Acquires the learner, and runs a session for each set of standby members. */
+/**
+ * Implements --mode=replica: joins the source as a learner, then runs one session for each
+ * membership of the standby.
+ */
 export class ReplicaMode implements Mode {
   readonly routes = [];
   readonly #context: ModeContext;
@@ -87,17 +97,17 @@ export class ReplicaMode implements Mode {
     const { config, logger, signal } = this.#context;
     const { dataDir } = config;
     if (config.afterPromote && (await dataDir.standbyPromoted.read()) !== undefined) {
-      // A supervisor would restart a process that exits.
+      // Stay idle instead of exiting, or a supervisor would keep restarting the process.
       this.#phase = 'promoted';
       this.#promoter.onPromotedEarlier();
       logger.warn(
-        'the standby was promoted earlier, so nothing is replicated; waiting to be stopped',
+        'the standby has already been promoted, so there is nothing to replicate; idling until stopped',
       );
       await untilAborted(signal);
       return;
     }
     await refuseEnded(dataDir);
-    // The standby need not be told of a lost history: nothing is sent there any more.
+    // If the source's history diverges, the standby needs no marker: nothing more is sent to it.
     await inOneHistory(
       dataDir,
       () => this.#follow(),
@@ -138,7 +148,7 @@ export class ReplicaMode implements Mode {
     const identity = await this.#context.config.dataDir.identity.read();
     const known = identity && head && formerSeat(identity, head.members);
     if (known !== undefined && head?.hasEnded === true) {
-      // The rest of the promotion needs no source, which may be dead.
+      // The rest of the promotion does not need the source, which may be dead.
       await this.#feed({ ...parts, seat: known, isAlone: true, signal });
       return;
     }
@@ -146,11 +156,12 @@ export class ReplicaMode implements Mode {
     if (seat === undefined) return;
     const former = head?.seat ?? identity?.memberId;
     if (former !== undefined) {
-      // Places in the standby's log are counted from entries of the source: it has to have the same history as before.
+      // Standby indexes are derived from source indexes, so the source must still have the same
+      // history.
       await retry(() => expectFormerSeat({ http, sourcePeers, seat, former, signal }), {
         logger: this.#context.logger,
         signal,
-        what: 'ask whether the source had our former seat',
+        what: 'check whether the source knows the previous learner',
         onRetry: this.#note,
       });
     }
@@ -158,10 +169,12 @@ export class ReplicaMode implements Mode {
   }
 
   /**
-   * Takes the seat, as long as that takes. While the source does not answer, the standby can be promoted without it:
-   * undefined = it was promoted, and we were told to stop since.
+   * Joins the source as a learner, retrying indefinitely. While the source is unreachable, runs an
+   * offline session so that the standby can still be promoted. Returns undefined if that happened
+   * and the process was then told to stop.
    *
-   * @param known the seat that we had before; undefined = none, or nothing is known of the standby
+   * @param known the previous learner; undefined if there was none, or there is no record of the
+   *   standby
    */
   async #takeSeat(parts: Parts, known: Seat | undefined): Promise<Seat | undefined> {
     const seeking = new AbortController();
@@ -185,10 +198,10 @@ export class ReplicaMode implements Mode {
       const life = this.#feed({ ...parts, seat: known, isAlone: true, signal });
       alone = life.catch((failure: unknown) => seeking.abort(failure));
     };
-    // A seat mostly takes the only place for a learner: take it only when we can use it.
+    // A cluster usually allows only one learner, so join only if the learner can be used.
     const ready = async (): Promise<void> => {
       await stopAlone();
-      if (isPromoted()) throw new SyncerError('STANDBY_REMOVED', 'the standby was promoted');
+      if (isPromoted()) throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted');
       await this.#tryToListen(parts.standbyTls);
     };
     try {
@@ -207,14 +220,18 @@ export class ReplicaMode implements Mode {
     return undefined;
   }
 
-  /** Feeds the standby until the signal or an error, and begins anew whenever its members change. */
+  /**
+   * Runs a session until the signal is aborted or an error occurs, and starts a new one whenever
+   * the standby's membership changes.
+   */
   async #feed(parts: FedParts): Promise<void> {
     const { signal } = parts;
     let next: StandbyCluster | undefined = parts.cluster;
     while (next !== undefined && !signal.aborted) {
       const fed: FedStandby = await FedStandby.open(this.#context, { ...parts, cluster: next });
       this.#fed = fed;
-      // A promotion that started before the session has connected would take a live source for dead.
+      // A promotion that started before the session connected would mistake a live source for a
+      // dead one.
       const admit = (): void => {
         if (signal.aborted || this.#promotable !== undefined) return;
         this.#promotable = fed.promotable;
@@ -231,11 +248,11 @@ export class ReplicaMode implements Mode {
       next = fed.successor;
       const names = next?.real.map(({ peerUrls }) => peerUrls.join());
       if (names !== undefined)
-        this.#context.logger.info({ names }, 'the standby has other members now');
+        this.#context.logger.info({ names }, "the standby's membership has changed; starting a new session");
     }
   }
 
-  /** Errors: LISTEN_FAILED, TLS_FILES. */
+  /** Checks that the virtual members' ports can be bound. Throws LISTEN_FAILED or TLS_FILES. */
   async #tryToListen(tls: TlsSource): Promise<void> {
     const server = new PeerServer(
       {
@@ -251,7 +268,7 @@ export class ReplicaMode implements Mode {
     await server.close();
   }
 
-  /** Errors: those of meetStandby but STANDBY_UNREACHABLE. */
+  /** Calls `discoverStandby`, retrying for as long as the standby is unreachable. */
   async #meetStandby(
     tls: TlsSource,
     clusterId: bigint,
@@ -263,13 +280,13 @@ export class ReplicaMode implements Mode {
       return await retry(() => meetStandby(http, standbyPeers, clusterId, hasEnded), {
         logger: this.#context.logger,
         signal: this.#context.signal,
-        what: 'meet the standby',
+        what: "read the standby's member list",
         maxDelayMs: MAX_DELAY_MS,
         onRetry: this.#note,
       });
     } catch (error) {
       if (hasEnded && toSyncerError(error).code === 'STANDBY_REMOVED') {
-        // A promotion has broken off at its very end.
+        // A promotion was interrupted just before its last steps. Finish them.
         await leaveSeat(this.#context).catch(() => undefined);
         await notePromoted(dataDir);
       }

@@ -8,22 +8,22 @@ import type { Run } from './core/log-map.ts';
 import { publishedBy } from './core/proposal.ts';
 import { type GuardTarget, rewritten } from './core/rewrite.ts';
 
-/** Bytes read for one append: as many as etcd's own leaders send at once. */
+/** Maximum bytes per append, the same as for an etcd leader. */
 const BATCH_BYTES = 1024 * 1024;
 const COMPACTION_TAG = 0x3a;
 
 export interface RunReaderOptions {
-  /** Our copy of the source's log. */
+  /** The local copy of the source's log. */
   readonly log: SegmentedLog;
-  /** All members of the standby, real ones and ours. */
+  /** All members of the standby, real and virtual. */
   readonly memberIds: readonly bigint[];
-  /** Returns what the guards of an entry have to allow for. */
+  /** Returns the properties of the standby that decide how transactions are guarded. */
   readonly guardsOf: () => GuardTarget;
-  /** Called when a compaction of the source is read for a member. */
+  /** Called whenever a compaction entry is read for a member. */
   readonly onCompaction: (index: number, revision: number) => void;
 }
 
-/** Reads entries of the standby's log as its members are to get them. */
+/** Reads runs of the standby's log, rewritten into the form that its members receive. */
 export class RunReader {
   readonly #options: RunReaderOptions;
 
@@ -32,7 +32,8 @@ export class RunReader {
   }
 
   /**
-   * The data of the first entries of a run; undefined = our log no longer has them. Errors: LOG_DAMAGED, STANDBY_ENTRY.
+   * Returns the data of the first entries of a run; undefined if the local log no longer has them.
+   * Throws LOG_DAMAGED, or STANDBY_ENTRY for an entry that cannot be rewritten.
    */
   async read(run: Run): Promise<readonly Uint8Array[] | undefined> {
     if (run.kind === 'own') {
@@ -45,7 +46,7 @@ export class RunReader {
     try {
       entries = await log.read(run.from, run.from + run.count - 1, BATCH_BYTES);
     } catch (error) {
-      // The log was trimmed meanwhile, or begins anew after a snapshot of the source.
+      // The log was trimmed during the read, or was reset by a snapshot from the source.
       if (run.from <= log.base.index) return undefined;
       throw error;
     }
@@ -56,22 +57,23 @@ export class RunReader {
         return rewritten(entry, target);
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
-        const text = `entry ${entry.index} of the source: ${error.message}`;
+        const text = `source entry ${entry.index}: ${error.message}`;
         throw new SyncerError('STANDBY_ENTRY', text, {}, { cause: error });
       }
     });
   }
 
   /**
-   * Returns false for an entry that publishes the name of a member that was removed since. A member that got a database
-   * after the removal does not know that member, and would crash; for all others the entry no longer matters.
+   * Returns false for an entry that publishes the attributes of a member that has since been
+   * removed. A member seeded after the removal does not know that member and would panic. For all
+   * other members the entry no longer matters.
    */
   #isOfMember(data: Uint8Array): boolean {
     const named = publishedBy(data);
     return named === undefined || this.#options.memberIds.includes(named);
   }
 
-  /** InternalRaftRequest: 7 compaction { 1 revision }. Members write the request first. */
+  /** InternalRaftRequest: 7 compaction { 1 revision }. etcd encodes the request field first. */
   #lookForCompaction({ index, data }: Entry): void {
     if (data[0] !== COMPACTION_TAG) return;
     const request = decodeCompaction(new Reader(data, 1).nested());

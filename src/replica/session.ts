@@ -30,31 +30,42 @@ import { SnapshotSender } from './seeding/snapshot-sender.ts';
 import { StandbyNode } from './standby-node.ts';
 import { allCheckNested, clusterVersionRequest } from './versions.ts';
 
-/** Interval of comparing the releases of both sides: members may be replaced by others of another minor release. */
+/** Interval between version checks. Members of either cluster may be upgraded at any time. */
 const VERSIONS_MS = 5_000;
-/** Intervals of reading the standby's list of members: normally, and while a change of members is under way. */
+/**
+ * Intervals between polls of the standby's member list: normally, and during a membership change.
+ */
 const MEMBERS_MS = 10_000;
 const CHANGED_MS = 500;
 const SCAN_MS = 1_000;
-/** The source counts as lost after this many of its election timeouts without a message: an election takes one or two. */
+/**
+ * The source counts as lost after this many of its election timeouts without a message. An election
+ * takes one or two.
+ */
 const LOST_ELECTION_TIMEOUTS = 5;
-/** Where members ask their leader for the TTL of a lease. It changes nothing, unlike a keepalive at /leases. */
+/**
+ * The path at which members query their leader for a lease's TTL. Unlike a keepalive at /leases, it
+ * is read-only.
+ */
 const TIME_TO_LIVE_PATH = '/leases/internal';
 
 export interface FedStandbyOptions {
   readonly source: SourceAccess;
-  /** Our identity towards the standby, which usually has another CA than the source. */
+  /** The TLS identity for the standby, which usually has a different CA than the source. */
   readonly standbyTls: TlsSource;
   readonly storage: Storage;
   readonly seat: Seat;
   readonly cluster: StandbyCluster;
-  /** True when we run without contact to the source: all that we have of it is our log, which does not change. */
+  /** True to run without a connection to the source, from the local log alone. */
   readonly isAlone: boolean;
-  /** Aborted when we are told to stop. */
+  /** Aborted to stop the session. */
   readonly signal: AbortSignal;
 }
 
-/** A standby that is given the log of a source: our seat there, our members here, and the leader between. */
+/**
+ * Replicates the source to one fixed membership of the standby. Wires together the learner at the
+ * source, the virtual members at the standby, and the leader between them.
+ */
 export class FedStandby {
   readonly link: SourceLink;
   readonly standby: StandbyLink;
@@ -69,16 +80,16 @@ export class FedStandby {
   readonly #lag = new LagClock();
   readonly #catchUp: CatchUp;
   readonly #end = new AbortController();
-  /** Aborted when the standby has removed our last member. */
+  /** Aborted when the standby has removed the last virtual member. */
   readonly #removed = new AbortController();
-  /** HTTP client for the peer ports of the standby. */
+  /** The HTTP client for the standby's peer ports. */
   readonly #http: PeerHttp;
   readonly #members: MembersWatch;
   readonly #releases: ReleaseWatch;
   #lookedMs = performance.now();
   #isLooking = false;
   #successor: StandbyCluster | undefined;
-  /** The error that ended the feeding; undefined = we were told to stop. */
+  /** The error that ended the session; undefined after a normal stop. */
   #failure: SyncerError | undefined;
 
   private constructor(
@@ -89,7 +100,7 @@ export class FedStandby {
     const { config, logger, errors } = context;
     const { source, storage, seat, cluster, signal } = options;
     const { client } = source;
-    if (client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
+    if (client === undefined) throw new SyncerError('INTERNAL', 'no client is configured for the source');
     this.#context = context;
     this.#options = options;
     const until = AbortSignal.any([signal, this.#end.signal]);
@@ -258,19 +269,25 @@ export class FedStandby {
     });
   }
 
-  /** Errors: DATA_DIR, STANDBY_MEMBERS. */
+  /**
+   * Loads the leader's record and creates a session. Throws STANDBY_MEMBERS if the standby's
+   * membership is unusable.
+   */
   static async open(context: RunContext, options: FedStandbyOptions): Promise<FedStandby> {
     const { config } = context;
     const { seat, cluster } = options;
     const of = { source: seat.clusterId, standby: cluster.clusterId };
     const record = await readRecord(config.dataDir.standby, of);
-    // Our members may be removed already when the standby is being given away.
+    // During a promotion, some virtual members may have been removed already.
     if (record?.ended === undefined) requireMajority(cluster);
     if (config.forwardWrites) refuseEqualIds(cluster, seat.others);
     return new FedStandby(context, options, record);
   }
 
-  /** The standby with its new members, when they have changed: it is to be fed anew. */
+  /**
+   * The standby's new membership, if a change ended this session. The caller starts a new session
+   * with it.
+   */
   get successor(): StandbyCluster | undefined {
     return this.#successor;
   }
@@ -287,7 +304,10 @@ export class FedStandby {
     return this.#options.storage.log;
   }
 
-  /** True once the standby has what the source had committed at our start, and while the source's entries keep coming. */
+  /**
+   * True once the standby has what the source had committed when the session started, for as long
+   * as entries keep arriving.
+   */
   get isCaughtUp(): boolean {
     this.#catchUp.confirmed(this.node.leader.confirmed);
     return this.#catchUp.isDone;
@@ -306,7 +326,7 @@ export class FedStandby {
     return this.node.leader.hasEnded;
   }
 
-  /** The members whose clients' writes reach the source through us. */
+  /** The members whose client writes are forwarded to the source. */
   get #forwarders(): readonly bigint[] {
     return this.forwardsWrites ? this.cluster.real.map(({ id }) => id) : [];
   }
@@ -316,7 +336,9 @@ export class FedStandby {
     return this.#lag.lagMs(performance.now()) / 1_000;
   }
 
-  /** Feeds the standby until told to stop. Errors: any failure that ends the feeding earlier. */
+  /**
+   * Replicates until the signal is aborted or the membership changes. Rejects with any fatal error.
+   */
   async run(onConnected: () => void): Promise<void> {
     const { logger } = this.#context;
     const { signal, isAlone } = this.#options;
@@ -325,7 +347,7 @@ export class FedStandby {
     const looking = setInterval(() => void this.#lookAtMembers(), CHANGED_MS);
     const scanning = setInterval(() => void this.#scanForWrites(), SCAN_MS);
     try {
-      const what = 'learn what the standby runs';
+      const what = "read the standby's etcd version";
       await retry(() => this.standby.start(), { logger, signal, what });
       if (!isAlone) {
         await this.link.start(signal);
@@ -364,8 +386,9 @@ export class FedStandby {
   }
 
   /**
-   * Lets members have the committed entries that are on our disk. With more than that, they would not vote for us after a
-   * crash, and no revisions could be left out at a promotion.
+   * Passes the leader only entries that are both committed and on the local disk. If the members
+   * had more than that, they would not vote for etcd-syncer after a crash, and a promotion could
+   * not skip revisions.
    */
   #pass(): void {
     this.node.committed(Math.min(this.link.node.commit, this.log.durableIndex));
@@ -387,20 +410,21 @@ export class FedStandby {
     try {
       await this.directWrites.scan();
     } catch (error) {
-      // The log was trimmed or replaced during the scan. The next one covers what is left of it.
+      // The log was trimmed or replaced during the scan. The next scan covers what remains.
       this.#context.logger.debug({ reason: errorText(error) }, 'could not scan for direct writes');
     }
   }
 
   #wasRemoved(): void {
     if (this.hasEnded) this.#removed.abort();
-    else this.#fail(new SyncerError('STANDBY_REMOVED', 'the standby has removed our members'));
+    else this.#fail(new SyncerError('STANDBY_REMOVED', "the standby has removed etcd-syncer's virtual members"));
   }
 
   #propose(data: Uint8Array): boolean {
     const { node, learner, isLeaderHeard } = this.link;
     if (!isLeaderHeard || learner.leader === 0n) return false;
-    // Nobody waits for it at the source, whose members would drop its reads.
+    // No source member has a client waiting for this request, so they would drop its reads. Guard
+    // them first.
     const voters = this.link.members.filter(({ isLearner }) => !isLearner).length;
     const target = {
       checksNested: allCheckNested(this.link.versions, voters),
@@ -410,7 +434,7 @@ export class FedStandby {
     return true;
   }
 
-  /** The leases of the standby are those of the source, whose leader keeps them. */
+  /** Forwards a lease request to the source's leader, which manages the leases of both clusters. */
   async #askLeases(path: string, question: Uint8Array): Promise<LeaseResponse> {
     const { learner, dialedMembers } = this.link;
     const leader = dialedMembers.find(({ id }) => id === learner.leader);
@@ -419,12 +443,13 @@ export class FedStandby {
     const url = peerUrl(leader.peerUrls[0] ?? '', path);
     const { status, body } = await this.#options.source.http.post(url, {}, question);
     if (status === 200) return body;
-    // A proxy or another server may answer 404 too.
+    // Check the body, because a proxy or another server may also respond with 404.
     return status === 404 && body.includes('lease not found') ? 'not found' : undefined;
   }
 
   #fail(error: SyncerError): void {
-    // The standby leads itself: failures are expected now, first of all the end of our seat.
+    // The standby has been promoted. Failures are expected now, above all the removal of the
+    // learner.
     if (this.#removed.signal.aborted) return;
     this.#failure ??= error;
     this.#end.abort();
@@ -433,6 +458,6 @@ export class FedStandby {
 
 function notDialed({ own }: StandbyCluster): SyncerError {
   const urls = own.flatMap(({ peerUrls }) => peerUrls).join(', ');
-  const text = `no member of the standby reaches us at ${urls}, the peer URLs of our members there`;
+  const text = `no standby member has connected to ${urls}, the peer URLs of the virtual members`;
   return new SyncerError('STANDBY_NOT_DIALED', text);
 }

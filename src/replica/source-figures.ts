@@ -3,33 +3,34 @@ import type { Logger } from '../base/logger.ts';
 import { pause } from '../base/util/pause.ts';
 
 const POLL_MS = 2_000;
-/** After a refused login: each attempt costs the source a bcrypt. */
+/** The poll interval after a rejected login, since each attempt costs the source a bcrypt hash. */
 const RETRY_MS = 30_000;
-/** The source answers with the IDs of all its leases, so they are counted less often. */
+/** Counting leases makes the source list all their IDs, so it is done less often. */
 const POLLS_PER_LEASE_COUNT = 5;
 
 export interface SourceFiguresOptions {
   readonly revision: () => Promise<number>;
   readonly leaseCount: () => Promise<number>;
-  /** Returns the source's commit index; undefined = it did not answer in time. */
+  /** Returns the source's commit index; undefined on timeout. */
   readonly readIndex: () => Promise<number | undefined>;
-  /** The last entry of the source that a majority of the standby has. */
+  /** Returns the last source entry that a majority of the standby has. */
   readonly confirmed: () => number;
-  /** True once replication has ended for good. */
+  /** Returns true once replication has ended for good. */
   readonly hasEnded?: () => boolean;
   readonly logger: Logger;
 }
 
-/** undefined = not known: the source has not answered, or refuses the request to this user. */
+/** A value is undefined if the source has not responded, or denies the request to this user. */
 export interface Figures {
   readonly revision: number | undefined;
   readonly leases: number | undefined;
 }
 
 /**
- * Tracks the standby's revision and number of leases. Replica mode does not apply entries and needs no access to the
- * standby's client ports, so it reads both at the source. A reading holds for the standby once that has confirmed
- * the source's commit index of the same time.
+ * Tracks the standby's revision and lease count. In replica mode, etcd-syncer applies no entries
+ * and needs no access to the standby's client ports, so it samples both values at the source. A
+ * sample applies to the standby once the standby has confirmed the commit index that was read with
+ * it.
  */
 export class SourceFigures {
   readonly #options: SourceFiguresOptions;
@@ -43,13 +44,13 @@ export class SourceFigures {
     this.#options = options;
   }
 
-  /** The newest reading that the standby has reached. */
+  /** The latest sample that the standby has reached. */
   get atStandby(): Figures {
     this.#advance();
     return this.#confirmed;
   }
 
-  /** Polls until the signal is aborted, or replication has ended. */
+  /** Polls until the signal is aborted or replication ends. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted && this.#options.hasEnded?.() !== true) {
       await this.poll();
@@ -57,7 +58,10 @@ export class SourceFigures {
     }
   }
 
-  /** Takes a reading, unless the standby has yet to reach the last one: under constant lag it would never reach any. */
+  /**
+   * Takes a sample, unless the standby has not reached the previous one. If samples were replaced,
+   * a standby with constant lag would never reach any.
+   */
   async poll(): Promise<void> {
     this.#advance();
     if (this.#pending !== undefined) return;
@@ -84,7 +88,7 @@ export class SourceFigures {
     } catch (error) {
       this.#isRefused ||= toSyncerError(error).code === 'SOURCE_UNAUTHORISED';
       const facts = { figure, reason: errorText(error) };
-      this.#options.logger.debug(facts, 'could not read a figure for the status');
+      this.#options.logger.debug(facts, 'could not read a status value from the source');
       return undefined;
     }
   }

@@ -14,15 +14,15 @@ export interface DestinationAccess extends Disposable {
 }
 
 /**
- * Connects to the standby's client API. The members at --standby-peers tell their client URLs, so the configuration of `run`
- * is enough for `check` and `probe`.
+ * Connects to the standby's client API. The client URLs are discovered through --standby-peers, so
+ * `check` and `probe` need only the configuration of `run`.
  */
 export async function openStandbyClient(context: Context): Promise<DestinationAccess> {
   const { config, logger } = context;
   if (config.standbyPeers.length === 0) {
     throw new SyncerError(
       'CONFIG_INVALID',
-      'name the standby with --standby-peers or --dest-endpoints',
+      'specify the standby with --standby-peers or --dest-endpoints',
     );
   }
   const peerTls = await TlsSource.open(standbyFilesOf(config), logger);

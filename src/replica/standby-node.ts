@@ -13,18 +13,27 @@ import { DatabaseSupply, type DatabaseSupplyOptions, READ_MS } from './seeding/s
 
 const TICK_MS = 50;
 const TIDY_MS = 5_000;
-/** ReadIndex requests in flight at the source. Further ones wait, and share the next request. */
+/**
+ * Maximum ReadIndex requests in flight to the source. Further reads wait and share the next
+ * request.
+ */
 const MAX_READS_IN_FLIGHT = 8;
-/** Writes wait this long for the source to elect a leader: etcd's request timeout, after which no client waits for them. */
+/**
+ * How long a forwarded write waits for the source to elect a leader. This is etcd's request
+ * timeout, after which no client is waiting.
+ */
 const LEADERLESS_MS = 7_000;
 const MAX_LEADERLESS_BYTES = 16 * 1024 * 1024;
-/** Time that members may need to apply a change of members. */
+/** How long the members may take to apply a membership change. */
 const CHANGE_MS = 10_000;
-/** Shares of --log-max-size: above the first, entries go that all members have; above the second, those that a majority has. */
+/**
+ * Fractions of --log-max-size. Above the first, entries that all members have are trimmed. Above
+ * the second, so are those that only a majority has.
+ */
 const TIDY_SHARE = 0.5;
 const FULL_SHARE = 0.8;
 
-/** The way to a real member, as MemberLink has it. */
+/** The connection to a real member. `MemberLink` implements it. */
 export interface MemberPath {
   send(message: Message): void;
   append(head: Message, term: number, entries: readonly Uint8Array[], type?: number): void;
@@ -33,32 +42,39 @@ export interface MemberPath {
 export interface StandbyNodeOptions
   extends DatabaseSupplyOptions,
     Pick<RunReaderOptions, 'onCompaction' | 'guardsOf'> {
-  /** Our member that speaks. */
+  /** The virtual member that acts as the leader. */
   readonly id: bigint;
-  /** Our other members. */
+  /** The other virtual members. */
   readonly others: readonly bigint[];
   readonly record: LeaderRecord | undefined;
   readonly write: (record: LeaderRecord) => Promise<void>;
   readonly paths: ReadonlyMap<bigint, MemberPath>;
-  /** Proposes a client's write to the source, or returns false while that has no leader. undefined = writes are refused. */
+  /**
+   * Proposes a client's write to the source, or returns false if the source has no leader.
+   * undefined if writes are rejected.
+   */
   readonly forward: ((data: Uint8Array) => boolean) | undefined;
-  /** Returns true when the source has been silent for so long that its followers would have lost their leader. */
+  /**
+   * Returns true if the source has been silent for so long that its followers would have lost their
+   * leader.
+   */
   readonly isSourceLost: () => boolean;
-  /** Returns a new ID for each request of ours. */
+  /** Returns a new ID for each injected request. */
   readonly requestId: () => bigint;
-  /** Reports an error that an operator should know of, and that does not stop us. */
+  /** Reports a non-fatal error to the operator. */
   readonly report: (error: SyncerError) => void;
   readonly onFailed: (error: SyncerError) => void;
   readonly maxLogBytes: number;
 }
 
 /**
- * The shell around the pure leader: feeds it what the members and the source say, writes down what it wants written, and sends members what
- * they lack, read from our log of the source.
+ * Drives the pure `Leader` and performs its I/O: feeds it messages from the members and commits
+ * from the source, persists its records, and sends the members their entries from the local log.
+ * Also routes the reads and writes of the standby's clients.
  */
 export class StandbyNode {
   readonly leader: Leader;
-  /** Notified after each step of the leader, and so at least with every tick. */
+  /** Notified after each step of the leader, and therefore at least once per tick. */
   readonly stepped = new Condition();
   readonly promotion: LeaderSteps;
   readonly #options: StandbyNodeOptions;
@@ -66,11 +82,14 @@ export class StandbyNode {
   readonly #databases: DatabaseSupply;
   readonly #pumping = new Set<bigint>();
   readonly #refusals = new Refusals();
-  /** Requests by which members publish their names, until the log has begun: a member repeats one only after 7 s. */
+  /**
+   * Requests that publish a member's attributes, held until the log has started. A member would
+   * retry only after 7 s.
+   */
   readonly #names = new Map<bigint, Uint8Array>();
   #questions: { readonly member: bigint; readonly context: Uint8Array }[] = [];
   #readsInFlight = 0;
-  /** Forwarded writes that wait for the source to have a leader. */
+  /** Forwarded writes that are waiting for the source to elect a leader. */
   #leaderless: { readonly entry: Entry; readonly sinceMs: number }[] = [];
   #leaderlessBytes = 0;
   #isLearningFloor = false;
@@ -78,11 +97,14 @@ export class StandbyNode {
   #tidying: NodeJS.Timeout | undefined;
   #hasFailed = false;
   #sentBytes = 0;
-  /** Members that are above their quotas. */
+  /** Members that have been reported as over their quota. */
   readonly #full = new Set<bigint>();
-  /** When a change of members was made last. */
+  /** When the last membership change was proposed. */
   #changedMs = Number.NEGATIVE_INFINITY;
-  /** Clients' writes that wait for the outcome of a promotion; undefined = writes are not held. */
+  /**
+   * Client writes that are waiting for the outcome of a promotion; undefined while writes are not
+   * held.
+   */
   #held: Entry[] | undefined;
   #handOver: HandOver | undefined;
 
@@ -119,7 +141,7 @@ export class StandbyNode {
     clearInterval(this.#tidying);
   }
 
-  /** The source has committed, and our log holds, entries up to `index`. */
+  /** Call this when source entries up to `index` are committed and stored locally. */
   committed(index: number): void {
     this.#take(this.leader.committed(index));
   }
@@ -137,53 +159,63 @@ export class StandbyNode {
     this.leader.disconnected(id);
   }
 
-  /** Bytes of the entries that were sent, summed over all members. */
+  /** The bytes of all entries sent, summed over all members. */
   get sentBytes(): number {
     return this.#sentBytes;
   }
 
-  /** True while a change of members may be under way. */
+  /** True while a membership change may be in progress. */
   get isChanging(): boolean {
     return performance.now() - this.#changedMs < CHANGE_MS;
   }
 
-  /** True while members are left without a leader, as the source's followers are. A promotion ends it with its first entries. */
+  /**
+   * True while the source is lost and the members are deliberately left without a leader, like the
+   * source's own followers. A promotion ends this with its first entries.
+   */
   get isCutOff(): boolean {
     const { hasEnded, owed, isEven } = this.leader;
-    // While a promotion waits for a member that is behind, the others must not campaign: without pre-vote that deposes us.
+    // While a promotion waits for a lagging member, the others must not campaign: without pre-vote,
+    // that would depose the leader.
     const needsLeader = hasEnded && (owed === 0 || !isEven);
     return !needsLeader && this.#options.isSourceLost();
   }
 
-  /** Adds an entry of our own to the standby's log, when we lead. */
+  /**
+   * Injects an entry into the standby's log. Does nothing unless etcd-syncer is actively leading.
+   */
   add(data: Uint8Array): void {
     if (!this.isCutOff) this.#take(this.leader.add([data]));
   }
 
-  /** Holds clients' writes: none is forwarded to the source any more. */
+  /** Starts holding client writes instead of forwarding or rejecting them. */
   holdWrites(): void {
     this.#held ??= [];
   }
 
-  /** Stops holding writes, and handles the held ones as if they came now. */
+  /** Stops holding writes, and handles the held ones as if they had just arrived. */
   releaseWrites(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
     for (const entry of held) this.#write(entry);
   }
 
-  /** Begins the hand-over: real members lead, or are about to, and we only vote until our last member is removed. */
+  /**
+   * Starts the leadership transfer. From now on a real member leads, or is about to, and the last
+   * virtual member only votes until it is removed.
+   */
   #beginHandOver(successor: bigint | undefined): void {
     if (this.#handOver !== undefined) return;
     const { id, others, requestId, logger } = this.#options;
     const { isLeading, lastPosition: end } = this.leader;
-    // A term that we have campaigned in without success may be above that of the member who leads, and would shut it out.
+    // The term of a failed campaign may be higher than the real leader's term, whose messages would
+    // then be ignored.
     const term = isLeading ? this.leader.term : 0;
     this.#handOver = new HandOver({ id, others, end, term, successor, requestId });
     const held = this.#held ?? [];
     this.#held = undefined;
     this.#handOver.hold(held);
-    logger.info({ successor: successor?.toString(16) }, 'a member of the standby is to lead it');
+    logger.info({ successor: successor?.toString(16) }, 'transferring leadership to a standby member');
     this.#tick();
   }
 
@@ -231,7 +263,8 @@ export class StandbyNode {
 
   async #record(record: LeaderRecord): Promise<void> {
     try {
-      // After the end, the source does not send these entries again.
+      // Sync the log first: once replication has ended, the source will not send these entries
+      // again.
       if (record.ended !== undefined) await this.#options.log.sync();
       await this.#options.write(record);
     } catch (error) {
@@ -243,18 +276,18 @@ export class StandbyNode {
 
   #handle(event: LeaderEvent): void {
     const { logger, report } = this.#options;
-    if (event.kind === 'leading') logger.info({ term: event.term }, 'leads the standby');
+    if (event.kind === 'leading') logger.info({ term: event.term }, 'elected leader of the standby');
     else if (event.kind === 'stepped-down') {
       logger.warn(
         { term: event.term },
-        'members of the standby are in a later term: asks for votes again',
+        'a standby member has a higher term; stepping down and campaigning again',
       );
     } else if (event.kind === 'led-elsewhere') {
       if (this.leader.hasEnded) this.#beginHandOver(undefined);
-      else report(new SyncerError('STANDBY_LED', 'members of the standby follow another leader'));
+      else report(new SyncerError('STANDBY_LED', "the standby's members are following another leader"));
     } else if (event.kind === 'unknown-history') {
-      const who = event.member === undefined ? 'a majority' : event.member.toString(16);
-      const text = `${who} of the standby holds entries that our data directory does not know of`;
+      const who = event.member === undefined ? 'a majority of its members' : event.member.toString(16);
+      const text = `the standby has entries that are unknown to this data directory (on ${who}), so all members will be reseeded`;
       report(new SyncerError('STANDBY_BEGINS_ANEW', text));
     } else if (event.kind === 'read-index') {
       this.#questions.push(event);
@@ -264,7 +297,7 @@ export class StandbyNode {
   }
 
   #proposed(from: bigint, entries: readonly Entry[]): void {
-    // Every entry of ours would restart the members' election timers.
+    // Drop the proposals: every injected entry would reset the members' election timers.
     if (this.isCutOff && !this.leader.hasEnded) return;
     const own: Uint8Array[] = [];
     for (const entry of entries) {
@@ -273,7 +306,7 @@ export class StandbyNode {
         continue;
       }
       const kind = judgeProposal(entry, from);
-      // The bytes are a part of what the stream has read.
+      // Copy the data, which is a view into the stream's read buffer.
       const data = Uint8Array.from(entry.data);
       const isEarly = kind === 'own' && !this.leader.takesEntries;
       if (isEarly && publishedBy(data) !== undefined) this.#names.set(from, data);
@@ -281,23 +314,27 @@ export class StandbyNode {
       else if (kind === 'write') this.#write({ ...entry, data });
       else if (kind === 'no-space') this.#lacksSpace(from);
       else if (kind === 'alarm') this.#refusals.add(data);
-      else this.#options.logger.debug({ member: from.toString(16) }, 'refused a proposal');
+      else this.#options.logger.debug({ member: from.toString(16) }, 'dropped an invalid proposal from a standby member');
     }
     if (own.length > 0) this.#take(this.leader.add(own));
   }
 
-  /** Reports a member above its quota, once. It still applies the source's entries, and raises the alarm with each. */
+  /**
+   * Reports, once, that a member is over its quota. It keeps applying source entries, and proposes
+   * the alarm again with each.
+   */
   #lacksSpace(member: bigint): void {
     if (this.#full.has(member)) return;
     this.#full.add(member);
-    const text = `${member.toString(16)} is above its --quota-backend-bytes`;
+    const text = `standby member ${member.toString(16)} has exceeded its --quota-backend-bytes`;
     this.#options.report(new SyncerError('STANDBY_SPACE', text));
   }
 
   /**
-   * Handles a request to add, remove or move a member. A member that is being given a database would miss the change,
-   * and a second change may rest on the first: so changes are made one at a time, when all members follow. FedStandby
-   * sees when members have applied one, and begins anew with them.
+   * Handles a request to add, remove or update a member. Changes are made one at a time, and only
+   * while all connected members are following: a member that is receiving a snapshot would miss the
+   * change, and a second change may depend on the first. `ReplicaSession` detects when the change
+   * has been applied, and ends so that a new session can start.
    */
   #changeMembers(data: Uint8Array): void {
     const { others, id, members, report, logger } = this.#options;
@@ -306,22 +343,25 @@ export class StandbyNode {
       own: [id, ...others],
     });
     const isFree = this.#isSettled && !this.isChanging && !this.leader.hasEnded;
-    const busy = isFree ? undefined : 'another change or a database is on its way: try again';
+    const busy = isFree ? undefined : 'another membership change or a snapshot transfer is in progress; try again later';
     const reason = flaw ?? busy;
     if (reason !== undefined) {
-      report(new SyncerError('STANDBY_CHANGE_REFUSED', `not changed: ${reason}`));
+      report(new SyncerError('STANDBY_CHANGE_REFUSED', `membership change rejected: ${reason}`));
       const refusal = this.leader.hasEnded ? undefined : refusalOfChange(data, id);
       if (refusal !== undefined) this.#take(this.leader.add([refusal], EntryType.ConfChange));
       return;
     }
-    logger.info('a change of the members of the standby was asked for');
+    logger.info('proposing a membership change requested at the standby');
     this.#changedMs = performance.now();
     this.#take(this.leader.add([data], EntryType.ConfChange));
   }
 
-  /** Takes a write of a client of the standby. Its member answers it when the entry comes back with the log. */
+  /**
+   * Handles a write from a client of the standby. The client's member responds when it applies the
+   * entry with the request's ID.
+   */
   #write(entry: Entry, sinceMs = performance.now()): void {
-    // No write may get a revision that the source has given out.
+    // A write must not get a revision that the source has already issued.
     const { owed, isResetDue } = this.leader;
     if ((owed > 0 || isResetDue) && this.#handOver === undefined) this.holdWrites();
     if (this.#held !== undefined) this.#held.push(entry);
@@ -335,8 +375,9 @@ export class StandbyNode {
   }
 
   /**
-   * Answers ReadIndex requests by asking the source. Requests that come meanwhile need a new question: writes may have
-   * been acknowledged since the last.
+   * Answers the members' ReadIndex requests with the source's commit index. A request that arrives
+   * during a query needs a new one, because the source may have acknowledged more writes in
+   * between.
    */
   async #answerReads(): Promise<void> {
     if (this.#readsInFlight >= MAX_READS_IN_FLIGHT) return;
@@ -390,7 +431,7 @@ export class StandbyNode {
     }
   }
 
-  /** True when all connected members follow, and no database is on its way. */
+  /** True if all connected members are following and no snapshot is being prepared or sent. */
   get #isSettled(): boolean {
     const { members } = this.leader;
     return (
@@ -399,16 +440,18 @@ export class StandbyNode {
     );
   }
 
-  /** Frees what no connected member needs: databases, and entries when the log is half full. */
+  /** Frees what no connected member needs: snapshots, and log entries once the log is half full. */
   async #tidy(): Promise<void> {
     const { seeder, log, maxLogBytes } = this.#options;
-    // After the end of following, a member that lacks entries can't be given a database of the source.
+    // Keep everything once replication has ended: a member that lacks entries can no longer be sent
+    // a snapshot of the source.
     if (!this.leader.isLeading || this.leader.hasEnded) return;
     try {
       if (this.#isSettled && seeder.newest !== undefined) await seeder.clear();
       const share = log.sizeBytes / maxLogBytes;
       if (share > FULL_SHARE) {
-        // A full log stalls all members. A member that hangs, or is slow to take its database, gets a new database.
+        // A full log would stall all members. Trim past a member that hangs or is slow to install
+        // its snapshot, and reseed it later.
         await log.trim(this.leader.dispensable);
       } else if (share > TIDY_SHARE && this.#isSettled) {
         await log.trim(this.leader.neededFrom - 1);

@@ -62,7 +62,7 @@ export function replicaStatus(fed: FedStandby): ModeStatus {
   };
 }
 
-/** Sets the metrics that the status does not contain. */
+/** Updates the metrics that are not derived from the status. */
 export function exportCounters(metrics: Metrics, { link, seat, monitor }: FedStandby): void {
   for (const [name, total] of learnerStats(link, seat).totals) metrics.total(name, total);
   const { traffic, confirmedAt } = monitor;

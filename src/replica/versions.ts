@@ -4,11 +4,14 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { numbersOf } from '../base/model/versions.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 
-/** Minor releases whose members were seen to follow. */
+/** The range of etcd 3.x minor versions that replica mode has been tested with. */
 const FIRST_MINOR = 5;
 const LAST_MINOR = 7;
 
-/** Semantics in which standby and source may differ: the standby's members don't decide them, or no key changes. */
+/**
+ * Semantics that may differ between source and standby, because the standby's members do not decide
+ * them or they affect no key.
+ */
 const NO_MATTER: ReadonlySet<string> = new Set<keyof Semantics>([
   'stripTopLevelRanges',
   'updateNodeKeepsLearner',
@@ -17,16 +20,17 @@ const NO_MATTER: ReadonlySet<string> = new Set<keyof Semantics>([
   'v2Requests',
 ]);
 
-/** Returns the oldest minor release among these versions, as N.N. */
+/** Returns the oldest minor version among `versions`, as major.minor. */
 export function oldestLine(versions: readonly string[]): string {
   return `3.${Math.min(LAST_MINOR, ...versions.map(minorOf))}`;
 }
 
 /**
- * Ensures that members of the standby can apply the source's log: they must run the same minor release, or the next
- * one, as during an upgrade that begins with the standby. Errors: STANDBY_VERSION.
+ * Throws STANDBY_VERSION unless the standby can apply the source's log. Its members must run the
+ * same minor version as the source, or the next one, as they do during an upgrade that starts with
+ * the standby.
  *
- * @param source the releases of the source's members; empty while they are not known
+ * @param source the versions of the source's members; empty while they are unknown
  */
 export function refuseVersions(source: readonly string[], standby: readonly string[]): void {
   const [theirs, ours] = [source, standby].map(versions => versions.map(minorOf)) as [
@@ -37,13 +41,13 @@ export function refuseVersions(source: readonly string[], standby: readonly stri
   const isNotOlder = Math.min(...ours) >= Math.max(...theirs);
   const isNear = Math.max(...ours) <= Math.min(...theirs) + 1;
   if (isKnown && isNotOlder && isNear) return;
-  const text = `the source runs ${source.join(', ')}, the standby ${standby.join(', ')}`;
+  const text = `the source runs ${source.join(', ')} and the standby runs ${standby.join(', ')}`;
   throw new SyncerError('STANDBY_VERSION', text);
 }
 
 /**
- * Returns true when some requests may end differently at the standby: with auth on, and when the source is out of
- * space.
+ * Returns true if these versions may apply some requests differently, which matters when auth is
+ * enabled or the source is out of space.
  */
 export function mayDiffer(source: readonly string[], standby: readonly string[]): boolean {
   const ways = [...source, ...standby].map(version =>
@@ -52,16 +56,19 @@ export function mayDiffer(source: readonly string[], standby: readonly string[])
   return new Set(ways).size > 1;
 }
 
-/** True when the releases of all `count` members are known, and check permissions in nested transactions. */
+/**
+ * Returns true if the versions of all `count` members are known, and all check permissions in
+ * nested transactions.
+ */
 export function allCheckNested(versions: readonly string[], count: number): boolean {
   return versions.length >= count && versions.every(each => semanticsOf(each).nestedTxnAuth);
 }
 
 /**
- * Returns the cluster version that the members of a standby can have, when it is above their current one: their leader
- * has to raise it. undefined = nothing is to be done.
+ * Returns the cluster version that the standby's leader should raise it to; undefined if the
+ * current one is already the highest that all members support.
  *
- * @param current N.N.N, as members tell it
+ * @param current the cluster version as the members report it, major.minor.patch
  */
 export function newClusterVersion(current: string, standby: readonly string[]): string | undefined {
   const least = Math.min(...standby.map(minorOf));
@@ -76,7 +83,10 @@ export function clusterVersionRequest(version: string, id: bigint): Uint8Array {
     .finish();
 }
 
-/** The minor number of a release; 0, which nothing accepts, where the major one is not 3. */
+/**
+ * Returns the minor number of a version. For a major version other than 3 it returns 0, which no
+ * check accepts.
+ */
 function minorOf(version: string): number {
   const [major, minor = 0] = numbersOf(version);
   return major === 3 ? minor : 0;

@@ -12,16 +12,19 @@ import { HTTP_LISTEN_PATH } from './http/admin-socket.ts';
 import { readToken } from './http/operators.ts';
 import type { HttpOptions } from './http/server.ts';
 
-/** No process serves the socket (it has exited, or is of a release without one), or this user may not connect. */
+/**
+ * These codes mean that no process serves the socket (it has exited, or its release has no socket),
+ * or that this user may not connect.
+ */
 const SOCKET_UNAVAILABLE = new Set(['ENOENT', 'ENOTDIR', 'ECONNREFUSED', 'EACCES', 'EPERM']);
 
-/** The options that tell a command which process to call. */
+/** The options that select the process that a command calls. */
 export interface AdminConfig extends HttpConfig, Pick<ProgramConfig, 'dataDir'> {
   /** True when --http-listen was set, even if to its default. */
   readonly isListenGiven?: boolean;
 }
 
-/** The HTTP port as the flags have it. */
+/** Returns the settings of the HTTP port. */
 export function httpOptionsOf(config: HttpConfig): HttpOptions {
   return {
     listen: config.httpListen,
@@ -31,13 +34,13 @@ export function httpOptionsOf(config: HttpConfig): HttpOptions {
 }
 
 type Question = Omit<Call, 'token' | 'tls' | 'socketPath'> & {
-  /** Shows the token, where there is one; nobody else gets to see it. */
+  /** Sends the admin token, if one is configured. Other requests never carry it. */
   readonly asOperator?: boolean;
 };
 
-/** A running etcd-syncer. */
+/** A client for the HTTP API of a running etcd-syncer. */
 export interface RunningSyncer extends Disposable {
-  /** http(s)://host:port, or unix:PATH once the admin socket has answered. */
+  /** http(s)://host:port, or unix:PATH once the admin socket has responded. */
   readonly url: string;
   call(question: Question): Promise<unknown>;
   stream(question: Question): Promise<IncomingMessage>;
@@ -46,13 +49,16 @@ export interface RunningSyncer extends Disposable {
 /** `call` or `openStream`. */
 type Send<T> = (url: string, call: Call) => Promise<T>;
 
-/** Returns the process that a command's options name: at --http-url, or else in --data-dir, or else at --http-listen. */
+/**
+ * Returns a client for the process that the options select: --http-url if it is set, otherwise the
+ * admin socket in --data-dir, with --http-listen as the fallback.
+ */
 export async function openRunning(config: AdminConfig, logger: Logger): Promise<RunningSyncer> {
   if (config.httpUrl === undefined) return new LocalSyncer(config, logger);
   return await openRemote(config, logger, urlOf(config, config.httpUrl));
 }
 
-/** Returns the process whose HTTP port is at `url`. */
+/** Returns a client for the HTTP port at `url`. */
 export async function openRemote(
   config: HttpConfig,
   logger: Logger,
@@ -73,12 +79,17 @@ export async function openRemote(
   };
 }
 
-/** Under --ha the URL comes from a key in the destination, so a writer there could otherwise downgrade the connection. */
+/**
+ * Returns the admin token for `url`. Throws HTTP_FORBIDDEN rather than send it in plain text when
+ * TLS is configured: under --ha the URL comes from a key in the destination, so any client that can
+ * write there could downgrade the connection.
+ */
 function tokenFor(config: HttpConfig, url: string): string | undefined {
   const { httpTokenFile, httpCertFile, httpServerCaFile, httpClientCertFile } = config;
   if (httpTokenFile === undefined) return undefined;
   const usesTls = (httpCertFile ?? httpServerCaFile ?? httpClientCertFile) !== undefined;
-  // A CA in a shared file may be meant for other processes, while this one's own port is plain.
+  // A CA in a shared configuration file may be meant for other instances, while the local port has
+  // no TLS.
   const isOwnPort =
     url === urlOf(config, config.httpListen) && LOOPBACK.test(new URL(url).hostname);
   if (usesTls && !isOwnPort && !url.startsWith('https://')) {
@@ -89,8 +100,9 @@ function tokenFor(config: HttpConfig, url: string): string | undefined {
 }
 
 /**
- * Calls the admin socket, and falls back to --http-listen while the socket is unavailable. Once the socket has answered
- * there is no fallback: if that process exits, the port may belong to another.
+ * Calls the admin socket, and falls back to --http-listen while the socket is unavailable. Once the
+ * socket has responded there is no more fallback, because if that process exits, the port may
+ * belong to a different one.
  */
 class LocalSyncer implements RunningSyncer {
   readonly #config: AdminConfig;
@@ -125,7 +137,7 @@ class LocalSyncer implements RunningSyncer {
     this.#remote?.[Symbol.dispose]();
   }
 
-  /** Returns the HTTP port; undefined = use the socket. */
+  /** Returns a client for the HTTP port, or undefined if the socket should be used. */
   async #fallback(): Promise<RunningSyncer | undefined> {
     this.#usesSocket ||= await this.#isSocketUsable();
     if (this.#usesSocket) return undefined;
@@ -148,8 +160,9 @@ class LocalSyncer implements RunningSyncer {
 }
 
 /**
- * Decides whether a command is meant for the process in its data directory, which has `--http-listen=listen`. If the
- * two options name different processes, --http-listen wins, unless it is the default and --data-dir is not.
+ * Decides whether a command is meant for the process in its data directory, which runs with
+ * `--http-listen=listen`. If the two options select different processes, --http-listen wins, unless
+ * it is the default and --data-dir is not.
  */
 function isIntended({ dataDir, httpListen, isListenGiven }: AdminConfig, listen: string): boolean {
   if (dialAddress(listen) === dialAddress(httpListen)) return true;

@@ -8,15 +8,18 @@ import type { ModeStatus } from './status/status-of.ts';
 /** What the server provides to a mode. */
 export interface ModeContext extends RunContext {
   readonly promotions: PromotionQueue;
-  /** Aborted when the process is told to stop. */
+  /** Aborted when the process is asked to stop. */
   readonly signal: AbortSignal;
 }
 
-/** One way to write the standby: a value of --mode. The server reads its state at any time, also before and after `run`. */
+/**
+ * One way of replicating to the destination, selected by --mode. The server may read its state at
+ * any time, including before and after `run`.
+ */
 export interface Mode {
   /** HTTP routes in addition to the server's own. */
   readonly routes: readonly Route[];
-  /** The answer of /readyz. */
+  /** The result of /readyz. */
   readonly isReady: boolean;
   /** Running totals, from which the server derives throughput. */
   readonly traffic: Traffic;
@@ -24,10 +27,13 @@ export interface Mode {
   /** Sets the metrics that are not derived from the status. Called for each scrape. */
   collectMetrics(): void;
   /**
-   * Starts a promotion and adds it to the queue, or throws the reason why it cannot. The queue has checked that no other
-   * is in progress, except for a dry run.
+   * Starts a promotion and adds it to the queue, or throws if it cannot start. The queue has
+   * already checked that no other promotion is in progress, apart from a dry run.
    */
   startPromotion(request: PromotionRequest): void;
-  /** Replicates until the context's signal is aborted, or an error that a retry cannot fix. The data directory is locked. */
+  /**
+   * Replicates until the context's signal is aborted, or until an error occurs that a retry cannot
+   * fix. The server holds the data directory's lock throughout.
+   */
   run(): Promise<void>;
 }

@@ -1,22 +1,26 @@
 import { type Message, MessageType } from '../etcd/wire/types.ts';
 
-/** Time after which an answer counts as lost: longer than any round trip, shorter than what makes an operator look. */
+/**
+ * A response counts as lost after this long: longer than any round trip, but before an operator
+ * would notice.
+ */
 const LOST_AFTER_MS = 3_000;
 /**
- * The longer limit while entries or a snapshot come without a pause, since the leader's replies queue behind them. In
- * this time the leader is asked twice for its commit index, and its reply shows that our messages arrive.
+ * A longer limit for when entries or a snapshot are arriving continuously, since the leader's
+ * messages queue behind them. Two ReadIndex requests are sent in this time, and a reply to either
+ * shows that messages are getting through.
  */
 const LOST_AFTER_BUSY_MS = 15_000;
 const PAUSE_MS = 1_000;
 
 /**
- * Notices that answers sent to a leader do not arrive. A heartbeat carries the lower of
- * what the leader knows to be acknowledged and its commit index (raft.go sendHeartbeat): when it
- * stays below what we acknowledged and the leader committed, the acknowledgement was lost. A leader that
- * hears a rejection goes back, so one that has to be repeated for long was lost as well.
+ * Detects that responses are not reaching the leader. A heartbeat carries the lower of the leader's
+ * commit index and the index that it has seen acknowledged (raft.go sendHeartbeat). If that stays
+ * below an index that is both acknowledged and committed, the acknowledgement was lost. Likewise, a
+ * leader backs up when it receives a rejection, so a rejection that keeps being repeated was lost.
  *
- * From etcd 3.5 on a member does not notice that the stream on which it reads our answers is dead
- * (its dial function overrides the read timeout), so somebody else has to.
+ * This is needed because, from etcd 3.5 on, a member does not notice when the stream that it reads
+ * responses from is dead (its dial function overrides the read timeout).
  */
 export class AckWatch {
   #term = 0;
@@ -25,15 +29,18 @@ export class AckWatch {
   #heartbeatCommit = 0;
   #behindSinceMs: number | undefined;
   #arrivingMs = Number.NEGATIVE_INFINITY;
-  /** The append that is being rejected, and since when; Infinity once rejections were found to be lost. */
+  /**
+   * The append that is being rejected, and since when. `sinceMs` is Infinity once the loss has been
+   * reported.
+   */
   #rejected: { readonly index: number; sinceMs: number } | undefined;
 
-  /** Part of an append or of a snapshot has come. */
+  /** Records that part of an append or snapshot has arrived. */
   arriving(nowMs: number): void {
     this.#arrivingMs = nowMs;
   }
 
-  /** A message that is about to be sent; true when rejections are being lost. */
+  /** Records an outgoing message. Returns true if rejections are being lost. */
   sent(message: Message, nowMs: number): boolean {
     if (message.type !== MessageType.AppResp) return false;
     this.#admit(message.term);
@@ -44,7 +51,7 @@ export class AckWatch {
     return false;
   }
 
-  /** A message that came from the member; true when acknowledgements to it are being lost. */
+  /** Records a message from the member. Returns true if acknowledgements are being lost. */
   received(message: Message, nowMs: number): boolean {
     if (message.type === MessageType.ReadIndexResp) this.#questionArrived(nowMs);
     if (message.type === MessageType.App) {
@@ -58,8 +65,9 @@ export class AckWatch {
   }
 
   /**
-   * Returns true when a rejection seems lost, but only once until something is acknowledged: a leader also does not go
-   * back while it sends a snapshot, or (from 3.6 on) when it is asked for entries that our log has lost.
+   * Returns true if a rejection appears to be lost, but only once until the next acknowledgement. A
+   * leader also fails to back up while it is sending a snapshot, or (from 3.6 on) when the local
+   * log has lost acknowledged entries.
    */
   #rejection(index: number, nowMs: number): boolean {
     const isTold = this.#rejected?.sinceMs === Number.POSITIVE_INFINITY;
@@ -93,7 +101,10 @@ export class AckWatch {
     return nowMs - sinceMs >= (isBusy ? LOST_AFTER_BUSY_MS : LOST_AFTER_MS);
   }
 
-  /** Restarts the clocks: a question of ours has arrived, and our other messages travel the same way. */
+  /**
+   * Restarts the timers. The leader received a ReadIndex request, and responses travel the same
+   * path.
+   */
   #questionArrived(nowMs: number): void {
     if (this.#behindSinceMs !== undefined) this.#behindSinceMs = nowMs;
     const { sinceMs } = this.#rejected ?? {};
@@ -101,7 +112,7 @@ export class AckWatch {
       this.#rejected.sinceMs = nowMs;
   }
 
-  /** A new leader starts to count from nothing. */
+  /** Resets the state in a new term, because a new leader starts with nothing acknowledged. */
   #admit(term: number): void {
     if (term <= this.#term) return;
     this.#term = term;

@@ -2,7 +2,10 @@ import type { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { isNamedFor } from '../base/tls/tls-names.ts';
 
-/** Certificate names accepted at the peer port, as by etcd's options of the same names; none = all of the peers' CA. */
+/**
+ * The certificate names that the peer port accepts, as with etcd's flags of the same names. If both
+ * lists are empty, any certificate from the peer CA is accepted.
+ */
 export interface AllowedPeers {
   /** --peer-cert-allowed-cn */
   readonly commonNames: readonly string[];
@@ -12,12 +15,15 @@ export interface AllowedPeers {
 
 export const ALL_PEERS: AllowedPeers = { commonNames: [], hostnames: [] };
 
-/** The sender has proved itself with a certificate of the peers' CA. */
+/** True if the client authenticated with a certificate from the peer CA. */
 export function hasPeerCertificate({ socket }: IncomingMessage): boolean {
   return 'authorized' in socket && socket.authorized === true;
 }
 
-/** True when a member of the source may use this certificate (etcd client/pkg/transport/listener.go, baseConfig). */
+/**
+ * True if the certificate matches the allowed names, by etcd's rules
+ * (client/pkg/transport/listener.go, baseConfig).
+ */
 export function isAllowed(
   { commonNames, hostnames }: AllowedPeers,
   certificate: X509Certificate | undefined,
@@ -30,7 +36,10 @@ export function isAllowed(
   );
 }
 
-/** The common name; of several, Go takes the last. The text of the whole subject is not safe to search: a value may hold any text. */
+/**
+ * Returns the common name, or the last one if there are several, as Go does. Searching the subject
+ * string would be unsafe, because a value can contain any text.
+ */
 export function commonNameOf(certificate: X509Certificate): string {
   const name: string | string[] | undefined = certificate.toLegacyObject().subject?.CN;
   return (typeof name === 'string' ? name : name?.at(-1)) ?? '';

@@ -1,11 +1,12 @@
 import type { PeerMember } from './types.ts';
 
 /**
- * Returns the members with the URLs that we dial. A member's advertised URL may work only within its own network, as
- * names of containers do: so the given URLs are dialed first. That needs a single voter, since a given URL does not say
- * which of several it leads to. Pure.
+ * Returns the members with the URLs to dial. An advertised URL, such as a container name, may work
+ * only inside the member's own network, so the configured URLs are tried first. This applies only
+ * to a source with a single voter, because with several it is unknown which member a configured URL
+ * leads to.
  *
- * @param given --source-peers
+ * @param configuredUrls the value of --source-peers
  */
 export function dialedMembers<M extends PeerMember & { readonly isLearner: boolean }>(
   members: readonly M[],

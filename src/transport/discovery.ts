@@ -10,12 +10,15 @@ export interface ClusterView {
   readonly members: readonly Member[];
 }
 
-/** Asks one peer for /members. Errors: PEER_UNREACHABLE when it gives no usable answer. */
+/**
+ * Fetches /members from one peer. Throws PEER_UNREACHABLE, or a more specific code, if there is no
+ * usable response.
+ */
 export async function fetchMembers(http: PeerHttp, url: string): Promise<ClusterView> {
   const { status, clusterId, body } = await http.get(peerUrl(url, '/members'));
   if (status !== 200 || clusterId === undefined || !/^[0-9a-f]{1,16}$/.test(clusterId)) {
     const said = body.toString('utf8').trim().slice(0, 200);
-    const text = `${url} answered /members with status ${status}: ${said}`;
+    const text = `${url}/members returned status ${status}: ${said}`;
     throw new SyncerError(refusalCode(status, said), text, { url });
   }
   const members = parseMembers(body.toString('utf8'), url);
@@ -23,33 +26,36 @@ export async function fetchMembers(http: PeerHttp, url: string): Promise<Cluster
 }
 
 /**
- * Asks all given peers, since one that lags may not know of us yet. Returns the views of those that
- * answered, at least one, all of one cluster. Errors: SOURCE_UNREACHABLE with what each said;
- * SOURCE_CLUSTER_MISMATCH when the peers belong to several clusters.
+ * Queries all the given peers, since a lagging one may not know about the learner yet. Returns the
+ * views of those that responded, all from one cluster. Throws SOURCE_UNREACHABLE with each peer's
+ * error if none responds, and SOURCE_CLUSTER_MISMATCH if they belong to different clusters.
  */
 export async function discover(http: PeerHttp, urls: readonly string[]): Promise<ClusterView[]> {
   const results = await Promise.allSettled(urls.map(url => fetchMembers(http, url)));
   const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
   const clusters = new Set(views.map(view => formatId(view.clusterId)));
   if (clusters.size > 1) {
-    const text = `the peers belong to several clusters: ${[...clusters].join(', ')}`;
+    const text = `the peers belong to different clusters: ${[...clusters].join(', ')}`;
     throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
   }
   if (views.length > 0) return views;
   const errors = results.flatMap(result =>
     result.status === 'rejected' ? [toSyncerError(result.reason)] : [],
   );
-  // If all peers fail with the same connection error, that error's code is used.
+  // If all peers fail with the same connection error, report that error's code.
   const codes = new Set(errors.map(({ code }) => code));
   const [common = 'SOURCE_UNREACHABLE'] = codes;
   const isCertificates = codes.size === 1 && ERROR_CODES[common].about === 'connection';
   throw new SyncerError(
     isCertificates ? common : 'SOURCE_UNREACHABLE',
-    `no peer of the source answers: ${errors.map(({ message }) => message).join('; ')}`,
+    `could not reach any peer of the source: ${errors.map(({ message }) => message).join('; ')}`,
   );
 }
 
-/** Member IDs are JSON numbers beyond 2^53: they are turned into strings before parsing. */
+/**
+ * Parses a /members response. Member IDs are JSON numbers that can exceed 2^53, so they are quoted
+ * before parsing.
+ */
 export function parseMembers(text: string, url: string): Member[] {
   let json: unknown;
   try {
@@ -57,17 +63,17 @@ export function parseMembers(text: string, url: string): Member[] {
   } catch (error) {
     throw new SyncerError(
       'PEER_UNREACHABLE',
-      `${url}/members is not JSON`,
+      `${url}/members did not return JSON`,
       { url },
       { cause: error },
     );
   }
   if (!Array.isArray(json))
-    throw new SyncerError('PEER_UNREACHABLE', `${url}/members is no list`, { url });
+    throw new SyncerError('PEER_UNREACHABLE', `${url}/members did not return a list`, { url });
   return json.map(item => parseMember(item, url));
 }
 
-/** Puts quotes around the digits of `"id": digits`, outside of strings only. */
+/** Quotes the digits in `"id": digits`, except inside strings. */
 function quoteIds(text: string): string {
   return text.replaceAll(
     /"(?:[^"\\]|\\.)*"\s*(?::\s*(\d+))?/g,
@@ -79,7 +85,7 @@ function quoteIds(text: string): string {
 function parseMember(item: unknown, url: string): Member {
   const fields = (typeof item === 'object' && item !== null ? item : {}) as Record<string, unknown>;
   if (typeof fields.id !== 'string' || !/^\d{1,20}$/.test(fields.id)) {
-    throw new SyncerError('PEER_UNREACHABLE', `${url}/members has a member without an ID`, { url });
+    throw new SyncerError('PEER_UNREACHABLE', `${url}/members lists a member without an ID`, { url });
   }
   return {
     id: BigInt.asUintN(64, BigInt(fields.id)),

@@ -5,15 +5,15 @@ import { type Message, type MessageHead, MessageType } from '../etcd/wire/types.
 import { formatId } from './peer-http.ts';
 import type { TransportEvents } from './types.ts';
 
-/** A real member that posts to us shows its term on a stream within this time. */
+/** A real member that sends a POST also reveals its term on a stream within this time. */
 const PROOF_MS = 5_000;
 const REPORT_INTERVAL_MS = 60_000;
 
 /**
- * The highest term that the source itself has shown: on streams that we dialed, which lead to the
- * members' own addresses, or over mutual TLS. Without either, anybody who reaches our peer port can
- * post in a member's name; what we then answered to the member, a higher term or an entry that it
- * never sent, would depose it or make it panic.
+ * Tracks the highest term seen over a trusted channel: a stream dialed to a member's own address,
+ * or mutual TLS. Otherwise any client that can reach the peer port can POST in a member's name. A
+ * response based on such a message, with a higher term or an entry that the member never sent,
+ * would depose the member or make it panic.
  */
 export class HeardTerms {
   readonly #logger: Logger;
@@ -30,21 +30,27 @@ export class HeardTerms {
   }
 
   /**
-   * True when the source shows this term or a later one within a few seconds. Waits, because a posted message, such as a
-   * snapshot, may come first.
+   * Returns true if this term, or a later one, is seen over a trusted channel within a few seconds.
+   * It waits because a POST, such as a snapshot, may arrive first.
    */
   async isShown(term: number): Promise<boolean> {
     return await this.#heard.until(() => this.#highest >= term, { timeoutMs: PROOF_MS });
   }
 
-  /** A message of the source itself. A pre-vote asks about a term that does not exist yet. */
+  /**
+   * Records a message from a trusted channel. Pre-votes are skipped, since their term has not
+   * started yet.
+   */
   heard({ type, term }: Message): void {
     if (type === MessageType.PreVote || type === MessageType.PreVoteResp) return;
     this.#highest = Math.max(this.#highest, term);
     this.#heard.notify();
   }
 
-  /** Notes a message from an unproven sender, which is dropped. Reports it if no member shows its term in time. */
+  /**
+   * Records a dropped message from an unauthenticated sender. Reports it as forged unless a member
+   * confirms its term in time.
+   */
   claimed({ type, term, from }: MessageHead, address: string): void {
     if (type === MessageType.PreVote || term <= Math.max(this.#highest, this.#claim?.term ?? 0)) {
       return;
@@ -68,7 +74,7 @@ export class HeardTerms {
     const { from, address, term } = claim;
     const facts = { peer: formatId(from), address, term, heard: this.#highest };
     const text =
-      "dropped messages in a member's name: no member has shown their term on a stream of its own";
+      "dropped messages sent in a member's name: no member has confirmed their term on its own stream";
     this.#logger.error({ code: 'PEER_FORGED', ...facts }, text);
     this.#onStranger(new SyncerError('PEER_FORGED', text, facts));
   }

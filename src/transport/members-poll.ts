@@ -9,14 +9,20 @@ const POLL_MS = 4_000;
 interface MembersPollOptions {
   readonly http: PeerHttp;
   readonly clusterId: bigint;
-  /** The members to ask, in this order, until one answers. */
+  /** The members to query, in order, until one responds. */
   readonly peers: () => readonly PeerMember[];
-  /** Finds peer URLs in another way: all known members may have moved or been replaced while we did not hear them. */
+  /**
+   * A fallback for finding peer URLs, since all known members may have moved or been replaced while
+   * disconnected.
+   */
   readonly findPeers: () => Promise<readonly string[]>;
   readonly onMembers: (members: readonly Member[]) => void;
 }
 
-/** Asks the source for its members every few seconds: changes made while we did not hear it may never reach us otherwise. */
+/**
+ * Polls the source's member list every few seconds. Changes made while disconnected might otherwise
+ * never be seen.
+ */
 export class MembersPoll {
   readonly #options: MembersPollOptions;
   readonly #abort = new AbortController();
@@ -33,20 +39,19 @@ export class MembersPoll {
     this.#abort.abort();
   }
 
-  /** Asks once. */
   async poll(): Promise<void> {
     const { peers, findPeers, onMembers } = this.#options;
     const members =
       (await this.#askAt(peers().flatMap(peer => peer.peerUrls))) ??
       (await this.#askAt(await findPeers().catch(() => [])));
-    // We may have been stopped while waiting for the answer.
+    // The poller may have been stopped while the request was in flight.
     if (members !== undefined && !this.#abort.signal.aborted) onMembers(members);
   }
 
   async #askAt(urls: readonly string[]): Promise<readonly Member[] | undefined> {
     for (const url of urls) {
       const view = await fetchMembers(this.#options.http, url).catch(() => undefined);
-      // An address may have gone over to another cluster.
+      // The address may now belong to another cluster.
       if (view?.clusterId === this.#options.clusterId) return view.members;
     }
     return undefined;

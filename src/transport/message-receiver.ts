@@ -4,10 +4,13 @@ import { Reader, WireError } from '../etcd/wire/cursor.ts';
 import { decodeMessage, decodeMessageHead } from '../etcd/wire/raft-message.ts';
 import type { Message, MessageHead } from '../etcd/wire/types.ts';
 
-/** More than the head of a message takes. */
+/** Enough for the leading fields of any message. */
 const HEAD_BYTES = 4 * 1024;
 
-/** The bodies of POST /raft: bare messages, bounded each and together. */
+/**
+ * Reads the bodies of POST /raft, which are bare raft messages. Limits the size of each and the
+ * total in flight.
+ */
 export class MessageReceiver {
   readonly #maxMessageBytes: number;
   readonly #maxInFlightBytes: number;
@@ -19,8 +22,8 @@ export class MessageReceiver {
   }
 
   /**
-   * Reads one body. Errors: WireError when it is no message or too long; others when it broke off,
-   * took too long, or too much is being received at once.
+   * Reads one message. Throws WireError if the body is malformed or too long. Throws other errors
+   * if it is interrupted or times out, or if too much data is in flight.
    */
   async receive(request: IncomingMessage): Promise<{ message: Message; bytes: number }> {
     const { body, bytes } = await this.#read(request, this.#maxMessageBytes);
@@ -28,15 +31,17 @@ export class MessageReceiver {
   }
 
   /**
-   * Like `receive`, for a message that is not acted on: only its beginning is kept, the rest is read and dropped.
-   * Decoding a whole message of tiny fields would take seconds.
+   * Like `receive`, for a message that will be dropped. Keeps only the start and discards the rest,
+   * because decoding a whole message of tiny fields could take seconds.
    */
   async receiveHead(request: IncomingMessage): Promise<{ message: MessageHead; bytes: number }> {
     const { body, bytes } = await this.#read(request, HEAD_BYTES);
     return { message: decodeMessageHead(new Reader(body)), bytes };
   }
 
-  /** The chunks that hold the first `keptBytes` of a body, and how long it was. */
+  /**
+   * Returns the chunks that contain the first `keptBytes` of the body, and the body's full length.
+   */
   async #read(
     request: IncomingMessage,
     keptBytes: number,
@@ -47,8 +52,8 @@ export class MessageReceiver {
     const chunks: Buffer[] = [];
     let bytes = 0;
     let kept = 0;
-    const timer = setTimeout(() => request.destroy(new Error('the body takes too long')), BODY_MS);
-    // Kept here: `request.socket` may be gone once the request is broken off.
+    const timer = setTimeout(() => request.destroy(new Error('timed out reading the request body')), BODY_MS);
+    // Save the socket now: `request.socket` may be unset once the request is aborted.
     const { socket } = request;
     socket.setTimeout(IDLE_MS);
     try {
@@ -59,14 +64,15 @@ export class MessageReceiver {
         kept += chunk.length;
         this.#inFlightBytes += chunk.length;
         if (this.#inFlightBytes > this.#maxInFlightBytes) {
-          throw new Error('too many messages at once');
+          throw new Error('too many messages in flight');
         }
         chunks.push(chunk);
       }
-      if (!request.complete) throw new Error('the body was broken off');
+      if (!request.complete) throw new Error('the request body was interrupted');
       return { body: Buffer.concat(chunks), bytes };
     } finally {
-      // Wipe the chunks: passwords are later overwritten only in the copy, and a body that broke off has none.
+      // Wipe the chunks: passwords are redacted only in the copy, and an interrupted body is never
+      // copied.
       for (const chunk of chunks) chunk.fill(0);
       this.#inFlightBytes -= kept;
       clearTimeout(timer);

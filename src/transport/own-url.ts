@@ -9,14 +9,14 @@ import { fetchMembers } from './discovery.ts';
 import { formatId, type PeerHttp, peerUrl } from './peer-http.ts';
 import { PeerServer } from './server.ts';
 
-/** A URL that only the members can reach may swallow the question. */
+/** A request to a URL that only the members can reach may hang instead of failing. */
 const ANSWER_MS = 1_000;
-/** Members that knew a seat with this URL dial it ten times a second. */
+/** Members that knew an earlier learner at this URL dial it ten times a second. */
 const MAX_CONNECTIONS = 64;
 
 interface OwnUrlOptions {
   readonly listenUrls: readonly string[];
-  /** The URLs that the members are to dial. */
+  /** The URLs that the members will dial. */
   readonly advertiseUrls: readonly string[];
   readonly http: PeerHttp;
   readonly tls: TlsSource;
@@ -25,24 +25,25 @@ interface OwnUrlOptions {
 }
 
 /**
- * Opens the peer port for a moment, and asks ourselves a question by each URL that the members are to dial. What does not
- * come back is only logged: a URL may be for the members alone, as behind a NAT.
+ * Opens the peer port briefly and sends a probe to each advertised URL, to check that it leads to
+ * this process. A probe that does not arrive is only logged, because a URL may be reachable only by
+ * the members, for example behind NAT.
  *
- * Errors: LISTEN_FAILED, TLS_FILES; TLS_EXPIRED for a certificate that no member would take; CONFIG_INVALID when a member
- * of an etcd cluster answers there; the signal's reason.
+ * Throws LISTEN_FAILED or TLS_FILES if the port cannot be opened, TLS_EXPIRED for a certificate
+ * that no member would accept, and CONFIG_INVALID if a URL leads to an etcd member.
  */
 export async function proveOwnUrls(options: OwnUrlOptions): Promise<void> {
   const { listenUrls, advertiseUrls, tls } = options;
   const asked = new Set<string>();
   const connections = new Connections(MAX_CONNECTIONS);
-  // Refused connections are of no interest before there is a seat, so nothing is logged.
+  // Rejected connections do not matter before the learner has joined, so log nothing.
   const logger = createLogger({ level: 'silent', format: 'json' });
   const onStranger = (): void => undefined;
   await using server = new PeerServer(
     { tls, logger, connections, allowed: ALL_PEERS, onStranger },
     (request, response) => {
       asked.add(request.url ?? '');
-      // To a member this is a peer that is down, as it was before.
+      // To a member, the peer still appears to be down.
       if (request.url?.startsWith(QUESTION) === true) response.writeHead(204).end();
       else request.socket.destroy();
     },
@@ -61,23 +62,24 @@ async function prove(
   const question = `${QUESTION}${randomBytes(16).toString('hex')}`;
   const failure = await Promise.race([
     http.get(peerUrl(url, question)).then(() => undefined, toSyncerError),
-    pause(ANSWER_MS, signal).then(() => new SyncerError('PEER_UNREACHABLE', 'no answer in time')),
+    pause(ANSWER_MS, signal).then(() => new SyncerError('PEER_UNREACHABLE', 'the request timed out')),
   ]);
   if (asked.has(question)) return;
   if (failure?.code === 'TLS_EXPIRED') throw failure;
   if (failure === undefined) await refuseMember(http, url);
   logger.warn(
-    { code: 'PEER_NOT_DIALED', url, reason: failure?.message ?? 'somebody else answers there' },
-    'our peer URL does not lead back to us from this host: that is right only if it is for the members alone',
+    { code: 'PEER_NOT_DIALED', url, reason: failure?.message ?? 'another server responds at this URL' },
+    'the advertised peer URL does not reach etcd-syncer from this host: this is expected only if the URL is reachable from the members alone',
   );
 }
 
 /**
- * Fails only if an etcd member answers: another server may be a proxy that passes only some paths. Errors: CONFIG_INVALID.
+ * Throws CONFIG_INVALID if the URL leads to an etcd member. Any other server may be a proxy that
+ * forwards only some paths.
  */
 async function refuseMember(http: PeerHttp, url: string): Promise<void> {
   const view = await fetchMembers(http, url).catch(() => undefined);
   if (view === undefined) return;
-  const text = `${url} leads to a member of cluster ${formatId(view.clusterId)}, not to us: name an address of this host's own with --initial-advertise-peer-urls`;
+  const text = `${url} leads to a member of cluster ${formatId(view.clusterId)}, not to etcd-syncer: set --initial-advertise-peer-urls to an address of this host`;
   throw new SyncerError('CONFIG_INVALID', text);
 }

@@ -11,11 +11,11 @@ import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import type { TransportIdentity } from './types.ts';
 
-/** Time for connecting and for the headers of the answer; streams have no end. */
+/** Timeout for a short request. For a stream it covers only connecting and the response headers. */
 const DIAL_TIMEOUT_MS = 5_000;
-/** The peer port drops connections that were idle for 5 s. */
+/** Below the 5 s after which a member's peer port drops idle connections. */
 const IDLE_MS = 3_000;
-/** Idle limit of an upload: members answer only when they have processed all of it. */
+/** Idle timeout for an upload. A member responds only after it has processed the whole body. */
 const UPLOAD_IDLE_MS = 60_000;
 const MAX_ANSWER_BYTES = 4 * 1024 * 1024;
 
@@ -30,7 +30,10 @@ export function formatId(id: bigint): string {
   return id.toString(16);
 }
 
-/** HTTP/1.1 to the peer port of members: short requests, posts and the start of streams. */
+/**
+ * An HTTP/1.1 client for the members' peer ports: short requests, uploads and streams. Failures are
+ * thrown as PEER_UNREACHABLE, or as TLS_* if TLS is the cause.
+ */
 export class PeerHttp {
   readonly #tls: TlsSource;
   #http = new HttpAgent({ keepAlive: true, timeout: IDLE_MS });
@@ -51,10 +54,10 @@ export class PeerHttp {
   }
 
   /**
-   * GET with the whole answer in memory, at most 4 MiB. Errors: PEER_UNREACHABLE.
+   * Sends a GET and buffers the response, up to 4 MiB.
    *
    * @param body some of etcd's GET requests have one
-   * @param patience for a question that takes a member longer than usual
+   * @param timeout for a request that takes a member longer than usual
    */
   get(
     url: string,
@@ -62,17 +65,17 @@ export class PeerHttp {
     body?: Uint8Array,
     patience?: Patience,
   ): Promise<PeerAnswer> {
-    // Node.js sets no Content-Length by itself for a GET.
+    // Node.js does not set Content-Length for a GET.
     const length = body === undefined ? {} : { 'Content-Length': String(body.length) };
     return this.#whole('GET', url, { ...headers, ...length }, body, patience);
   }
 
-  /** POST of a bare raft message. Errors: PEER_UNREACHABLE. */
+  /** POSTs a bare raft message. */
   post(url: string, headers: Record<string, string>, body: Uint8Array): Promise<PeerAnswer> {
     return this.#whole('POST', url, { ...headers, 'Content-Type': 'application/protobuf' }, body);
   }
 
-  /** POST of a long body of so many bytes, on a connection of its own. Errors: PEER_UNREACHABLE, the signal's reason. */
+  /** POSTs a large body, `bytes` long, on a dedicated connection. */
   async upload(
     url: string,
     headers: Record<string, string>,
@@ -82,12 +85,12 @@ export class PeerHttp {
   ): Promise<PeerAnswer> {
     const sent = { ...headers, 'Content-Length': String(bytes) };
     const request = this.#request('POST', url, sent, { pooled: false, signal });
-    request.setTimeout(UPLOAD_IDLE_MS, () => request.destroy(new Error('nothing more is taken')));
+    request.setTimeout(UPLOAD_IDLE_MS, () => request.destroy(new Error('the upload stalled')));
     try {
       const answered = new Promise<IncomingMessage>((resolve, reject) => {
         request.once('response', resolve).once('error', reject);
       });
-      // A refusal may come before all was sent, and ends the connection.
+      // The member may reject the upload and close the connection before the body is complete.
       const sending = pipeline(body, request).catch(() => undefined);
       const answer = await collect(await answered);
       await sending;
@@ -99,8 +102,8 @@ export class PeerHttp {
   }
 
   /**
-   * Dials a stream on a connection of its own: resolves with the answer once its headers are there.
-   * The signal ends the stream as well. Errors: PEER_UNREACHABLE.
+   * Dials a stream on a dedicated connection, and resolves once the response headers arrive.
+   * Aborting `signal` also closes the stream.
    */
   stream(
     url: string,
@@ -132,7 +135,8 @@ export class PeerHttp {
     try {
       return await this.#attempt(method, url, headers, body, patience);
     } catch (error) {
-      // The member closed the idle connection while we sent; a message that arrives twice does no harm.
+      // Retry once if the member closed the idle connection during the send. A duplicate message is
+      // harmless.
       if (!(error instanceof StaleConnection)) throw await this.#explained(url, error);
     }
     try {
@@ -142,7 +146,7 @@ export class PeerHttp {
     }
   }
 
-  /** The failure of a request; TLS_... when TLS is the cause. */
+  /** Converts a failure to a SyncerError, with a TLS diagnosis if there is one. */
   async #explained(url: string, error: unknown): Promise<SyncerError> {
     const found = await this.#tls.explain(new URL(url).origin, error);
     return found ?? unreachable(url, error);
@@ -197,23 +201,23 @@ export class PeerHttp {
   }
 }
 
-/** How long an answer is waited for, and what ends the wait before. */
+/** A custom timeout for a request, and a signal that cancels it earlier. */
 interface Patience {
   readonly limitMs: number;
   readonly signal: AbortSignal;
 }
 
-/** The kept connection was closed by the other side before it took the request. */
+/** The peer closed a keep-alive connection before it accepted the request. */
 class StaleConnection extends Error {}
 
 function deadline(request: ClientRequest, limitMs = DIAL_TIMEOUT_MS): NodeJS.Timeout {
-  return setTimeout(() => request.destroy(new Error('no answer in time')), limitMs);
+  return setTimeout(() => request.destroy(new Error('the request timed out')), limitMs);
 }
 
 /**
- * The answer with its body. etcd ends a refusal of a message (removed sender, wrong To) with status
- * 500, a body broken off and a closed connection: the status counts, the broken body does not. A
- * success must be whole.
+ * Reads a response and its body. When etcd rejects a message (removed sender, wrong To), it sends
+ * status 500, truncates the body and closes the connection. A truncated body is therefore tolerated
+ * with an error status, but not on success.
  */
 async function collect(response: IncomingMessage): Promise<PeerAnswer> {
   const status = response.statusCode ?? 0;
@@ -222,7 +226,7 @@ async function collect(response: IncomingMessage): Promise<PeerAnswer> {
   try {
     for await (const chunk of response) {
       bytes += (chunk as Buffer).length;
-      if (bytes > MAX_ANSWER_BYTES) throw new Error('answer is too long');
+      if (bytes > MAX_ANSWER_BYTES) throw new Error('the response is too long');
       chunks.push(chunk as Buffer);
     }
   } catch (error) {
@@ -236,7 +240,7 @@ async function collect(response: IncomingMessage): Promise<PeerAnswer> {
   };
 }
 
-/** The headers that every request of ours to a member carries (etcd rafthttp). */
+/** The headers for every request to a member (etcd rafthttp). */
 export function peerHeaders(identity: TransportIdentity, version: string): Record<string, string> {
   return {
     'X-Server-From': formatId(identity.memberId),
@@ -247,15 +251,14 @@ export function peerHeaders(identity: TransportIdentity, version: string): Recor
   };
 }
 
-/** Joins a peer URL and a path. */
 export function peerUrl(base: string, path: string): string {
   return `${base.replace(/\/+$/, '')}${path}`;
 }
 
-/** The code for an answer by which a member refuses us (etcd rafthttp/http.go). */
+/** Maps a member's error response to an error code (etcd rafthttp/http.go). */
 export function refusalCode(status: number, body: string): ErrorCode {
   if (status === 410) return 'PEER_REMOVED';
-  // Go's net/http says so to a client that speaks plain HTTP to it.
+  // Go's net/http sends this to a client that uses plain HTTP on a TLS port.
   if (status === 400 && body.includes('HTTP request to an HTTPS server')) return 'TLS_MISMATCH';
   if (status === 412 && body.includes('cluster ID mismatch')) return 'PEER_CLUSTER_MISMATCH';
   if (status === 412 && body.includes('incompatible version')) return 'PEER_INCOMPATIBLE';

@@ -9,18 +9,21 @@ import type { StreamReaderOptions } from './stream-reader.ts';
 import { StreamReader } from './stream-reader.ts';
 import type { PeerMember, PeerStatus, StreamKind } from './types.ts';
 
-/** Messages that wait for a POST; rafthttp has 64 slots. raft tolerates the loss of any. */
+/** Maximum number of messages queued for POST, as in rafthttp. Raft tolerates dropped messages. */
 const MAX_QUEUED = 64;
 
 interface PeerOptions
   extends Omit<StreamReaderOptions, 'kind' | 'onRemoved' | 'onTimeout' | 'onOpened' | 'onLost'> {
-  /** A snapshot is on its way to us. */
+  /** True while a snapshot is being received. */
   readonly isReceivingSnapshot: () => boolean;
   readonly onRemoved: (by: bigint) => void;
   readonly onStreamLost: (kind: StreamKind, lifetimeMs: number) => void;
 }
 
-/** One member of the source: the two streams we dial, the two it dials, and POST when there is none. */
+/**
+ * The connection to one member of the source: two streams dialed to it, two that it dials, and POST
+ * as a fallback for sending.
+ */
 export class Peer {
   readonly member: PeerMember;
   readonly #options: PeerOptions;
@@ -40,7 +43,7 @@ export class Peer {
   }
 
   start(): void {
-    // Both run until stopped, and handle their errors themselves.
+    // Both run until stopped and handle their own errors.
     void this.#readers.msgapp.run();
     void this.#readers.message.run();
   }
@@ -53,7 +56,7 @@ export class Peer {
     this.#dropServed();
   }
 
-  /** Takes a stream that the member dialed; the newest replaces the older one. */
+  /** Adopts a stream that the member dialed, replacing any older one of the same kind. */
   attach(kind: StreamKind, response: ServerResponse): void {
     const older = this.#served[kind];
     this.#served[kind] = new ServedStream(kind, response, closed => {
@@ -62,7 +65,10 @@ export class Peer {
     older?.destroy();
   }
 
-  /** Sends on the stream that the member dialed, else by POST. May lose the message, which raft tolerates. */
+  /**
+   * Sends on the stream that the member dialed, or by POST if there is none. The message may be
+   * lost, which raft tolerates.
+   */
   send(message: Message): void {
     const { stats, isReceivingSnapshot } = this.#options;
     if (this.#stopped) return;
@@ -79,7 +85,7 @@ export class Peer {
     if (!this.#posting) void this.#postQueue();
   }
 
-  /** Takes a message that this member sent, by stream or POST. */
+  /** Handles a message from this member, received by stream or POST. */
   receive(message: Message): void {
     if (this.#acks.received(message, performance.now())) this.#answersLost();
     this.#options.onMessage(message);
@@ -130,11 +136,11 @@ export class Peer {
     } catch (error) {
       stats.droppedMessages += 1;
       this.#urlIndex += 1;
-      if (!this.#stopped) logger.debug({ peer: base, reason: errorText(error) }, 'message lost');
+      if (!this.#stopped) logger.debug({ peer: base, reason: errorText(error) }, 'could not send a message to a member');
     }
   }
 
-  /** Logs the first of a row of equal refusals. */
+  /** Logs only the first of consecutive identical rejections. */
   #postRefused(status: number, body: string): void {
     const { stats, logger } = this.#options;
     stats.droppedMessages += 1;
@@ -144,7 +150,7 @@ export class Peer {
     this.#refusal = reason;
     logger.warn(
       { code: refusalCode(status, body), peer: formatId(this.member.id), reason },
-      'a member refused a message',
+      'a member rejected a message',
     );
   }
 
@@ -159,9 +165,10 @@ export class Peer {
         onArriving();
       },
       onRemoved: () => onRemoved(member.id),
-      // From 3.5 on a member does not notice that its own stream to us is dead: what we write there is lost.
+      // From 3.5 on, a member does not notice that the stream it dialed is dead, so anything
+      // written to it is lost.
       onTimeout: () => this.#dropServed(),
-      onOpened: () => logger.debug({ peer: formatId(member.id), stream: kind }, 'stream is up'),
+      onOpened: () => logger.debug({ peer: formatId(member.id), stream: kind }, 'stream connected'),
       onLost: lifetimeMs => onStreamLost(kind, lifetimeMs),
     });
   }
@@ -170,7 +177,7 @@ export class Peer {
     if (this.#served.message === undefined) return;
     this.#options.logger.warn(
       { peer: formatId(this.member.id) },
-      'answers do not arrive: breaking the streams that the member reads, sending by POST',
+      'responses are not reaching the member: closing its streams and falling back to POST',
     );
     this.#dropServed();
   }

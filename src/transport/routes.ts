@@ -32,7 +32,7 @@ interface RoutesOptions {
   readonly snapshotDir: string;
   readonly terms: HeardTerms;
   readonly isPeer: (id: bigint) => boolean;
-  /** Notes that a member's request begins; call the returned function when it is over. */
+  /** Marks the start of a member's request. Call the returned function when it ends. */
   readonly serveMember: (socket: Socket) => () => void;
   readonly onStream: (id: bigint, kind: StreamKind, response: ServerResponse) => void;
   readonly onMessage: (message: Message) => void;
@@ -43,8 +43,8 @@ interface RoutesOptions {
 }
 
 /**
- * The request handlers of the peer port. Two statuses are never sent, since they shut a member down: 403 to a message and
- * 410 to a stream.
+ * The request handlers of the peer port. Two statuses are never sent, because they make a member
+ * shut down: 403 for a message and 410 for a stream.
  */
 export class Routes {
   readonly #options: RoutesOptions;
@@ -76,8 +76,8 @@ export class Routes {
 
   handle(request: IncomingMessage, response: ServerResponse): void {
     const { logger } = this.#options;
-    request.on('error', error => logger.debug({ reason: errorText(error) }, 'request broken off'));
-    response.on('error', error => logger.debug({ reason: errorText(error) }, 'answer broken off'));
+    request.on('error', error => logger.debug({ reason: errorText(error) }, 'request interrupted'));
+    response.on('error', error => logger.debug({ reason: errorText(error) }, 'response interrupted'));
     const path = pathOf(request);
     const stream = STREAM_PATH.exec(path);
     if (stream !== null) this.#stream(request, response, stream[1] as StreamKind, stream[2] ?? '');
@@ -97,15 +97,18 @@ export class Routes {
         this.#refuse(response, 503, 'version of the cluster is not known yet');
       else json(response, body);
     } else if (path === '/members' || path === '/downgrade/enabled') {
-      // After a 503 the caller asks the next member. An answer from memory could be out of date: a member that was just
-      // added believes the first list that it gets, and exits if it is not on it.
+      // On a 503 the caller tries the next member. A cached response could be stale, and a newly
+      // added member trusts the first list that it gets and exits if it is not on it.
       this.#refuse(response, 503, 'not known here, ask another member');
     } else {
       this.#refuse(response, 404, '404 page not found');
     }
   }
 
-  /** The checks and their order are those of streamHandler.ServeHTTP (etcd rafthttp/http.go), but for 410. */
+  /**
+   * Makes the same checks, in the same order, as streamHandler.ServeHTTP (etcd rafthttp/http.go),
+   * except for the 410.
+   */
   #stream(request: IncomingMessage, response: ServerResponse, kind: StreamKind, hex: string): void {
     const { identity, isPeer, onStream, versions } = this.#options;
     const id = BigInt(`0x${hex}`);
@@ -138,8 +141,9 @@ export class Routes {
   }
 
   /**
-   * Only members that prove who they are by TLS are heard; all others get the same answer. Nothing is
-   * missed: raft tolerates losses, and members post only while the streams that we dial are down.
+   * Only messages from senders authenticated by TLS are processed. Others get the same response but
+   * are dropped. That is safe: raft tolerates loss, and members POST only while the dialed streams
+   * are down.
    */
   async #takeMessage(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { stats, isPeer, versions, onMessage, logger } = this.#options;
@@ -157,7 +161,7 @@ export class Routes {
     try {
       onMessage(message);
     } catch (error) {
-      logger.error({ code: 'INTERNAL', error }, 'a message could not be handled');
+      logger.error({ code: 'INTERNAL', error }, 'failed to handle a message');
     }
   }
 
@@ -197,13 +201,13 @@ export class Routes {
     return request.headers['x-etcd-cluster-id'] === formatId(this.#options.identity.clusterId);
   }
 
-  /** Members name themselves in every POST (etcd rafthttp/util.go createPostRequest). */
+  /** Members identify themselves in every POST (etcd rafthttp/util.go createPostRequest). */
   #isFromPeer(request: IncomingMessage): boolean {
     const from = request.headers['x-server-from'];
     return typeof from === 'string' && ID.test(from) && this.#options.isPeer(BigInt(`0x${from}`));
   }
 
-  /** Keeps this connection from being closed to make room for others, until the answer is over. */
+  /** Protects this connection from being evicted for others until the response is finished. */
   #protect(request: IncomingMessage, response: ServerResponse): void {
     response.once('close', this.#options.serveMember(request.socket));
   }

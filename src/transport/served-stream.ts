@@ -6,12 +6,13 @@ import type { StreamKind } from './types.ts';
 
 /** rafthttp ConnReadTimeout / 3. */
 const LINK_HEARTBEAT_MS = 1_667;
-/** Limit of unsent bytes: a member that reads nothing more is as good as gone. */
+/** Limit on unsent bytes. A member that has stopped reading is treated as gone. */
 const MAX_BUFFERED_BYTES = 8 * 1024 * 1024;
 
 /**
- * A stream that a member dialed and we write. On a msgapp stream a learner writes nothing but the heartbeat byte, for it has no
- * appends to send, and a malformed frame there makes the member panic.
+ * A stream that a member dialed and etcd-syncer writes to. A learner has no appends to send, so on
+ * a msgapp stream it writes only the heartbeat byte. A malformed frame there would make the member
+ * panic.
  */
 export class ServedStream {
   readonly #kind: StreamKind;
@@ -32,11 +33,11 @@ export class ServedStream {
       clearInterval(this.#timer);
       onClosed(this);
     });
-    // The socket's own error is followed by close.
+    // A socket error is always followed by `close`.
     response.on('error', () => undefined);
   }
 
-  /** Writes a message; false when this stream can't carry it. */
+  /** Writes a message. Returns false if this stream cannot carry it. */
   send(message: Message): boolean {
     if (this.#kind !== 'message' || this.#response.destroyed) return false;
     if (this.#response.writableLength > MAX_BUFFERED_BYTES) {
@@ -47,7 +48,7 @@ export class ServedStream {
     return true;
   }
 
-  /** Writes whole frames as they are; used for appends when we lead. */
+  /** Writes pre-encoded frames. The leader in replica mode uses this for appends. */
   write(frames: Uint8Array): void {
     if (!this.#response.destroyed) this.#response.write(frames);
   }

@@ -23,7 +23,7 @@ interface PeerServerOptions {
   readonly onStranger: TransportEvents['onStranger'];
 }
 
-/** Listens on the peer URLs: HTTP/1.1, plain or with TLS. The handler answers the requests. */
+/** Listens on the peer URLs (HTTP/1.1, with or without TLS) and passes requests to the handler. */
 export class PeerServer {
   readonly #servers: Server[] = [];
   readonly #tls: TlsSource;
@@ -43,7 +43,10 @@ export class PeerServer {
     this.#handler = handler;
   }
 
-  /** Opens all or none. Errors: LISTEN_FAILED; TLS_FILES for an https URL without certificate. */
+  /**
+   * Listens on all of the URLs or none. Throws LISTEN_FAILED, or TLS_FILES for an https URL without
+   * a certificate.
+   */
   async listen(urls: readonly string[]): Promise<void> {
     try {
       for (const url of urls) await this.#listen(new URL(url));
@@ -83,7 +86,7 @@ export class PeerServer {
       });
       server.listen(port, host, resolve);
     });
-    server.on('error', error => this.#logger.error({ code: 'LISTEN_FAILED', error }, 'peer port'));
+    server.on('error', error => this.#logger.error({ code: 'LISTEN_FAILED', error }, 'error on the peer port'));
     this.#servers.push(server);
   }
 
@@ -97,7 +100,7 @@ export class PeerServer {
     }
   }
 
-  /** A member whose certificate we do not trust dials ten times a second. */
+  /** Deduplicated, because a member with an untrusted certificate dials ten times a second. */
   #refused(reason: string, address: string | undefined): void {
     this.#strange('TLS_PEER_REFUSED', 'refused a TLS connection on the peer port', reason, address);
   }
@@ -109,19 +112,20 @@ export class PeerServer {
       return;
     }
     this.#logger.warn(facts, text);
-    // The message omits the address: a scan from many addresses would push out all other errors that are kept.
+    // Keep the address out of the message, or a scan from many addresses would evict all other
+    // recent errors.
     this.#onStranger(new SyncerError(code, `${text}: ${reason}`, { address }));
   }
 
   #notSecured(error: Error, socket: TLSSocket): void {
     const { authorizationError, remoteAddress } = socket;
-    // The error itself only says that the connection has ended when the certificate is of another CA.
+    // For a certificate from another CA, `error` only says that the connection ended.
     if (authorizationError) this.#refused(String(authorizationError), remoteAddress);
     else if (isAlert(error)) {
-      const text = `whoever dialed the peer port refuses our certificate (${alertOf(errorText(error))})`;
+      const text = `a client of the peer port rejected etcd-syncer's certificate (${alertOf(errorText(error))})`;
       this.#strange('TLS_REFUSED', text, this.#tls.shown, remoteAddress);
     }
-    // A reset is not reported: probes that only check whether the port is open hang up.
+    // Do not report resets, which come from probes that only check whether the port is open.
     else if (systemCode(error) !== 'ECONNRESET') this.#refused(errorText(error), remoteAddress);
     socket.destroy();
   }
@@ -130,14 +134,14 @@ export class PeerServer {
     const certificate = socket.getPeerX509Certificate();
     if (isAllowed(this.#allowed, certificate)) return;
     const name = certificate === undefined ? '' : commonNameOf(certificate);
-    this.#refused(`the certificate of ${name} is not an allowed one`, socket.remoteAddress);
+    this.#refused(`the certificate of ${name} does not match the allowed names`, socket.remoteAddress);
     socket.destroy();
   }
 
   #secureServer(url: URL): Server {
     const { material } = this.#tls;
     if (material.cert === undefined || material.key === undefined) {
-      throw new SyncerError('TLS_FILES', `${url.href} needs a certificate and its key`);
+      throw new SyncerError('TLS_FILES', `${url.href} requires a certificate and key`);
     }
     const isMutual = material.ca !== undefined;
     const server = createSecureServer({

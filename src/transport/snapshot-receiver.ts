@@ -8,16 +8,25 @@ import { SnapshotFront } from '../etcd/wire/snapshot-front.ts';
 import { type Message, MessageType } from '../etcd/wire/types.ts';
 import { RECEIVING } from '../storage/snapshot/pending-snapshots.ts';
 
-/** A sender that is silent this long is cut off. The time that our own disk takes does not count. */
+/**
+ * A sender that is silent for this long is disconnected. Time spent writing to the local disk does
+ * not count.
+ */
 const IDLE_MS = 30_000;
 /**
- * Our disk may be slow, but one that hangs must let the sender go: until it has sent the whole database, the source reuses no
- * page that is freed there, and its database grows.
+ * Timeout for one disk write. A slow disk is tolerated, but a hung one must release the sender:
+ * until the transfer ends, the source cannot reuse freed pages, so its database grows.
  */
 const TAKE_MS = 2 * 60_000;
-/** Time limit for the checks before our answer, which read the whole file again. Meanwhile the leader trims no log. */
+/**
+ * Timeout for the checks before responding, which read the whole file again. The leader does not
+ * compact its log in the meantime.
+ */
 const CHECK_MS = 30 * 60_000;
-/** Free disk space is checked again after this many bytes, since log and state grow on the same disk. */
+/**
+ * Free disk space is checked again after this many bytes, since the log and the state grow on the
+ * same disk.
+ */
 const STRETCH_BYTES = 64 * 1024 * 1024;
 
 const BBOLT_MAGIC = 0xed0cdaed;
@@ -29,9 +38,9 @@ const MIN_PAGES = 4;
 
 export interface SnapshotReceiverOptions {
   readonly dir: string;
-  /** How many bytes are kept of the message in front of the database. */
+  /** Maximum number of bytes kept of the message that precedes the database. */
   readonly maxMessageBytes: number;
-  /** Size limit of a snapshot, in addition to the free disk space, which is checked during the transfer. */
+  /** Maximum snapshot size. Free disk space is checked separately during the transfer. */
   readonly maxSnapshotBytes: number;
   readonly isPeer: (id: bigint) => boolean;
 }
@@ -42,7 +51,7 @@ export interface ReceivedSnapshot {
   readonly bytes: number;
 }
 
-/** A snapshot is not taken through our own fault: the disk has failed, or has no room. */
+/** A snapshot could not be stored for a local reason, such as a failed or full disk. */
 export class NotTaken extends Error {
   constructor(cause: unknown) {
     super(errorText(cause), { cause });
@@ -50,20 +59,22 @@ export class NotTaken extends Error {
 }
 
 /**
- * Receives POST /raft/snapshot: u64 length, MsgSnap, then the raw bbolt file until the end of the body.
- * The file is fsynced and its meta pages are looked at; nothing is left behind on failure.
+ * Receives the body of POST /raft/snapshot: u64 length, MsgSnap, then the raw bbolt file. The
+ * file's header and size are checked and it is fsynced. On failure it is removed.
  *
- * When the file is too large, or the disk refuses it, the connection is ended at once: while a member sends, its database grows.
+ * If the file is too large or cannot be written, the connection is closed immediately, because a
+ * member's database grows for as long as it is sending.
  *
- * Errors: WireError when the body is no snapshot of a member, NotTaken when the file could not be written, the stream's own
- * error when it broke off, and those of the file system for what comes after the last byte.
+ * Throws WireError if the body is not a snapshot from a member, and SnapshotWriteError if the file
+ * could not be written. An interrupted stream, or a file system failure after the last byte, throws
+ * its own error.
  */
 export async function receiveSnapshot(
   request: IncomingMessage,
   options: SnapshotReceiverOptions,
 ): Promise<ReceivedSnapshot> {
   const body = new SnapshotBody(options);
-  // Kept here: `request.socket` may be gone once the request is broken off.
+  // Save the socket now: `request.socket` may be unset once the request is aborted.
   const { socket } = request;
   socket.setTimeout(IDLE_MS);
   try {
@@ -75,10 +86,10 @@ export async function receiveSnapshot(
       socket.setTimeout(IDLE_MS);
     }
     socket.setTimeout(CHECK_MS);
-    if (!request.complete) throw new Error('the body was broken off');
+    if (!request.complete) throw new Error('the request body was interrupted');
     return await body.finish();
   } catch (error) {
-    // Node.js reads no more and leaves the connection open: the sender would wait for ever.
+    // Node.js stops reading but leaves the connection open, so the sender would wait forever.
     if (error instanceof NotTaken) socket.destroy();
     await body.remove();
     throw error;
@@ -87,7 +98,7 @@ export async function receiveSnapshot(
   }
 }
 
-/** The body of one snapshot on its way to the disk. */
+/** Writes the body of one snapshot request to disk. */
 class SnapshotBody {
   readonly #options: SnapshotReceiverOptions;
   readonly #path: string;
@@ -125,7 +136,7 @@ class SnapshotBody {
     return { message: this.#message, file: this.#path, bytes: this.#bytes };
   }
 
-  /** May be called again. */
+  /** Idempotent. */
   async close(): Promise<void> {
     await this.#file?.close();
   }
@@ -134,19 +145,19 @@ class SnapshotBody {
     await rm(this.#path, { force: true });
   }
 
-  /** Refuses anything but a member's MsgSnap, so that nothing is written for a stranger. */
+  /** Accepts only a member's MsgSnap, so that nothing is written to disk for an unknown sender. */
   #checked(message: Message): Message {
     if (message.type !== MessageType.Snap || message.snapshot === undefined) {
       throw new WireError('not a snapshot message', 0);
     }
-    if (!this.#options.isPeer(message.from)) throw new WireError('snapshot of a stranger', 0);
+    if (!this.#options.isPeer(message.from)) throw new WireError('snapshot from an unknown member', 0);
     return message;
   }
 
   async #write(chunk: Uint8Array): Promise<void> {
     this.#bytes += chunk.length;
     if (this.#bytes > this.#options.maxSnapshotBytes) {
-      throw new Error(`a snapshot of more than ${this.#options.maxSnapshotBytes} bytes`);
+      throw new Error(`the snapshot exceeds the limit of ${this.#options.maxSnapshotBytes} bytes`);
     }
     const file = await this.#opened();
     if (this.#bytes > this.#roomBytes) await this.#requireRoom();
@@ -155,21 +166,24 @@ class SnapshotBody {
 
   async #requireRoom(): Promise<void> {
     const lack = await lackOfRoom(this.#options.dir, STRETCH_BYTES);
-    if (lack !== undefined) throw new Error(`no room to receive it: ${lack}`);
+    if (lack !== undefined) throw new Error(`not enough disk space for the snapshot: ${lack}`);
     this.#roomBytes = this.#bytes + STRETCH_BYTES;
   }
 
   async #opened(): Promise<FileHandle> {
     if (this.#file === undefined) {
       await mkdir(this.#options.dir, { recursive: true, mode: 0o700 });
-      // Readable by us for the check, by nobody else.
+      // Opened for reading too, for the check. Only the owner has access.
       this.#file = await open(this.#path, 'wx+', 0o600);
     }
     return this.#file;
   }
 }
 
-/** A bbolt file starts with two meta pages; the first must carry its magic, and the size must be whole pages. */
+/**
+ * A quick sanity check: the first meta page must have bbolt's magic, and the file must consist of
+ * whole pages.
+ */
 async function checkDatabase(file: FileHandle, bytes: number): Promise<void> {
   const head = Buffer.alloc(META_PAGE_SIZE_AT + 4);
   const { bytesRead } = await file.read(head, 0, head.length, 0);
@@ -178,9 +192,9 @@ async function checkDatabase(file: FileHandle, bytes: number): Promise<void> {
   }
   const pageSize = head.readUInt32LE(META_PAGE_SIZE_AT);
   if (pageSize < MIN_PAGE_BYTES || pageSize > MAX_PAGE_BYTES) {
-    throw new Error(`database with pages of ${pageSize} bytes`);
+    throw new Error(`the database has an invalid page size of ${pageSize} bytes`);
   }
   if (bytes < MIN_PAGES * pageSize || bytes % pageSize !== 0) {
-    throw new Error(`database of ${bytes} bytes with pages of ${pageSize} is cut off`);
+    throw new Error(`the database is truncated: ${bytes} bytes with a page size of ${pageSize}`);
   }
 }

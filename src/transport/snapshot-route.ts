@@ -16,7 +16,10 @@ import type { SnapshotTransfer, TransportEvents, TransportStats } from './types.
 
 const MAX_REFUSAL_DOUBLINGS = 3;
 const MAX_REFUSAL_MS = 60 * 60_000;
-/** How long a snapshot that comes at a bad moment waits for its answer: the next one would come at once. */
+/**
+ * Delay before refusing a snapshot that cannot be accepted now. Without it, the leader would resend
+ * immediately.
+ */
 const BUSY_MS = 5_000;
 
 export interface SnapshotRouteOptions {
@@ -24,25 +27,26 @@ export interface SnapshotRouteOptions {
   readonly terms: HeardTerms;
   readonly stats: TransportStats;
   readonly logger: Logger;
-  /** How long no snapshot is taken after the first refusal. */
+  /** How long snapshots are refused after the first failure. */
   readonly refusalMs: number;
   readonly onSnapshot: (message: Message, file: string) => Promise<void>;
   readonly onComing?: TransportEvents['onSnapshotComing'];
   readonly onTaken?: TransportEvents['onSnapshotTaken'];
-  /** Called before the sender hears of the refusal. */
+  /** Called before the refusal is sent. */
   readonly onRefused: TransportEvents['onSnapshotRefused'];
   readonly refuse: (response: ServerResponse, status: number, reason: string) => void;
 }
 
 /**
- * POST /raft/snapshot, one at a time. A leader that is refused sends the whole database again as soon as we answer a
- * heartbeat: our owner has to leave it without answers for a while, longer each time in a row, and no shorter than the
- * transfer took. Its request must not be kept waiting instead: a leader trims no log while a snapshot is under way (etcdserver
- * inflightSnapshots).
+ * Handles POST /raft/snapshot, one request at a time. After a refusal, the leader resends the whole
+ * database as soon as a heartbeat is answered. The transport's owner must therefore stop responding
+ * for a backoff period, which grows with each consecutive refusal and is at least as long as the
+ * transfer took. Holding the request open instead is not an option: a leader does not compact its
+ * log while a snapshot is in flight (etcdserver inflightSnapshots).
  */
 export class SnapshotRoute {
   readonly #options: SnapshotRouteOptions;
-  /** Connection of the snapshot that is being received, or looked at. */
+  /** The connection of the snapshot that is being received or checked. */
   #sender: Socket | undefined;
   #transfer: Transfer | undefined;
   #refusals = 0;
@@ -52,7 +56,7 @@ export class SnapshotRoute {
     this.#options = options;
   }
 
-  /** A snapshot is being received, or looked at. */
+  /** True while a snapshot is being received or checked. */
   get isBusy(): boolean {
     return this.#sender !== undefined;
   }
@@ -64,12 +68,13 @@ export class SnapshotRoute {
 
   handle(request: IncomingMessage, response: ServerResponse): void {
     const { logger } = this.#options;
-    // Kept here: `request.socket` may be gone once the request is broken off.
+    // Save the socket now: `request.socket` may be unset once the request is aborted.
     const { socket } = request;
     const waitMs = this.#refusedUntilMs - performance.now();
-    // We do not answer the leader that was refused, so this is a new leader: it has to wait as well.
+    // The refused leader is getting no responses, so this must be a new leader. It has to back off
+    // too.
     if (waitMs > 0) this.#options.onRefused(undefined, waitMs);
-    // A second sender is most likely a leader that has just lost its office.
+    // A second sender is most likely a leader that has just been deposed.
     const work =
       this.isBusy || waitMs > 0 ? this.#refuseLater(response) : this.#take(request, response);
     work.catch((error: unknown) => {
@@ -104,10 +109,10 @@ export class SnapshotRoute {
         return;
       }
       if (socket.destroyed) {
-        logger.warn({ reason: errorText(error) }, 'a snapshot was broken off');
+        logger.warn({ reason: errorText(error) }, 'a snapshot transfer was interrupted');
         return;
       }
-      // Anybody may have sent what is no snapshot of a member.
+      // A malformed body could be from any client, so it must not start a backoff.
       if (!(error instanceof WireError)) this.#refused(error, tookMs);
       refuse(response, 500, errorText(error));
       return;
@@ -118,7 +123,12 @@ export class SnapshotRoute {
     response.writeHead(204).end();
   }
 
-  /** @param leastMs lower bound of the wait: how long the transfer took, or the rest that the sender is to have */
+  /**
+   * Starts the backoff.
+   *
+   * @param minWaitMs lower bound on the wait: the transfer's duration, or the backoff passed to
+   *   `SnapshotTransfer.abort`
+   */
   #refused(error: unknown, leastMs = 0): void {
     const { refusalMs, onRefused } = this.#options;
     const doublings = Math.min(this.#refusals, MAX_REFUSAL_DOUBLINGS);
@@ -128,15 +138,18 @@ export class SnapshotRoute {
     onRefused(error, waitMs);
   }
 
-  /** Waits for a member to show the snapshot's term: a snapshot may come before the first heartbeat on a new stream. */
+  /**
+   * Waits for a member to confirm the snapshot's term, since a snapshot may arrive before the first
+   * heartbeat on a new stream.
+   */
   async #requireShownTerm({ message, file }: ReceivedSnapshot): Promise<void> {
     const term = Math.max(message.term, message.snapshot?.term ?? 0);
     if (await this.#options.terms.isShown(term)) return;
     await rm(file, { force: true });
-    throw new WireError(`snapshot of term ${term}, which no member has shown`, 0);
+    throw new WireError(`no member has confirmed the snapshot's term ${term}`, 0);
   }
 
-  /** Answers 503 after BUSY_MS; the connection may be gone by then. */
+  /** Responds with 503 after BUSY_MS, unless the connection has closed by then. */
   async #refuseLater(response: ServerResponse): Promise<void> {
     await new Promise<void>(resolve => {
       const timer = setTimeout(resolve, BUSY_MS);
@@ -145,21 +158,21 @@ export class SnapshotRoute {
         resolve();
       });
     });
-    // Our disk hangs, most likely, and the leader would send again and again.
+    // The local disk is most likely hung, and without a backoff the leader would keep resending.
     if (!response.destroyed && this.#sender?.destroyed === true) {
-      this.#refused(new Error('the one before is still being written or checked'));
+      this.#refused(new Error('the previous snapshot is still being written or checked'));
     }
     this.#options.refuse(response, 503, 'no snapshot is taken just now');
   }
 }
 
-/** Our owner's view of a snapshot request whose body is being received. */
+/** The handle through which the transport's owner observes and aborts a snapshot transfer. */
 class Transfer implements SnapshotTransfer {
   readonly from: bigint;
   readonly #socket: Socket;
   readonly #startBytes: number;
   readonly #end = new AbortController();
-  /** Why our owner has broken it off. */
+  /** The reason that the owner gave for aborting. */
   reason: Error | undefined;
   restMs = 0;
 

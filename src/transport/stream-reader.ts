@@ -10,16 +10,22 @@ import type { Message } from '../etcd/wire/types.ts';
 import { formatId, type PeerHttp, peerHeaders, peerUrl, refusalCode } from './peer-http.ts';
 import type { PeerMember, StreamKind, TransportIdentity, TransportStats } from './types.ts';
 
-/** rafthttp's own pace of dialing again. */
+/** The same redial interval as rafthttp. */
 const REDIAL_MS = 100;
-/** rafthttp ConnReadTimeout: three link heartbeats fit into it. */
+/** rafthttp ConnReadTimeout, which spans three link heartbeats. */
 const READ_TIMEOUT_MS = 5_000;
-/** After so many bytes of entries reading pauses while our disk is behind. A member gives up a stream that takes nothing for 5 s. */
+/**
+ * While the local disk is behind, reading pauses briefly after this many bytes of entries. It
+ * cannot stop, because a member drops a stream that is blocked for 5 s.
+ */
 const SLOW_READ_BYTES = 64 * 1_024;
 const SLOW_READ_MS = 10;
 const MAX_REFUSAL_BYTES = 1_024;
 const REFUSAL_TIMEOUT_MS = 2_000;
-/** Different failures remembered so that each is logged once while the stream is down. */
+/**
+ * Number of distinct failures remembered, so that each is logged only once while the stream is
+ * down.
+ */
 const MAX_REPORTED = 16;
 
 export interface StreamReaderOptions {
@@ -30,21 +36,26 @@ export interface StreamReaderOptions {
   readonly version: () => string;
   readonly stats: TransportStats;
   readonly logger: Logger;
-  /** True when entries are to be read more slowly. */
+  /** True if entries should be read more slowly. */
   readonly isCongested: () => boolean;
-  /** Called with the version that the member reports, each time a stream to it opens. */
+  /** Called with the member's reported version each time the stream opens. */
   readonly onVersion: (version: unknown) => void;
   readonly onMessage: (message: Message) => void;
-  /** Part of an append has come. */
+  /** Called when part of an append has arrived. */
   readonly onArriving: () => void;
   readonly onRemoved: () => void;
-  /** A dialed stream was silent for too long: its partner, which the member dialed, is dead as well. */
+  /**
+   * Called when the stream times out. The stream that the member dialed is then presumed dead too.
+   */
   readonly onTimeout: () => void;
   readonly onOpened: () => void;
   readonly onLost: (lifetimeMs: number) => void;
 }
 
-/** One stream that we dial and read, over and over until stopped or told that our ID is removed. */
+/**
+ * Dials and reads one stream. Reconnects until it is stopped or the member reports that this ID was
+ * removed.
+ */
 export class StreamReader {
   readonly #options: StreamReaderOptions;
   readonly #abort = new AbortController();
@@ -66,7 +77,7 @@ export class StreamReader {
     return this.#lastError;
   }
 
-  /** When anything came last, by performance.now(). */
+  /** When data last arrived, by performance.now(). */
   get heardMs(): number | undefined {
     return this.#heardMs;
   }
@@ -109,14 +120,16 @@ export class StreamReader {
     const parser = this.#parser();
     let unpausedBytes = 0;
     response.socket.setKeepAlive(true, READ_TIMEOUT_MS);
-    // Wipe the socket's chunk: up to 3.4 it may hold a password. Node.js has copied it into the body by now.
+    // Wipe the socket's chunk, which up to 3.4 may hold a password. Node.js has already copied it
+    // into the body.
     response.socket.on('data', (chunk: Buffer) => chunk.fill(0));
     response.socket.setTimeout(READ_TIMEOUT_MS, () => {
       onTimeout();
-      response.destroy(new Error(`silent for ${READ_TIMEOUT_MS} ms`));
+      response.destroy(new Error(`no data received for ${READ_TIMEOUT_MS} ms`));
     });
     try {
-      // Take each chunk as it comes: an iterator joins several, and leaves the originals in memory unwiped.
+      // Use `data` events: an async iterator concatenates chunks and leaves the originals in memory
+      // unwiped.
       response.on('data', (chunk: Buffer) => {
         this.#heardMs = performance.now();
         stats.receivedBytes += chunk.length;
@@ -161,16 +174,19 @@ export class StreamReader {
 
   #refused(status: number, body: string): void {
     const code = refusalCode(status, body);
-    // Try the member's next URL: another server may be at this address.
+    // Try the member's next URL, since this address may belong to another server.
     this.#urlIndex += 1;
     this.#failed(code, `status ${status}: ${body.trim()}`);
     if (code !== 'PEER_REMOVED') return;
-    // Final: an ID that was removed never comes back.
+    // Removal is permanent: an ID is never reused.
     this.stop();
     this.#options.onRemoved();
   }
 
-  /** Logs each kind of failure once while the stream is down; a dead member would fill the log otherwise. */
+  /**
+   * Logs each distinct failure once while the stream is down. A dead member would otherwise flood
+   * the log.
+   */
   #failed(code: ErrorCode, reason: string): void {
     const { logger, kind, member } = this.#options;
     if (this.#abort.signal.aborted) return;
@@ -179,15 +195,15 @@ export class StreamReader {
     this.#reported.add(reason);
     logger.warn(
       { code, peer: formatId(member.id), stream: kind, reason },
-      'stream is down, dialing again',
+      'stream disconnected, reconnecting',
     );
   }
 }
 
-/** Reads the text of a refusal: its beginning, or as much as came in time. */
+/** Reads the start of an error response's body, or as much of it as arrives in time. */
 async function shortBody(response: IncomingMessage): Promise<string> {
   const timer = setTimeout(
-    () => response.destroy(new Error('the refusal does not end')),
+    () => response.destroy(new Error('timed out reading the error response')),
     REFUSAL_TIMEOUT_MS,
   );
   let text = '';

@@ -24,11 +24,11 @@ import {
 import { VersionCache } from './version-cache.ts';
 
 /*
- * The peer port and the streams to members of the source. Read this file, then peer.ts. It hands messages on and
- * decides nothing about them.
+ * etcd's peer protocol (rafthttp), as spoken to the members of the source. Start here, then read
+ * peer.ts. The transport delivers messages and makes no raft decisions.
  */
 
-/** Time that members are given to reach us. */
+/** How long members have to dial the peer port before `onNotDialed` fires. */
 const DIALED_MS = 5_000;
 
 interface TransportOptions {
@@ -39,19 +39,22 @@ interface TransportOptions {
   readonly tls: TlsSource;
   readonly logger: Logger;
   readonly events: TransportEvents;
-  /** True when received entries wait for our disk, so that further ones are to be read more slowly. */
+  /**
+   * True while received entries are waiting for the disk, so that further ones should be read more
+   * slowly.
+   */
   readonly isCongested?: () => boolean;
-  /** Finds peer URLs of the source in another way, for when no known URL answers. */
+  /** A fallback for finding the source's peer URLs when no known URL responds. */
   readonly findPeers?: () => Promise<readonly string[]>;
-  /** ALL_PEERS when left out. */
+  /** Defaults to ALL_PEERS. */
   readonly allowedPeers?: AllowedPeers;
-  /** Called with the reason each time the start has to be tried again. */
+  /** Called with the error each time startup is retried. */
   readonly onRetry?: (error: SyncerError) => void;
-  /** DEFAULT_LIMITS where left out. */
+  /** Overrides for DEFAULT_LIMITS. */
   readonly limits?: Partial<TransportLimits>;
 }
 
-/** The peer port and the streams to all members of the source. */
+/** Owns the peer port and the streams to all members of the source. */
 export class Transport {
   readonly stats: TransportStats = {
     receivedBytes: 0,
@@ -118,7 +121,7 @@ export class Transport {
     );
   }
 
-  /** True once any member has opened a stream to us. */
+  /** True once any member has opened a stream to the peer port. */
   get isDialed(): boolean {
     return this.#isDialed;
   }
@@ -132,12 +135,18 @@ export class Transport {
     return this.#routes.snapshotBytes;
   }
 
-  /** True when a member has a stream open to us, which shows that a snapshot can reach us too. */
+  /**
+   * True while a member has a stream open to the peer port, which shows that a snapshot can get
+   * through too.
+   */
   get isServing(): boolean {
     return this.peers().some(peer => peer.servedMessageStream);
   }
 
-  /** Learns the members' versions, then listens and dials. Errors: LISTEN_FAILED; SOURCE_UNREACHABLE is retried. */
+  /**
+   * Fetches the members' versions, then listens and dials. Retries while the source is unreachable.
+   * Throws LISTEN_FAILED.
+   */
   async start(members: readonly PeerMember[], signal: AbortSignal): Promise<void> {
     const { logger, listenUrls } = this.#options;
     for (const member of members) this.#add(member);
@@ -146,13 +155,13 @@ export class Transport {
         if (await this.#versions.poll()) return;
         // All members may have moved since they were looked up.
         await this.#members.poll();
-        const text = `no member of the source tells its version: ${this.#versions.failure}`;
+        const text = `no member of the source reported its version: ${this.#versions.failure}`;
         throw new SyncerError('SOURCE_UNREACHABLE', text);
       },
       {
         logger,
         signal,
-        what: 'learn the version of the source',
+        what: "get the source's version",
         isPermanent: () => false,
         onRetry: error => this.#options.onRetry?.(error),
       },
@@ -162,13 +171,16 @@ export class Transport {
     this.#dialTimer = setTimeout(() => {
       if (!this.#isDialed) this.#options.events.onNotDialed();
     }, DIALED_MS);
-    // Both run until stopped, and handle their errors themselves.
+    // Both run until stopped and handle their own errors.
     void this.#versions.run();
     void this.#members.run();
     for (const peer of this.#peers.values()) peer.start();
   }
 
-  /** Follows the membership: new members are dialed, gone ones dropped, moved ones dialed anew. */
+  /**
+   * Applies a membership change: dials new members, drops removed ones, and redials those whose
+   * URLs changed.
+   */
   setPeers(members: readonly PeerMember[]): void {
     for (const [id, peer] of this.#peers) {
       const wanted = members.find(member => member.id === id);
@@ -179,7 +191,7 @@ export class Transport {
     for (const member of members) if (!this.#peers.has(member.id)) this.#add(member);
   }
 
-  /** Sets the leader, whose /version answer we give as our own. */
+  /** Sets the leader, whose /version response is served as this node's own. */
   setLeader(id: bigint): void {
     this.#versions.leader = id;
   }

@@ -3,90 +3,106 @@ import { MAX_CONNECTIONS } from '../base/http/limits.ts';
 import type { Member } from '../base/model/changes.ts';
 import type { Message } from '../etcd/wire/types.ts';
 
-/** A member of the source as the transport needs it. */
+/** The part of a source member that the transport needs. */
 export interface PeerMember {
   readonly id: bigint;
   readonly peerUrls: readonly string[];
 }
 
-/** The two kinds of streams between members (etcd rafthttp streamTypeMsgAppV2, streamTypeMessage). */
+/**
+ * The two kinds of stream between members (etcd rafthttp streamTypeMsgAppV2, streamTypeMessage).
+ */
 export type StreamKind = 'msgapp' | 'message';
 
-/** A snapshot that a member is sending us. */
+/** A snapshot that is being received from a member. */
 export interface SnapshotTransfer {
   readonly from: bigint;
   readonly receivedBytes: () => number;
-  /** Aborted when all of it has come, or the connection has ended. */
+  /** Aborted once the whole snapshot has arrived or the connection has closed. */
   readonly ended: AbortSignal;
   /**
-   * Ends the connection, so that the transfer costs the member nothing more. The snapshot counts as refused.
+   * Closes the connection, so that the transfer puts no more load on the member. The snapshot
+   * counts as refused.
    *
-   * @param restMs the least time for which no other snapshot is taken
+   * @param backoffMs minimum time before another snapshot is accepted
    */
   breakOff(reason: Error, restMs?: number): void;
 }
 
 /** Callbacks from the transport to its owner. Handlers must not throw and must not block. */
 export interface TransportEvents {
-  /** A raft message from a member of the source, any path (stream or POST). */
+  /** A raft message from a member of the source, received by stream or POST. */
   onMessage(message: Message): void;
-  /** Part of an append has come: called after each piece but the last. */
+  /** Part of an append has arrived. Called for each chunk except the last. */
   onArriving(): void;
-  /** The stream of a member's appends broke: appends in flight on it are lost. */
+  /** A member's msgapp stream broke, so the appends in flight on it are lost. */
   onAppendsLost(from: bigint): void;
   /**
-   * A snapshot received whole on disk and checked. Resolve = 204, reject = 500. The handler owns the file.
+   * A snapshot is completely on disk and has passed the basic checks. The handler owns the file.
+   * The member gets 204 if the promise resolves, and 500 if it rejects.
    */
   onSnapshot(message: Message, file: string): Promise<void>;
-  /** A member begins to send a snapshot. */
+  /** A member has started sending a snapshot. */
   onSnapshotComing?(transfer: SnapshotTransfer): void;
   /**
-   * The last snapshot was taken. Until this resolves the leader is left without the answer to its request, and trims no log
-   * meanwhile.
+   * The snapshot was accepted. The response to the leader is held until this resolves, and the
+   * leader does not compact its log in the meantime.
    */
   onSnapshotTaken?(): Promise<void>;
   /**
-   * A member's snapshot could not be taken, and none will be for so many milliseconds. It sends the whole database again
-   * with the next heartbeat that is answered.
+   * A member's snapshot was refused, and no other will be accepted for `waitMs`. The member resends
+   * the whole database as soon as a heartbeat is answered.
    *
-   * @param error undefined for a snapshot that came during the wait of an earlier refusal
+   * @param error undefined if the snapshot arrived during the backoff from an earlier refusal
    */
   onSnapshotRefused(error: unknown, waitMs: number): void;
-  /** A member said that our ID is removed (410 on a stream dial). */
+  /** A member reported that this ID was removed from the cluster (410 when dialing a stream). */
   onRemoved(by: bigint): void;
-  /** Another process seems to run with our ID: the streams are replaced again and again. */
+  /** Another process appears to be using this member ID: the streams keep being replaced. */
   onStolen(): void;
   /**
-   * A caller at the peer port was refused or not believed: it is no member, or can't prove to be one. This is already
-   * logged, and the same case is reported again only after a while.
+   * A client of the peer port was rejected because it is not a member, or cannot prove that it is.
+   * The error has already been logged, and repeats are rate-limited.
    */
   onStranger(error: SyncerError): void;
-  /** No member has opened a stream to us, though they try ten times a second: our peer URL does not lead here. */
+  /**
+   * No member has opened a stream, although members retry ten times a second. The advertised peer
+   * URL does not reach this process.
+   */
   onNotDialed(): void;
-  /** The version that each member says it runs. */
+  /** The version that each member reports. */
   onVersions(versions: ReadonlyMap<bigint, string>): void;
-  /** The members of the source, we among them, as one of them lists them. */
+  /** The source's members, including this learner, as listed by one of them. */
   onMembers(members: readonly Member[]): void;
 }
 
-/** Our identity at the peer port. */
+/** This node's identity in the peer protocol. */
 export interface TransportIdentity {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly peerUrls: readonly string[];
 }
 
-/** Limits on the memory, disk space and connections that the network may make us use. */
+/** Limits on the memory, disk space and connections that remote clients can consume. */
 export interface TransportLimits {
-  /** Size limit of a message by POST, which anybody may send. Messages on streams that we dial have etcd's own limit. */
+  /**
+   * Maximum size of a POSTed message, which any client can send. Messages on dialed streams have
+   * etcd's own limit.
+   */
   readonly maxMessageBytes: number;
-  /** All messages being received by POST together. */
+  /** Maximum total size of the POSTed messages being received at once. */
   readonly maxInFlightBytes: number;
-  /** Size limit of a snapshot file, however much room the disk has. */
+  /** Maximum size of a snapshot file, regardless of free disk space. */
   readonly maxSnapshotBytes: number;
-  /** Connections to the peer port at once; a source has a handful of members with about eight each. */
+  /**
+   * Maximum concurrent connections to the peer port. A source has a handful of members, with about
+   * eight each.
+   */
   readonly maxConnections: number;
-  /** How long no snapshot is taken after one was refused; doubles with each refusal in a row, up to three times. */
+  /**
+   * How long snapshots are refused after a failure. Doubles with each consecutive refusal, up to
+   * three times.
+   */
   readonly snapshotRefusalMs: number;
 }
 
@@ -98,7 +114,7 @@ export const DEFAULT_LIMITS: TransportLimits = {
   snapshotRefusalMs: 30_000,
 };
 
-/** Counters for metrics and status; they only grow. */
+/** Monotonic counters for metrics and status. */
 export interface TransportStats {
   receivedBytes: number;
   receivedMessages: number;
@@ -117,7 +133,10 @@ export interface PeerStatus {
   readonly msgappStream: boolean;
   readonly messageStream: boolean;
   readonly servedMessageStream: boolean;
-  /** Seconds since anything came on a stream we dialed, link heartbeats included; undefined = never. */
+  /**
+   * Seconds since any data, including link heartbeats, arrived on a dialed stream; undefined if
+   * none has.
+   */
   readonly secondsSinceHeard: number | undefined;
   readonly lastError: string | undefined;
 }

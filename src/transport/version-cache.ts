@@ -7,19 +7,20 @@ const POLL_MS = 4_000;
 const SERVER_VERSION = /^\d{1,5}\.\d{1,5}\.\d{1,5}$/;
 
 /**
- * Caches the versions that the members run. We answer /version with the leader's own answer, word for word, from memory:
- * so we hold back no upgrade and no downgrade, and never keep a leader waiting that asks us.
+ * Caches the members' versions. The peer port serves the leader's own /version response verbatim,
+ * from memory, so the learner never blocks an upgrade or downgrade and never keeps the leader
+ * waiting.
  */
 export class VersionCache {
   readonly #http: PeerHttp;
   readonly #peers: () => readonly PeerMember[];
   readonly #events: Pick<TransportEvents, 'onVersions'>;
-  /** Answers to /version. */
+  /** Each member's /version response. */
   readonly #bodies = new Map<bigint, string>();
   /** The version of each member, as N.N.N. */
   readonly #servers = new Map<bigint, string>();
   #leader = 0n;
-  #failure = 'there is none';
+  #failure = 'no members are known';
   readonly #abort = new AbortController();
 
   constructor(
@@ -40,17 +41,19 @@ export class VersionCache {
     this.#leader = id;
   }
 
-  /** The reason why the last failed request for a version failed. */
+  /** The reason for the most recent failed /version request. */
   get failure(): string {
     return this.#failure;
   }
 
-  /** The body of our /version: the leader's, or any member's as long as the leader's is unknown. */
+  /**
+   * The body to serve for /version: the leader's, or any member's while the leader's is unknown.
+   */
   get body(): string | undefined {
     return this.#bodies.get(this.#leader) ?? this.#bodies.values().next().value;
   }
 
-  /** N.N.N for the X-Server-Version header, which must never be anything else. */
+  /** The value for the X-Server-Version header, which must always be a plain N.N.N. */
   get serverVersion(): string | undefined {
     return this.#servers.get(this.#leader) ?? this.#servers.values().next().value;
   }
@@ -60,8 +63,8 @@ export class VersionCache {
   }
 
   /**
-   * Takes the version that a member has named in a header. A member that comes back as another release names it before
-   * its first entry; the next poll may be seconds away.
+   * Records the version from a member's header. A member that restarts on another release sends it
+   * before its first entry, whereas the next poll may be seconds away.
    */
   learnVersion(id: bigint, version: unknown): void {
     const server = plainVersion(version);
@@ -70,17 +73,18 @@ export class VersionCache {
     this.#events.onVersions(new Map(this.#servers));
   }
 
-  /** Asks all members once; true when any has answered. */
+  /** Queries all members once. Returns true if any member's version is known. */
   async poll(): Promise<boolean> {
     await Promise.all(this.#peers().map(peer => this.#ask(peer)));
-    // Read the peers again: a member that has joined meanwhile may already have reported its version.
+    // Get the peers again: a member that joined in the meantime may already have reported its
+    // version.
     const peers = this.#peers();
     for (const id of this.#servers.keys()) {
       if (peers.some(peer => peer.id === id)) continue;
       this.#bodies.delete(id);
       this.#servers.delete(id);
     }
-    // We may have been stopped while waiting for the answers.
+    // The cache may have been stopped while the requests were in flight.
     if (!this.#abort.signal.aborted) this.#events.onVersions(new Map(this.#servers));
     return this.#servers.size > 0;
   }
@@ -93,7 +97,10 @@ export class VersionCache {
     this.#abort.abort();
   }
 
-  /** A member that does not answer keeps its last known version: it most likely comes back with it. */
+  /**
+   * A member that does not respond keeps its last known version, which it will most likely come
+   * back with.
+   */
   async #ask(peer: PeerMember): Promise<void> {
     for (const url of peer.peerUrls) {
       const body = await this.#bodyOf(peerUrl(url, '/version'));
@@ -105,12 +112,12 @@ export class VersionCache {
     }
   }
 
-  /** The body of the answer; empty when the request fails. */
+  /** Returns the response body, or '' if the request fails. */
   async #bodyOf(url: string): Promise<string> {
     try {
       const { status, body } = await this.#http.get(url);
       if (status === 200) return body.toString('utf8');
-      this.#failure = `${url} answers with status ${status}`;
+      this.#failure = `${url} returned status ${status}`;
     } catch (error) {
       this.#failure = errorText(error);
     }
@@ -127,7 +134,7 @@ function serverVersion(body: string): string | undefined {
   }
 }
 
-/** N.N.N without a suffix such as -rc.1; undefined for anything that is no version. */
+/** Returns N.N.N without a suffix such as -rc.1, or undefined if the value is not a version. */
 function plainVersion(version: unknown): string | undefined {
   if (typeof version !== 'string') return undefined;
   const plain = version.split(/[-+]/, 1)[0] ?? '';

@@ -24,7 +24,7 @@ function message(write: (writer: Writer) => void): Uint8Array {
   return writer.finish().slice();
 }
 
-/** An InternalRaftRequest with a header and one request. */
+/** Encodes an InternalRaftRequest with a header and one request. */
 function requestBytes(field: number, write: (writer: Writer) => void): Uint8Array {
   return message(writer => {
     writer.bytesField(
@@ -50,7 +50,7 @@ function codeOf(act: () => unknown): string {
   return 'no error';
 }
 
-/** A v2 request as old members write it: every field, even when zero. */
+/** Encodes a v2 request as older members do: with every field, even those that are zero. */
 function v2Bytes(method: string, path: string, value: string): Uint8Array {
   return message(writer => {
     writer.uint(0x08).uint(9);
@@ -60,7 +60,7 @@ function v2Bytes(method: string, path: string, value: string): Uint8Array {
   });
 }
 
-describe('applyEntry on bytes', () => {
+describe('applyEntry on encoded entries', () => {
   test('applies a put', () => {
     const data = requestBytes(4, put => put.textField(1, 'k').textField(2, 'v'));
     expect(describeApplied(apply(data, '3.5.30'))).toBe(
@@ -87,7 +87,7 @@ describe('applyEntry on bytes', () => {
       `3/42 ${'txn if [] then ['.repeat(depth)}put "k" (1 bytes)${'] else []'.repeat(depth)}`,
     );
 
-    // The checks of permissions and of the quota traverse it, too.
+    // The permission and quota checks traverse the transaction too.
     const withAuth = new MemoryState();
     withAuth.auth = { ...withAuth.auth, enabled: true };
     expect(describeApplied(apply(data, '3.6.14', withAuth))).toMatch(/user name is empty/);
@@ -95,14 +95,14 @@ describe('applyEntry on bytes', () => {
     expect([costsQuota(request, true), costsQuota(request, false)]).toEqual([true, false]);
   });
 
-  test('reports why a request is malformed, not that it is no v2 request', () => {
+  test('reports why a request is malformed, rather than the failure to decode it as v2', () => {
     const data = requestBytes(4, put => put.raw(Uint8Array.of(0x0a, 0x05)));
     const reason = (version: string): string => codeOf(() => apply(data, version));
     expect(reason('3.7.1')).toMatch(/^SOURCE_ENTRY_UNKNOWN/);
     expect(reason('3.5.30')).toBe(reason('3.7.1'));
   });
 
-  test('takes a bare v2 request for what it is, not for a range', () => {
+  test('does not mistake a bare v2 request for a range', () => {
     const data = v2Bytes('PUT', '/0/version', '3.5.0');
     expect(describeApplied(apply(data, '3.5.30'))).toBe(
       'applied; members [] removed [] version=3.5.0',
@@ -110,7 +110,7 @@ describe('applyEntry on bytes', () => {
     expect(codeOf(() => apply(data, '3.7.1'))).toMatch(/^SOURCE_ENTRY_UNKNOWN entry 42 /);
   });
 
-  test('still knows v2 requests while one member may be of an old line', () => {
+  test('decodes v2 requests while any member may run 3.6 or earlier', () => {
     const entry = { type: 0, term: 1, index: 1, data: v2Bytes('PUT', '/0/version', '3.6.0') };
     const profile = sourceProfile(['3.7.1', '3.7.1', '3.6.14'], 3, 2);
     expect(applyEntry(entry, new MemoryState(), profile).outcome.kind).toBe('applied');
@@ -122,7 +122,7 @@ describe('applyEntry on bytes', () => {
     expect(apply(new Uint8Array(), '3.7.1').outcome.kind).toBe('none');
   });
 
-  test('stops at entries that no member survives', () => {
+  test('stops at entries that would crash every member', () => {
     const put = requestBytes(4, writer => writer.textField(1, 'k'));
     const none = message(writer => writer.bytesField(100, new Uint8Array()));
     expect(codeOf(() => apply(put, '3.7.1', new MemoryState(), EntryType.ConfChangeV2))).toMatch(
@@ -160,7 +160,7 @@ describe('applyEntry on bytes', () => {
   });
 });
 
-/** Counts what is read of a state. */
+/** Counts reads of the state. */
 class CountingState extends MemoryState {
   keyReads = 0;
   otherReads = 0;
@@ -186,7 +186,7 @@ class CountingState extends MemoryState {
   }
 }
 
-test('a plain put reads its key once and copies nothing, under however many readings', () => {
+test('a plain put reads its key once and does not copy its value, even with several readings', () => {
   const state = new CountingState();
   const value = Uint8Array.of(1, 2, 3);
   const request: PutRequest = {
@@ -205,7 +205,7 @@ test('a plain put reads its key once and copies nothing, under however many read
   expect([state.keyReads, state.otherReads]).toEqual([1, 0]);
 });
 
-test('a delete that makes room under an alarm reads its keys once', () => {
+test('a delete that frees space during an alarm scans its keys once', () => {
   class Scanned extends MemoryState {
     scans = 0;
 
@@ -223,7 +223,7 @@ test('a delete that makes room under an alarm reads its keys once', () => {
   expect(state.scans).toBe(1);
 });
 
-test('descriptions hold no value, password or hash', () => {
+test('descriptions contain no value, password or hash', () => {
   const hidden = ['s3cret-value', 's3cret-password', 'czNjcmV0LWhhc2g='];
   const value = Buffer.from('s3cret-value');
   const state = new MemoryState();
@@ -253,7 +253,7 @@ test('descriptions hold no value, password or hash', () => {
   }
 });
 
-test('the compact form of a range delete is there only for a delete that did something', () => {
+test('a range delete reports its range only if it deleted a key', () => {
   const state = new MemoryState();
   const profile = sourceProfile(['3.7.1'], 3, 2);
   const run = (request: Parameters<typeof applyPayload>[0]): Applied => {
@@ -286,15 +286,15 @@ describe('attachmentChanges', () => {
     value: new Uint8Array(),
   });
   const cases: readonly (readonly [string, Change, readonly unknown[]])[] = [
-    ['unbound put', { kind: 'put', key: K, record: record(0n), previousLease: 0n }, []],
+    ['a put without a lease changes no attachment', { kind: 'put', key: K, record: record(0n), previousLease: 0n }, []],
     [
       'binding',
       { kind: 'put', key: K, record: record(5n), previousLease: 0n },
       [{ lease: 5n, key: 'k', attached: true }],
     ],
-    ['staying bound', { kind: 'put', key: K, record: record(5n), previousLease: 5n }, []],
+    ['a put with the same lease changes no attachment', { kind: 'put', key: K, record: record(5n), previousLease: 5n }, []],
     [
-      'binding to another',
+      'a put with another lease moves the key to that lease',
       { kind: 'put', key: K, record: record(6n), previousLease: 5n },
       [
         { lease: 5n, key: 'k', attached: false },
@@ -302,20 +302,20 @@ describe('attachmentChanges', () => {
       ],
     ],
     [
-      'deleting a bound key',
+      'a delete detaches the key from its lease',
       { kind: 'delete', key: K, previousLease: 5n },
       [{ lease: 5n, key: 'k', attached: false }],
     ],
-    ['deleting an unbound key', { kind: 'delete', key: K, previousLease: 0n }, []],
-    ['anything else', { kind: 'lease-revoke', id: 5n }, []],
+    ['a delete of a key without a lease changes no attachment', { kind: 'delete', key: K, previousLease: 0n }, []],
+    ['other changes affect no attachment', { kind: 'lease-revoke', id: 5n }, []],
   ];
   test.each(cases)('%s', (_, change, expected) => {
     expect(attachmentChanges(change)).toEqual(expected);
   });
 });
 
-test('what two readings make of a value that was there is compared as bytes, not as fields with names', () => {
-  // As for ignore_value: each reading has its own copy.
+test('sameChanges compares values as bytes, without enumerating their properties', () => {
+  // As with ignore_value, each reading has its own copy of the value.
   const put = (value: string): Change => ({
     kind: 'put',
     key: K,

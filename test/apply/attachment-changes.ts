@@ -1,7 +1,7 @@
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import type { Change } from '../../src/base/model/changes.ts';
 
-/** A key that is bound to a lease, or no longer bound to it, in the lessor's map. */
+/** A key being attached to a lease, or detached from it, in the lessor's map. */
 export interface AttachmentChange {
   readonly lease: bigint;
   readonly key: ByteString;
@@ -9,9 +9,9 @@ export interface AttachmentChange {
 }
 
 /**
- * What a change does to the lessor's map (mvcc storeTxnWrite put and delete): a put unbinds the key from
- * the lease it was bound to and binds it to the record's, a delete unbinds it. Not for `delete-keys`, which does not
- * say what the keys were bound to.
+ * Returns the effect of a change on the lessor's map (mvcc storeTxnWrite put and delete). A put
+ * detaches the key from its previous lease and attaches it to the record's lease. A delete detaches
+ * it. `delete-keys` is not handled, because it does not carry the keys' previous leases.
  */
 export function attachmentChanges(change: Change): readonly AttachmentChange[] {
   if (change.kind !== 'put' && change.kind !== 'delete') return [];

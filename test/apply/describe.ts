@@ -12,8 +12,8 @@ const PERMISSION_NAMES = ['read', 'write', 'readwrite'];
 const ALARM_NAMES = ['none', 'nospace', 'corrupt'];
 
 /**
- * One line for what an entry did: outcome, then the changes in order. Values appear by their length,
- * passwords by whether there is one.
+ * Describes an applied entry on one line: the outcome, then the changes in order. Shows only the
+ * length of a value, and only whether a password is set.
  */
 export function describeApplied({ outcome, changes }: Applied): string {
   return [describeOutcome(outcome), ...changes.map(describeChange)].join('; ');
@@ -32,7 +32,7 @@ function describeOutcome(outcome: Outcome): string {
   }
 }
 
-/** One change, without secrets. */
+/** Describes one change, without secrets. */
 export function describeChange(change: Change): string {
   switch (change.kind) {
     case 'put': {
@@ -107,7 +107,7 @@ function describePassword({ password }: User): string {
   return password.length === 0 ? 'none' : 'set';
 }
 
-/** One permission: its kind and its keys. */
+/** Describes a permission by its type and key range. */
 export function describePermission({ permType, key, rangeEnd }: Permission): string {
   return `${PERMISSION_NAMES[permType] ?? permType} ${describeKeys(key, rangeEnd)}`;
 }

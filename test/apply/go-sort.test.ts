@@ -6,7 +6,7 @@ import { goSearch, goSort } from '../../src/apply/auth/go-sort.ts';
 
 interface Recorded {
   readonly keys: readonly number[];
-  /** Where Go 1.26's sort.Sort put each element, by its first place. */
+  /** The original index of each element, in the order that Go 1.26's sort.Sort produced. */
   readonly order: readonly number[];
 }
 
@@ -22,13 +22,13 @@ function sortedPlaces(keys: readonly number[]): number[] {
 
 describe('goSort', () => {
   test.each(RECORDED.map((recorded, i) => [i, recorded.keys.length, recorded] as const))(
-    'leaves recorded input %i of %i elements in the order of Go',
+    'sorts recorded input %i of %i elements into the same order as Go',
     (_, __, { keys, order }) => {
       expect(sortedPlaces(keys)).toEqual(order);
     },
   );
 
-  test('sorts, and loses and invents nothing', () => {
+  test('returns a sorted permutation of its input', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 40 }), { maxLength: 300 }), keys => {
         const places = sortedPlaces(keys);
@@ -38,7 +38,7 @@ describe('goSort', () => {
     );
   });
 
-  test('is stable up to twelve elements', () => {
+  test('is stable for up to twelve elements', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 3 }), { maxLength: 12 }), keys => {
         const stable = keys.map((key, place) => ({ key, place })).sort((a, b) => a.key - b.key);
@@ -48,7 +48,7 @@ describe('goSort', () => {
   });
 });
 
-test('goSearch finds the first index that holds', () => {
+test('goSearch finds the first index for which the predicate is true', () => {
   fc.assert(
     fc.property(fc.nat(100), fc.nat(120), (length, first) => {
       expect(goSearch(length, i => i >= first)).toBe(Math.min(first, length));

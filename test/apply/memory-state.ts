@@ -17,8 +17,8 @@ import { attachmentChanges } from './attachment-changes.ts';
 const NO_ALARMS: AlarmState = { alarms: [], runtimeApplier: 'normal' };
 
 /**
- * The whole state in plain maps: the simplest thing that a StateReader can be, for small states and as the
- * reference that other implementations are compared with. Scans sort.
+ * The simplest possible `StateReader`: the whole state in plain maps. Used for small states, and as
+ * the reference that other implementations are compared with. Every scan sorts.
  */
 export class MemoryState implements StateReader {
   revision = 1;
@@ -68,12 +68,12 @@ export class MemoryState implements StateReader {
     return [...liveKeysAmong(this, this.scanAttachments(id))];
   }
 
-  /** All leases by ID, signed order. */
+  /** Returns all leases, sorted by signed ID. */
   leases(): (readonly [bigint, LeaseRecord])[] {
     return [...this.#leases].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  /** Moves the state by the changes of one entry. */
+  /** Applies the changes of one entry. */
   advance(changes: readonly Change[]): void {
     for (const change of changes) this.#advance(change);
   }

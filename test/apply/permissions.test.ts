@@ -10,7 +10,7 @@ import type { AuthState, Permission, Role, User } from '../../src/base/model/cha
 
 interface Recorded {
   readonly intervals: readonly (readonly [begin: string, end: string])[];
-  /** What etcd's own tree (pkg/adt) answered. */
+  /** The results from etcd's own interval tree (pkg/adt). */
   readonly queries: readonly (readonly [
     begin: string,
     end: string,
@@ -22,7 +22,10 @@ interface Recorded {
 const recorded = (file: string): readonly Recorded[] =>
   JSON.parse(readFileSync(join(import.meta.dirname, '../../testdata/apply', file), 'utf8'));
 
-/** The same trees and questions, answered by the packages of 3.7.1 and of 3.6.14 (3.5.16 says the same). */
+/**
+ * The same trees and queries, run against the packages of 3.7.1 and 3.6.14. The results of 3.5.16
+ * equal those of 3.6.14.
+ */
 const RECORDED = [
   ...recorded('interval-tree.golden.json').map(tree => ({ ...tree, line: '3.7', byEnd: true })),
   ...recorded('interval-tree-3.6.golden.json').map(tree => ({
@@ -34,7 +37,7 @@ const RECORDED = [
 
 describe('IntervalTree', () => {
   test.each(RECORDED.map((tree, i) => [tree.line, i, tree] as const))(
-    'answers as etcd %s does, recorded tree %i',
+    'gives the same results as etcd %s for recorded tree %i',
     (_line, _, { intervals, queries, byEnd }) => {
       const tree = new IntervalTree(byEnd);
       for (const [begin, end] of intervals) tree.insert({ begin, end } as Interval);
@@ -53,7 +56,8 @@ describe('IntervalTree', () => {
 
 const ALPHABET = ['\0', 'a', 'b'];
 /**
- * All strings of up to three letters: between any two bounds of up to three letters that leave room lies one of them.
+ * All strings of up to three letters, so that every non-empty range with bounds of up to three
+ * letters contains a sample.
  */
 const SAMPLES: readonly string[] = ['', ...ALPHABET]
   .flatMap(a => ['', ...ALPHABET].flatMap(b => ['', ...ALPHABET].map(c => a + b + c)))
@@ -63,7 +67,7 @@ const key = fc
   .array(fc.constantFrom(...ALPHABET), { minLength: 1, maxLength: 2 })
   .map(letters => letters.join('') as ByteString);
 
-/** A point, an interval or everything from a key on; never degenerate. */
+/** A single key, an interval, or all keys from a given key onward. Never degenerate. */
 const range = fc
   .tuple(key, key, fc.constantFrom('point', 'interval', 'from'))
   .filter(([a, b, form]) => form !== 'interval' || (a !== b && a !== '\0' && b !== '\0'))
@@ -102,7 +106,7 @@ function authWith(roles: readonly (readonly Permission[])[]): AuthState {
   };
 }
 
-test('a range is allowed exactly when every key of it is granted', () => {
+test('a range is allowed if and only if every key in it is granted', () => {
   const roles = fc.array(fc.array(permission, { maxLength: 5 }), { maxLength: 3 });
   fc.assert(
     fc.property(

@@ -20,7 +20,7 @@ const PERMISSIONS: Readonly<Record<string, number>> = { read: 0, write: 1, readw
 const ALARMS: Readonly<Record<string, number>> = { none: 0, nospace: 1, corrupt: 2 };
 const ACTIONS: Readonly<Record<string, number>> = { get: 0, activate: 1, deactivate: 2 };
 
-/** Words of a line: positional ones, and options written `name` or `name=value`. */
+/** A parsed script line: positional words, and options written as `name` or `name=value`. */
 export interface Words {
   readonly words: readonly ByteString[];
   readonly options: ReadonlyMap<string, string>;
@@ -29,7 +29,9 @@ export interface Words {
 const OPTION =
   /^(lease|prev-kv|ignore-value|ignore-lease|rev|as|password|hash|no-password|no-options|end|voters|min-ttl|max-learners|url|name|learner|client)(?:=(.*))?$/;
 
-/** Splits a line; `\xNN` in a word is that byte, `""` the empty word. */
+/**
+ * Splits a line into words and options. `\xNN` stands for that byte, and `""` for an empty word.
+ */
 export function wordsOf(line: string): Words {
   const words: ByteString[] = [];
   const options = new Map<string, string>();
@@ -48,7 +50,10 @@ export function bytes(word: string): ByteString {
   ) as ByteString;
 }
 
-/** The request of a command and the lines below it; undefined when it is no request. */
+/**
+ * Parses a command and the lines below it into a request. Returns undefined if the command is not a
+ * request.
+ */
 export function requestOf(lines: readonly string[]): Request | undefined {
   const { words, options } = wordsOf(lines[0] ?? '');
   const [kind = '', ...args] = words;
@@ -144,7 +149,10 @@ export function requestOf(lines: readonly string[]): Request | undefined {
   }
 }
 
-/** Lines `if TARGET KEY [END] RESULT OPERAND`, `then OP`, `else OP`; the lines of a nested txn are indented deeper. */
+/**
+ * Parses lines of the form `if TARGET KEY [END] RESULT OPERAND`, `then OP` and `else OP`. The lines
+ * of a nested txn are indented further.
+ */
 export function txnOf(lines: readonly string[]): TxnRequest {
   const compare: Compare[] = [];
   const success: RequestOp[] = [];
@@ -160,7 +168,7 @@ export function txnOf(lines: readonly string[]): TxnRequest {
       const op = rest === 'txn' ? txnOf(lines.slice(i + 1, next)) : opOf(rest);
       if (branch === 'then') success.push(op);
       else if (branch === 'else') failure.push(op);
-      else throw new Error(`no branch in ${line}`);
+      else throw new Error(`expected if, then or else: ${line}`);
     }
     i = next;
   }
@@ -208,6 +216,6 @@ function opOf(line: string): RequestOp {
     case 'none':
       return { kind: 'none' };
     default:
-      throw new Error(`no operation: ${line}`);
+      throw new Error(`unknown operation: ${line}`);
   }
 }

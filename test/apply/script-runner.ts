@@ -10,7 +10,7 @@ import { describeApplied, describePermission } from './describe.ts';
 import { MemoryState } from './memory-state.ts';
 import { requestOf, type Words, wordsOf } from './script-requests.ts';
 
-/** A source of one state, driven by the commands of a script. */
+/** Simulates a source: applies the commands of a script to one in-memory state. */
 export class ScriptRunner {
   #state = new MemoryState();
   #profile: SourceProfile = sourceProfile(['3.5.30'], 3, 2);
@@ -51,7 +51,7 @@ export class ScriptRunner {
     return this.#profile.readings.map(({ name }) => name).join('\n');
   }
 
-  /** A record that names a lease which never existed, as snapshots can hold them. */
+  /** Adds a record whose lease never existed. Snapshots can contain such records. */
   #orphan({ words }: Words): string {
     const [, key = '' as ByteString, lease = '0'] = words;
     const revision = this.#state.revision + 1;
@@ -78,7 +78,7 @@ export class ScriptRunner {
     );
   }
 
-  /** `name@revision`, or `name` with the auth store's current revision. */
+  /** `as` is `name@revision`, or just `name` to use the current auth revision. */
   #header(as: string | undefined): RequestHeader {
     const [username = '', revision] = (as ?? '@0').split('@');
     const authRevision = revision === undefined ? this.#state.auth.revision : Number(revision);
@@ -108,7 +108,7 @@ export class ScriptRunner {
         verb === 'remove'
           ? new Uint8Array()
           : new TextEncoder().encode(
-              // The member's ID is a JSON number that a double can't hold.
+              // The member ID is a JSON number that does not fit in a double.
               JSON.stringify(context).replace('{', `{"id":${BigInt(`0x${id}`)},`),
             ),
     });

@@ -2,7 +2,10 @@ import { describe, expect, test } from 'vitest';
 import { releasesOfLines, semanticsOf, sourceProfile } from '../../src/apply/semantics.ts';
 import type { Semantics } from '../../src/apply/types.ts';
 
-/** A version before a change, the first one with it, and the value that it has there. */
+/**
+ * For each switch: a version before it changed, the first version after, and its value in that
+ * version.
+ */
 const CHANGES: readonly (readonly [keyof Semantics, before: string, from: string, boolean])[] = [
   ['stripTopLevelRanges', '3.6.99', '3.7.0', false],
   ['alarmDropsAuth', '3.5.99', '3.6.0', false],
@@ -38,12 +41,12 @@ const CHANGES: readonly (readonly [keyof Semantics, before: string, from: string
 ];
 
 describe('semanticsOf', () => {
-  test.each(CHANGES)('%s: %s and %s differ', (name, before, from, value) => {
+  test.each(CHANGES)('%s differs between %s and %s', (name, before, from, value) => {
     expect(semanticsOf(before)[name]).toBe(!value);
     expect(semanticsOf(from)[name]).toBe(value);
   });
 
-  test('reads suffixes, and takes later lines for the newest known', () => {
+  test('ignores version suffixes, and treats unknown minor versions as the nearest known one', () => {
     expect(semanticsOf('3.5.30-rc.1')).toEqual(semanticsOf('3.5.30'));
     expect(semanticsOf('3.8.0')).toEqual(semanticsOf('3.7.99'));
     expect(semanticsOf('4.0.0')).toEqual(semanticsOf('3.7.99'));
@@ -52,7 +55,7 @@ describe('semanticsOf', () => {
 });
 
 test.each(['3.4', '3.5', '3.6', '3.7'])(
-  'every patch of %s is among the releases of its line',
+  'the representative releases cover the semantics of every patch of %s',
   line => {
     const releases = releasesOfLines([`${line}.0`]).map(semanticsOf);
     for (let patch = 0; patch < 60; patch += 1) {
@@ -66,12 +69,12 @@ describe('sourceProfile', () => {
   const names = (...versions: string[]): string[] =>
     sourceProfile(versions, 3, 2).readings.map(({ name }) => name);
 
-  test('the version of most members comes first, the newer of two', () => {
+  test('puts the most common version first, and the newest in a tie', () => {
     expect(names('3.7.1', '3.7.0', '3.7.0')).toEqual(['3.7.0', '3.7.1']);
     expect(names('3.7.0', '3.7.10', '3.7.9')).toEqual(['3.7.10', '3.7.9', '3.7.0']);
   });
 
-  test('only a configured 3.6 or later takes more than one learner', () => {
+  test('allows more than one learner only on 3.6 or later, and only if configured', () => {
     const limits = ['3.4.45', '3.5.30', '3.6.14', '3.7.1'].map(
       version => sourceProfile([version], 3, 2, 4).readings[0]?.semantics.maxLearners,
     );
@@ -79,7 +82,7 @@ describe('sourceProfile', () => {
     expect(sourceProfile(['3.7.1'], 3, 2).readings[0]?.semantics.maxLearners).toBe(1);
   });
 
-  test('up to 3.5 the order of many permissions may be another', () => {
+  test('allows for both sort orders of permissions up to 3.5', () => {
     const orders = ['3.4.23', '3.5.30', '3.6.14'].map(version =>
       sourceProfile([version], 3, 2).readings.map(({ semantics }) => semantics.sortsAsGo119),
     );
@@ -87,7 +90,7 @@ describe('sourceProfile', () => {
     expect(orders.map(order => new Set(order).size)).toEqual([2, 2, 1]);
   });
 
-  test('with no version known every line is possible', () => {
+  test('covers every minor version when no version is known', () => {
     const { readings } = sourceProfile([], 3, 2);
     expect(new Set(readings.map(({ name }) => name.slice(0, 3)))).toEqual(
       new Set(['3.4', '3.5', '3.6', '3.7']),

@@ -23,7 +23,7 @@ const put = (key: ByteString, made: KeyRecord): Change => ({
   previousLease: 0n,
 });
 
-/** At revision 5, with l there. */
+/** The state before the entry: revision 5, with key l. */
 function stateBefore(): MemoryState {
   const state = new MemoryState();
   state.advance([put(L, record(5, 'old'))]);
@@ -31,7 +31,7 @@ function stateBefore(): MemoryState {
   return state;
 }
 
-/** A follower puts k and deletes l; the proposer does nothing. */
+/** An entry for which a follower puts k and deletes l. By default the proposer does nothing. */
 function ambiguous(proposer: readonly Change[] = []): Applied {
   const changes: Change[] = [
     put(K, record(6, 'new')),
@@ -48,13 +48,13 @@ function ambiguous(proposer: readonly Change[] = []): Applied {
   };
 }
 
-describe('the reading of a reference member', () => {
-  test('asks for what any reading writes', () => {
+describe('resolving an ambiguous entry from a reference member', () => {
+  test('compares the keys that any reading writes', () => {
     expect(keysToAsk(ambiguous())).toEqual([K, L]);
     expect(keysToAsk({ outcome: { kind: 'none' }, changes: [] })).toEqual([]);
   });
 
-  test('is the one that wrote when its records are there, exactly', () => {
+  test('chooses the reading that writes if the member has exactly its records', () => {
     const seen = new Map([
       [K, record(6, 'new')],
       [L, undefined],
@@ -62,14 +62,14 @@ describe('the reading of a reference member', () => {
     expect(readingOf(ambiguous(), seen, stateBefore())?.reading).toBe('follower');
   });
 
-  test('is the one that wrote nothing when the revision was never made, or is of a later entry', () => {
+  test('chooses the reading that writes nothing if the revision does not exist or belongs to a later entry', () => {
     expect(readingOf(ambiguous(), 'future', stateBefore())?.reading).toBe('proposer');
     const later = new Map([
       [K, record(6, 'of a later entry')],
       [L, record(5, 'old')],
     ]);
     expect(readingOf(ambiguous(), later, stateBefore())?.reading).toBe('proposer');
-    // The same put by a later entry, which deleted nothing.
+    // A later entry made the same put, but deleted nothing.
     const same = new Map([
       [K, record(6, 'new')],
       [L, record(5, 'old')],
@@ -77,7 +77,7 @@ describe('the reading of a reference member', () => {
     expect(readingOf(ambiguous(), same, stateBefore())?.reading).toBe('proposer');
   });
 
-  test('is found when others do the same', () => {
+  test('finds a reading when several readings have the same changes', () => {
     const { readings } = sourceProfile(['3.5.30', '3.5.30', '3.5.16'], 3, 2);
     const nothing: Applied = { outcome: { kind: 'none' }, changes: [] };
     const byRanges = ({ stripTopLevelRanges }: Semantics): Applied =>
@@ -91,7 +91,7 @@ describe('the reading of a reference member', () => {
     expect(found?.reading).toBe('3.5.30 as the proposer');
   });
 
-  test('stays open when two readings fit', () => {
+  test('chooses no reading if two match', () => {
     const lease: Change = { kind: 'lease-revoke', id: 7n };
     const both = ambiguous([...ambiguous().changes, lease]);
     const seen = new Map([
@@ -101,7 +101,7 @@ describe('the reading of a reference member', () => {
     expect(readingOf(both, seen, stateBefore())).toBeUndefined();
   });
 
-  test('tells nothing of a member whose keys were others before', () => {
+  test('detects a member whose keys already differed before the entry', () => {
     expect(agreesBefore(new Map([[L, record(5, 'old')]]), stateBefore())).toBe(true);
     expect(agreesBefore(new Map([[L, record(4, 'old')]]), stateBefore())).toBe(false);
     expect(agreesBefore(new Map([[K, record(4, 'x')]]), stateBefore())).toBe(false);

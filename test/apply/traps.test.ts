@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ScriptRunner } from './script-runner.ts';
 
-/** Runs commands, separated by blank lines; the output of the last one. */
+/** Runs commands separated by blank lines, and returns the output of the last one. */
 function last(script: string): string {
   const runner = new ScriptRunner();
   let output = '';
@@ -29,7 +29,10 @@ const AUTH_ON = `
   auth-enable
 `;
 
-/** The key a, [a, c), and a once more by a second role. */
+/**
+ * Three permissions with the same begin: the key a, the range [a, c), and the key a again from a
+ * second role.
+ */
 const SAME_BEGIN = `
   ${AUTH_ON.replace('auth-enable', '').trim()}
 
@@ -52,7 +55,7 @@ const SAME_BEGIN = `
   delete-range b a as=u
 `;
 
-/** Each is a fact about etcd that a plausible implementation gets wrong. */
+/** Behaviors of etcd that a plausible implementation gets wrong. */
 const TRAPS: readonly (readonly [name: string, script: string, expected: string | RegExp])[] = [
   [
     'members up to 3.6 disagree on a transaction of writes and a failing top-level range',
@@ -144,7 +147,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'refused: database space exceeded',
   ],
   [
-    'auth looks at the branch not taken',
+    'auth checks cover the branch not taken',
     `
     source 3.7.1
 
@@ -157,7 +160,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'refused: permission denied',
   ],
   [
-    'the existence checks do not look at the branch not taken',
+    'existence checks skip the branch not taken',
     `
     source 3.7.1
 
@@ -168,7 +171,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     /^applied\nput "k"/,
   ],
   [
-    'the space cap looks at the branch not taken',
+    'the space cap covers the branch not taken',
     `
     source 3.7.1
 
@@ -221,7 +224,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'none',
   ],
   [
-    'root with an old auth revision is refused keys',
+    'root with an old auth revision is denied access to keys',
     `
     source 3.7.1
 
@@ -232,7 +235,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'refused: revision of auth store is old',
   ],
   [
-    'root with an old auth revision may administrate',
+    'root with an old auth revision may still manage auth',
     `
     source 3.7.1
 
@@ -243,7 +246,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     /^applied\nrole-add "r"/,
   ],
   [
-    'enabling auth and granting a role twice make no auth revision, the first one is 1',
+    'the auth revision starts at 1, and neither enabling auth nor granting a role again increments it',
     `
     source 3.7.1
 
@@ -258,7 +261,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'applied\nauth-enable auth-revision=3',
   ],
   [
-    'a permission granted again makes an auth revision',
+    'granting a permission again increments the auth revision',
     `
     source 3.7.1
 
@@ -271,7 +274,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'applied\nrole-grant-permission "r" read "k" auth-revision=4',
   ],
   [
-    'a permission that is not the first of its key is added once more',
+    'granting a permission again duplicates it unless it is the first for its key',
     `
     source 3.7.1
 
@@ -288,7 +291,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     /\[read \["k", "l"\), read \["k", "m"\), write \["k", "m"\)\]$/,
   ],
   [
-    'more than twelve permissions of one key are shuffled',
+    'more than twelve permissions with the same key are reordered',
     `
     source 3.7.1
 
@@ -303,7 +306,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     /\[read "a", .*l06.*l08.*l03.*l04.*l05.*l00/,
   ],
   [
-    'ranges that end before they begin are judged by the order of permissions: up to 3.6 by begin alone',
+    'access to an inverted range depends on the order of permissions: up to 3.6 by begin alone',
     `
     source 3.6.14
 
@@ -312,7 +315,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'none',
   ],
   [
-    'ranges that end before they begin are judged by the order of permissions: from 3.7 on by end as well',
+    'access to an inverted range depends on the order of permissions: from 3.7 on by end as well',
     `
     source 3.7.1
 
@@ -321,7 +324,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'refused: permission denied',
   ],
   [
-    'names keep bytes that are no UTF-8',
+    'names keep bytes that are not valid UTF-8',
     `
     source 3.6.14
 
@@ -334,7 +337,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'applied\nuser-grant-role "u\\x80" "r\\xff\\xfe" auth-revision=4',
   ],
   [
-    'a 3.4 password is never kept',
+    'a 3.4 password is never stored',
     `
     source 3.4.45
 
@@ -354,7 +357,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'applied\nlease-grant ffffffffffffffff ttl=7',
   ],
   [
-    'a revoke deletes in the order of bytes, not of UTF-16',
+    'a revoke deletes keys in byte order, not UTF-16 order',
     `
     source 3.7.1
 
@@ -404,7 +407,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'applied\ndelete "k"\nput "k" create=4 mod=4 version=1 (1 bytes)\nrevision 4',
   ],
   [
-    'changes count across nested transactions in the order of execution',
+    'changes are ordered by execution across nested transactions',
     `
     source 3.7.1
 
@@ -437,7 +440,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     /ffffffffffffffff=@http:\/\/a fffffffffffffffe=@http:\/\/b/,
   ],
   [
-    'a poison pill stops, it is not skipped',
+    'a poison pill stops replication instead of being skipped',
     `
     source 3.7.1
 
@@ -450,7 +453,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     /^stops: POISON_TXN/,
   ],
   [
-    'a user name in the header means nothing while auth is off',
+    'a user name in the header is ignored while auth is disabled',
     `
     source 3.7.1
 
@@ -470,7 +473,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     /^applied\nput "k"/,
   ],
   [
-    'a checkpoint of an unknown lease is no error',
+    'a checkpoint of an unknown lease is not an error',
     `
     source 3.7.1
 

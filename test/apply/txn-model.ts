@@ -3,7 +3,7 @@ import type { KeyRecord } from '../../src/base/model/changes.ts';
 import type { Compare, RequestOp, TxnRequest } from '../../src/etcd/wire/types.ts';
 import { MemoryState } from './memory-state.ts';
 
-/** A store as plain as can be: rows, and the lease that each key is bound to. */
+/** A minimal model of the store: its rows, its revision and the leases that exist. */
 export interface Model {
   readonly rows: ReadonlyMap<string, KeyRecord>;
   readonly revision: number;
@@ -12,7 +12,10 @@ export interface Model {
 
 export type ModelResult = Model | 'refused' | 'poison';
 
-/** What a transaction does to a model: a second opinion, written from etcd's description of each step. */
+/**
+ * Applies a transaction to the model. This is an independent implementation, written from etcd's
+ * description of each step.
+ */
 export function runTxn(before: Model, txn: TxnRequest): ModelResult {
   const operations = chosen(before, txn);
   for (const op of operations) {
@@ -91,7 +94,7 @@ function satisfied(compare: Compare, record: KeyRecord | undefined): boolean {
   }
 }
 
-/** The model as a state to apply to. */
+/** Builds a `MemoryState` with the contents of the model. */
 export function stateOf(model: Model): MemoryState {
   const state = new MemoryState();
   for (const id of model.leases) state.advance([{ kind: 'lease-grant', id, ttl: 60 }]);

@@ -76,7 +76,10 @@ function view(state: MemoryState): unknown {
   };
 }
 
-/** Applies for real; the outcome in the model's words. */
+/**
+ * Applies the transaction with the real implementation, and returns the outcome in the model's
+ * terms.
+ */
 function apply(state: MemoryState, request: TxnRequest): 'moved' | 'refused' | 'poison' {
   try {
     const payload = { kind: 'v3', header: HEADER, request } as const;
@@ -90,7 +93,7 @@ function apply(state: MemoryState, request: TxnRequest): 'moved' | 'refused' | '
   }
 }
 
-test('any run of transactions ends where a second, naive evaluation ends', () => {
+test('any sequence of transactions leads to the same state as a naive model', () => {
   const seen = { moved: 0, refused: 0, poison: 0 };
   fc.assert(
     fc.property(fc.array(txn, { minLength: 1, maxLength: 6 }), requests => {
@@ -102,7 +105,7 @@ test('any run of transactions ends where a second, naive evaluation ends', () =>
         seen[outcome] += 1;
         if (typeof expected === 'string') {
           expect(outcome).toBe(expected);
-          // A crash-looping source goes no further.
+          // The source would crash-loop here, so no further entries follow.
           if (expected === 'poison') return;
         } else {
           expect(outcome).toBe('moved');

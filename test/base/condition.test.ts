@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Condition } from '../../src/base/util/condition.ts';
 
-test('each waiter continues at the change that it waits for', async () => {
+test('each waiter resumes when its own condition becomes true', async () => {
   const condition = new Condition();
   const ended: number[] = [];
   let value = 0;
@@ -16,7 +16,7 @@ test('each waiter continues at the change that it waits for', async () => {
   expect(ended).toEqual([1, 2]);
 });
 
-test('a wait ends at its timeout or with its signal, and is not checked afterwards', async () => {
+test('a wait that times out or is aborted is not checked again', async () => {
   const condition = new Condition();
   let checks = 0;
   const never = (): boolean => ++checks < 0;

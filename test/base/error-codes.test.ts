@@ -7,7 +7,7 @@ import { isFatal } from '../../src/sources/raft/ha/feed-client.ts';
 
 const src = join(import.meta.dirname, '../../src');
 
-test('no decision hangs on how a code is spelled', () => {
+test('no source file classifies error codes by their spelling', () => {
   const files = readdirSync(src, { recursive: true, encoding: 'utf8' });
   const bySpelling = files
     .filter(name => name.endsWith('.ts') && !name.includes('generated'))
@@ -19,28 +19,28 @@ test('no decision hangs on how a code is spelled', () => {
   expect(bySpelling).toEqual([]);
 });
 
-test('trouble of the source has many names', () => {
-  // What the source does to a seat after a promotion ends nothing.
+test('codes are classified as source errors whatever their prefix', () => {
+  // After a promotion, whatever the source does to the learner must not stop the process.
   for (const code of ['SOURCE_UNREACHABLE', 'SEAT_REMOVED', 'PEER_REMOVED', 'LOG_LOST'] as const)
     expect([code, isOfSource(code)]).toEqual([code, true]);
   for (const code of ['LOG_DAMAGED', 'DEST_FENCED', 'TLS_EXPIRED'] as const)
     expect([code, isOfSource(code)]).toEqual([code, false]);
 });
 
-test('a standby ends when its own log or state fails, and when nobody could apply an entry', () => {
+test('a passive instance exits if its own log or state fails, or if an entry cannot be applied', () => {
   const fatal = ['LOG_WRITE', 'STATE_DAMAGED', 'DATA_DIR', 'POISON_TXN', 'INTERNAL'] as const;
   for (const code of fatal) expect([code, isFatal(code)]).toEqual([code, true]);
-  // The writer may say them of itself: another one may write soon.
+  // The active instance may report these about itself, and another instance may soon take over.
   const passing = ['SOURCE_UNREACHABLE', 'SOURCE_UNHEARD', 'LOG_FULL', 'LOG_LOST'] as const;
   for (const code of passing) expect([code, isFatal(code)]).toEqual([code, false]);
 });
 
-test('a wrong command line or file has an exit code of its own', () => {
+test('only an invalid command line or config file counts as a usage error', () => {
   const usage = Object.entries(ERROR_CODES).filter(([, { isUsage }]) => isUsage === true);
   expect(usage.map(([code]) => code)).toEqual(['CONFIG_INVALID', 'CONFIG_FILE']);
 });
 
-/** The codes that a folder of src/ names, other than in comparisons. */
+/** Returns the codes that a folder of src/ mentions, except in comparisons. */
 function codesRaisedIn(folder: string): string[] {
   const text = readdirSync(src, { recursive: true, encoding: 'utf8' })
     .filter(path => path.endsWith('.ts') && path.startsWith(folder))

@@ -37,7 +37,7 @@ async function peerPort(handle: RequestHandler): Promise<number> {
   return port;
 }
 
-/** A standby port, and the paths that it has relayed to the source. */
+/** Starts a standby port, and records the paths that it relays to the source. */
 async function standbyPort(): Promise<{ port: number; relayed: string[] }> {
   const relayed: string[] = [];
   const routes = new OwnRoutes({
@@ -63,7 +63,7 @@ function send(port: number, text: string): Socket {
   return socket;
 }
 
-/** Everything that the server sends until it closes or resets the connection. */
+/** Collects everything that the server sends until it closes or resets the connection. */
 function received(socket: Socket): Promise<string> {
   let text = '';
   socket.on('data', chunk => {

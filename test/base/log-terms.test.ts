@@ -2,25 +2,25 @@ import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { LogTerms } from '../../src/base/model/log-terms.ts';
 
-// Property tests take seconds on a machine that is busy.
+// Property tests can take seconds on a busy machine.
 vi.setConfig({ testTimeout: 60_000 });
 
-/** The same as a plain list; the first element is the base. */
+/** A model of `LogTerms` as a plain list. The first element is the base. */
 type Plain = { index: number; term: number }[];
 
-/** raft log.findConflictByTerm, as it stands in log.go, on a list: one step back at a time. */
+/** A port of findConflictByTerm from raft's log.go, which walks back one entry at a time. */
 function findConflictByTerm(log: Plain, from: number, term: number): number {
   const first = log[0]?.index ?? 0;
   for (let index = from; index > first; index -= 1) {
     const ours = log.find(position => position.index === index);
-    if (ours === undefined) throw new Error('asked beyond the log');
+    if (ours === undefined) throw new Error('index is past the end of the log');
     if (ours.term <= term) return index;
   }
   return first;
 }
 
 const base = fc.record({ index: fc.nat(5), term: fc.nat(2) });
-/** How much the term grows with each entry. */
+/** The term increment for each entry. */
 const growth = fc.array(fc.constantFrom(0, 0, 0, 1, 2), { maxLength: 12 });
 
 function both(start: { index: number; term: number }, steps: readonly number[]) {
@@ -34,7 +34,7 @@ function both(start: { index: number; term: number }, steps: readonly number[]) 
   return { terms, plain };
 }
 
-/** All that can be asked, one index beyond either end included. */
+/** Returns everything observable about `terms`, including the term one index past each end. */
 function asPlain(terms: LogTerms): (number | undefined)[] {
   const { base, lastIndex, lastTerm } = terms;
   const all: (number | undefined)[] = [base.index, base.term, lastIndex, lastTerm];
@@ -49,8 +49,8 @@ function expected(plain: Plain): (number | undefined)[] {
   return [first?.index, first?.term, last?.index, last?.term, undefined, ...terms, undefined];
 }
 
-describe('terms of a log', () => {
-  test('the hint of a rejection is the one of raft, for a leader whose log holds our base', () => {
+describe('LogTerms', () => {
+  test("gives the same rejection hint as raft, if the leader's log contains the base", () => {
     fc.assert(
       fc.property(base, growth, fc.nat(20), fc.nat(20), (start, steps, ahead, above) => {
         const { terms, plain } = both(start, steps);
@@ -62,7 +62,7 @@ describe('terms of a log', () => {
     );
   });
 
-  test('pushed, truncated and trimmed they are the same as a list of all', () => {
+  test('matches a plain list after any sequence of push, truncate and trim', () => {
     const change = fc.oneof(
       fc.record({ kind: fc.constant('push' as const), by: fc.constantFrom(0, 0, 1, 2) }),
       fc.record({ kind: fc.constantFrom('truncate' as const, 'trim' as const), by: fc.nat(8) }),

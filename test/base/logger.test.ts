@@ -4,11 +4,11 @@ import { openSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
-/** Runs TypeScript in a process of its own. */
+/** Node.js arguments that evaluate TypeScript in a child process. */
 const EVALUATE = ['--import=tsx', '--input-type=module', '--eval'];
 const LOGGER = fileURLToPath(new URL('../../src/base/logger.ts', import.meta.url));
 
-test('a disk that has no room for the log ends nothing', () => {
+test('keeps running when the disk for the log is full', () => {
   const script = `
     import { createLogger } from ${JSON.stringify(LOGGER)};
     const logger = createLogger({ level: 'info', format: 'json' });
@@ -22,7 +22,7 @@ test('a disk that has no room for the log ends nothing', () => {
   expect([stderr, status]).toEqual(['went on', 0]);
 });
 
-test('a reader that stands still holds up nothing, and gets what was kept when it goes on', async () => {
+test('is not blocked by a stalled reader, and delivers the buffered lines when it resumes', async () => {
   const script = `
     import { createLogger } from ${JSON.stringify(LOGGER)};
     const logger = createLogger({ level: 'info', format: 'json' });
@@ -46,7 +46,7 @@ test('a reader that stands still holds up nothing, and gets what was kept when i
   );
 });
 
-test('what Node.js and gRPC have to say are lines of the log', () => {
+test('logs warnings from Node.js and gRPC as ordinary log lines', () => {
   const script = `
     import { log } from '@grpc/grpc-js/build/src/logging.js';
     import { createLogger } from ${JSON.stringify(LOGGER)};

@@ -5,7 +5,7 @@ import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { withTimeout } from '../../src/base/util/pause.ts';
 
-test('a time limit fires though garbage was collected meanwhile', async () => {
+test('a timeout still fires after a garbage collection', async () => {
   setFlagsFromString('--expose-gc');
   const late = withTimeout(new AbortController().signal, 200);
   const aborted = once(late, 'abort');

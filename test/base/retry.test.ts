@@ -6,7 +6,7 @@ import { retry } from '../../src/base/util/retry.ts';
 
 const logger = createLogger({ level: 'silent', format: 'json' });
 
-/** How often something is tried that fails with this code at first. */
+/** Counts the attempts at an operation whose first attempt fails with `code`. */
 async function attemptsAfter(code: ErrorCode): Promise<number> {
   let attempts = 0;
   const attempt = async (): Promise<void> => {
@@ -19,8 +19,8 @@ async function attemptsAfter(code: ErrorCode): Promise<number> {
   return attempts;
 }
 
-test('the catalogue says what is tried again', async () => {
-  // A destination that is full when the replicas take their seat is no reason to end.
+test('the error catalogue determines which errors are retried', async () => {
+  // A destination that is full while the instances acquire their learner is no reason to exit.
   for (const code of ['SOURCE_UNREACHABLE', 'TLS_EXPIRED', 'DEST_NOSPACE'] as const)
     expect([code, await attemptsAfter(code)]).toEqual([code, 2]);
   for (const code of ['SEAT_REMOVED', 'DEST_PERMISSION', 'INTERNAL'] as const)

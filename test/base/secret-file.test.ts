@@ -4,7 +4,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { isWorldReadable, readSecretFile } from '../../src/base/secret-file.ts';
 
 function fileWith(contents: string | Buffer): string {
-  // Not tmpdir(), which may be private to the user: the permission test needs a directory that all can enter.
+  // tmpdir() may be private to the user, and the permission test needs a directory that every user
+  // can enter.
   const dir = mkdtempSync('/tmp/etcd-syncer-secret-');
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const path = join(dir, 'secret');
@@ -38,7 +39,7 @@ test.each([
   expect(read).not.toThrow('hunter2');
 });
 
-test('a missing file is named', () => {
+test('the error for a missing file includes its path', () => {
   const path = `${fileWith('')}-missing`;
   expect(() => readSecretFile(path, 'CONFIG_FILE')).toThrow(path);
   expect(isWorldReadable(path)).toBe(false);

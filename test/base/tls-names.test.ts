@@ -17,9 +17,9 @@ async function namesOf(...hosts: readonly string[]): Promise<string | undefined>
   return new X509Certificate(cert).subjectAltName;
 }
 
-describe('a certificate is for a host as Go says', () => {
+describe("host name matching follows Go's rules", () => {
   test.each([
-    // A wildcard stands for exactly one label, the first, however few follow.
+    // A wildcard matches exactly one label, the first, however few labels follow.
     ['*.etcd', 'etcd-0.etcd', true],
     ['*.etcd', 'a.etcd-0.etcd', false],
     ['*.etcd', 'etcd', false],
@@ -29,7 +29,7 @@ describe('a certificate is for a host as Go says', () => {
     ['etcd.*.svc', 'etcd.ns.svc', false],
     ['etcd-*.svc', 'etcd-0.svc', false],
     ['*.*.svc', 'etcd-0.etcd.svc', false],
-    // Letters, a dot at the end, underscores.
+    // Case, trailing dots and unusual characters.
     ['ETCD-0.Etcd', 'etcd-0.eTCD', true],
     ['etcd-0.etcd', 'etcd-0.etcd.', true],
     ['etcd-0.etcd.', 'etcd-0.etcd', false],
@@ -37,7 +37,7 @@ describe('a certificate is for a host as Go says', () => {
     ['*.etcd_peers', 'etcd_0.etcd_peers', true],
     ['*.etcd', '-0.etcd', false],
     ['\u212aube.example', 'kube.example', false],
-    // Addresses are no names, and names no addresses.
+    // IP addresses and DNS names never match each other.
     ['10.0.0.1', '10.0.0.1', true],
     ['10.0.0.1', '10.0.0.2', false],
     ['10.0.0.1', '::ffff:10.0.0.1', true],
@@ -46,13 +46,13 @@ describe('a certificate is for a host as Go says', () => {
     ['2001:db8::1', '[2001:db8::1]', true],
     ['2001:db8::1', '2001:db8::2', false],
     ['fe80::1', 'fe80::1%eth0', false],
-    // What could end one entry and begin another.
+    // A name that contains the separator must not be read as two entries.
     ['a, DNS:etcd-0.etcd', 'etcd-0.etcd', false],
   ])('%s, dialed as %s: %s', async (name, host, expected) => {
     expect(isNamedFor(await namesOf('other.example', name), host)).toBe(expected);
   });
 
-  test('the common name is no host', async () => {
+  test('the common name is not used as a host name', async () => {
     const { cert } = await authority.issue({ name: 'common.example', hosts: [] });
     const { subjectAltName } = new X509Certificate(cert);
     expect(isNamedFor(subjectAltName, 'common.example')).toBe(false);
@@ -62,7 +62,7 @@ describe('a certificate is for a host as Go says', () => {
   });
 });
 
-test('peers and the destination are judged by it: Node.js would take this common name', async () => {
+test('peer and destination connections reject a common name that Node.js would accept', async () => {
   using certs = new CertificateFolder();
   const server = createServer(await authority.issue({ name: 'localhost', hosts: [] }));
   server.listen(0, 'localhost');

@@ -4,7 +4,9 @@ import { addOptions } from '../../src/cli/command-options.ts';
 import { takeWords } from '../../src/cli/command-words.ts';
 import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
 
-/** What `run`, and a command of a command, make of words. */
+/**
+ * Parses `words` with a program that has `run` and a nested subcommand, and returns the options.
+ */
 function parsed(words: readonly string[]): Record<string, unknown> {
   const program = new Command().exitOverride().configureOutput({ writeErr: () => undefined });
   let result = {};
@@ -36,38 +38,38 @@ test.each([
   ['--join=false --join', true],
   ['--join --join=false', false],
   ['', true],
-])('%j goes before the environment, which says true: %s', (words, expected) => {
+])('%j takes precedence over an environment variable set to true: %s', (words, expected) => {
   const flags = parsed(['run', ...words.split(' ').filter(Boolean)]) as GivenFlags;
   expect(loadConfig(flags, { ETCD_SYNCER_JOIN: '1' }).join).toBe(expected);
 });
 
-test('a flag whose name begins with no- is on or off like any other', () => {
+test('a flag whose name starts with no- takes true or false like any other', () => {
   expect(parsed(['run', '--no-dest-prefix=true'])).toEqual({ noDestPrefix: true });
   expect(parsed(['run', '--no-dest-prefix=false'])).toEqual({ noDestPrefix: false });
 });
 
-test('a command of a command; a name behind the flag stays one; what follows -- is nobody’s flag', () => {
+test('a nested subcommand accepts boolean values, keeps its argument and parses no flags after --', () => {
   expect(parsed(['outer', 'inner', '--all=true', 'x'])).toEqual({ all: true, auth: true });
   expect(parsed(['outer', 'inner', '--no-auth=true'])).toEqual({ auth: false });
   expect(parsed(['outer', 'inner', '--no-auth=false'])).toEqual({ auth: true });
   expect(parsed(['outer', 'inner', '--', '--all=true'])).toEqual({ auth: true });
 });
 
-test('another word is refused, and so is a value with = that belongs to another option', () => {
+test('rejects a value that is not a boolean, and leaves = in the value of another option alone', () => {
   expect(() => parsed(['run', '--join=maybe'])).toThrow();
   expect(parsed(['run', '--name=a=true'])).toEqual({ name: 'a=true' });
   const refused = expect.objectContaining({ code: 'CONFIG_INVALID' });
   expect(() => loadConfig({}, { ETCD_SYNCER_JOIN: 'maybe' })).toThrow(refused);
 });
 
-test('one dash and _ are taken as etcd takes them, and values stay as they are', () => {
+test('accepts a single dash and _ in flag names as etcd does, without changing values', () => {
   expect(parsed(['run', '-data-dir=a_b', '--dest_prefix=-c_d'])).toEqual({
     dataDir: 'a_b',
     destPrefix: '-c_d',
   });
 });
 
-test('flags of etcdctl are answered with ours; an unknown one is not printed with its value', () => {
+test('suggests the equivalent of an etcdctl flag, and does not print the value of an unknown flag', () => {
   expect(() => parsed(['run', '--endpoints=a:2379'])).toThrow('--source-endpoints');
   expect(() => parsed(['run', '--password=secret'])).toThrow('--dest-password-file');
   expect(() => parsed(['run', '--pasword=secret'])).toThrow(/unknown option '--pasword'/);

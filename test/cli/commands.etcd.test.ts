@@ -19,7 +19,7 @@ async function ended(...args: string[]): Promise<Ended> {
   return { code, stdout: program.stdout, stderr: program.stderr };
 }
 
-test('status and log-level of a process that serves https, by token and by certificate', async () => {
+test('status and log-level work over HTTPS with a token or a client certificate', async () => {
   using folder = new CertificateFolder();
   const [own, clients] = [await Authority.create('own'), await Authority.create('clients')];
   const ca = folder.write('ca.crt', own.pem);
@@ -31,7 +31,7 @@ test('status and log-level of a process that serves https, by token and by certi
   const dataDir = join(token, '..', 'data');
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
   const port = await freePort();
-  // It has nobody to talk to: the HTTP port answers all the same.
+  // The HTTP port responds even though neither cluster is reachable.
   await using running = new Program([
     'run',
     '--source-endpoints=127.0.0.1:1',
@@ -82,7 +82,7 @@ test('status and log-level of a process that serves https, by token and by certi
   for (const line of lines())
     expect(line).toMatch(/^20\S+Z {2}(\S.*: {2})?\S+ {2}no stream from the source/);
 
-  // It ends, and comes back perhaps: who watches is told, and goes on.
+  // The process may be restarted, so `status --watch` reports the outage and keeps running.
   expect(await running.kill('SIGTERM')).toBe(0);
   await expect.poll(() => watching.stdout, { timeout: 60_000 }).toContain('STATUS_UNREACHABLE');
   expect(watching.isRunning).toBe(true);
@@ -90,7 +90,7 @@ test('status and log-level of a process that serves https, by token and by certi
     expect(text).not.toMatch(/battery|another-token/);
 });
 
-test.each(['toString', 'replicate'])('there is no command %s, and that is said', async name => {
+test.each(['toString', 'replicate'])('reports %s as an unknown command', async name => {
   const { code, stderr } = await ended(name);
   expect(stderr).toContain(`unknown command '${name}'`);
   expect(code).toBe(2);
@@ -99,7 +99,7 @@ test.each(['toString', 'replicate'])('there is no command %s, and that is said',
 test.each([
   ['status', '--http-url=http://127.0.0.1:1'],
   ['preflight', '--json', '--source-endpoints=127.0.0.1:1', '--dest-endpoints=127.0.0.1:1'],
-])('with nobody who reads its output, %s ends with its own exit code', async (...args) => {
+])('%s keeps its exit code when its output pipe is closed', async (...args) => {
   await using program = new Program(args);
   program.closeOutput();
   expect(await program.exited()).toBe(3);
@@ -110,7 +110,7 @@ test.each<[number, string, ...string[]]>([
   [3, 'DATA_DIR', 'auth', 'settle', 'root', '--data-dir=/nowhere'],
   [2, 'must be a whole number', 'log', 'dump', '--from=12OO'],
 ])(
-  'a slip of the pen is not answered with nothing: exit code %i, %s',
+  'a mistyped argument gives an error instead of empty output: exit code %i, %s',
   async (code, text, ...args) => {
     const answer = await ended(...args);
     expect(answer.stderr).toContain(text);
@@ -119,7 +119,7 @@ test.each<[number, string, ...string[]]>([
 );
 
 test.each(['run', 'preflight'])(
-  '%s names an ignored option, and refuses an unsafe one',
+  '%s warns about an ignored option and rejects an unsafe one',
   async name => {
     using folder = new CertificateFolder();
     const config = folder.write('config.yaml', 'source: watch\n');

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { readDeploySurface } from '../../scripts/surface.ts';
 import { explain } from '../../src/cli/explain.ts';
 
-test.each(['LOG_FULL', 'log-full'])('%s is an error code', name => {
+test.each(['LOG_FULL', 'log-full'])('explains %s as an error code', name => {
   expect(explain(name)).toMatch(/^LOG_FULL \(.*What to do: /s);
 });
 
@@ -30,7 +30,7 @@ test.each([
   ['lagging', 'EtcdSyncerLagging'],
   ['toString', 'lists all codes'],
   ['', 'lists all codes'],
-])('the unknown name %j is answered with: %s', (name, advice) => {
+])('the error for the unknown name %j contains: %s', (name, advice) => {
   expect(() => explain(name)).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
   expect(() => explain(name)).toThrow(advice);
 });

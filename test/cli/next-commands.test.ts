@@ -2,14 +2,14 @@ import { execFileSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
 import { parseMembers, restoreCommands, runCommandOf } from '../../src/cli/next-commands.ts';
 
-/** The words that a shell makes of a command. */
+/** Splits a command into words with a real shell. */
 function wordsOf(command: string): string[] {
   const script = `set -- ${command}\nprintf '%s\\n' "$@"`;
   return execFileSync('sh', ['-c', script], { encoding: 'utf8' }).trimEnd().split('\n');
 }
 
-describe('the commands that make members of a file', () => {
-  test('name each with its URLs, and all of them', () => {
+describe('the commands that restore members from a snapshot file', () => {
+  test('name each member with its peer URLs and list the whole cluster', () => {
     const members = parseMembers('s1=https://a:2380,s2=https://b:2380,s1=https://c:2380');
     const [first = '', second = ''] = restoreCommands('/tmp/the file.db', members);
     const cluster = '--initial-cluster=s1=https://a:2380,s1=https://c:2380,s2=https://b:2380';
@@ -36,11 +36,11 @@ describe('the commands that make members of a file', () => {
     's1=a:2380',
     's1=https://a:2380,',
     's1=https://a/b',
-  ])('are not made of %j', text => expect(() => parseMembers(text)).toThrow('must be like'));
+  ])('reject the member list %j', text => expect(() => parseMembers(text)).toThrow('must be like'));
 });
 
-describe('the command that goes on', () => {
-  test('has the options that were given, each as one word, and no password', () => {
+describe('the suggested run command', () => {
+  test('repeats each given option as one shell word and omits the password', () => {
     const command = runCommandOf({
       sourceEndpoints: ['https://a:2379', 'https://b:2379'],
       prefix: ["/it's mine/"],
@@ -59,7 +59,7 @@ describe('the command that goes on', () => {
     ]);
   });
 
-  test('finds the standby in a configuration file', () => {
+  test('has no placeholder for the standby endpoints when a configuration file is given', () => {
     expect(runCommandOf({ config: '/etc/c.yaml' })).not.toContain('CLIENT-URLS');
   });
 });

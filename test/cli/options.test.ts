@@ -40,7 +40,7 @@ test.each([
   ['--source=zookeeper', 'source-name', 'auth'],
   ['--mode=replica', 'forward-writes', 'prefix'],
 ])(
-  'run --help %s shows --%s but not --%s, after an example that is valid',
+  'run --help %s shows a valid example and --%s, but not --%s',
   async (choice, shown, hidden) => {
     const help = await helpOf('--help', choice);
     expect(flagsIn(help)).toContain(shown);
@@ -69,14 +69,14 @@ test('the help follows the configuration file and the environment, and works wit
 });
 
 test.each([[['--help']], [['--source=watch', '--help-all']]])(
-  'run %j names every option',
+  'run %j lists every option',
   async words => {
     const all = Object.values(OPTIONS).map(({ flag }) => flag);
     expect(flagsIn(await helpOf(...words))).toEqual(expect.arrayContaining(all));
   },
 );
 
-test('a command drops the flags of other commands with a warning, and keeps them out of its help', async () => {
+test('a command ignores the flags of other commands with a warning, and omits them from its help', async () => {
   const action = vi.fn();
   const add = (parent: Command) => addOptions(parent.command('check'), 'check').action(action);
   const { stderr } = await execute(add, 'check', '--join', '--name=x', '--mode=replica');
@@ -94,7 +94,7 @@ const REQUIRED_WORDS: Readonly<Record<string, readonly string[]>> = {
   'snapshot inspect': ['backup.db'],
 };
 
-/** Adds all commands, and returns those without subcommands by their full names. */
+/** Adds all commands to `program` and returns those without subcommands, keyed by full name. */
 function addCommands(program: Command): Map<string, Command> {
   for (const add of ADD_COMMANDS) add(program);
   const leaves = (command: Command, name: string): [string, Command][] =>
@@ -122,7 +122,7 @@ test.each([...addCommands(new Command()).keys()])('%s accepts --config', async n
   } else expect([stderr, configOf(options).dataDir.path]).toEqual(['', '/from/file']);
 });
 
-test('config prints the settings and warnings, also when it refuses them', async () => {
+test('config prints the settings and warnings even when the configuration is invalid', async () => {
   const words = ['config', ...MIRROR, '--source-name=x', '--dest-prefix=a b', '--forward-writes'];
   const { stdout, error } = await execute(configCommand, ...words);
   expect(stdout).toMatch(/^source-name +x +flag \(no effect\)$/m);

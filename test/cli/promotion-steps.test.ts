@@ -14,7 +14,7 @@ const STEPS: readonly Partial<PromotionStatus>[] = [
   { step: 'done', complete: true },
 ];
 
-/** What is shown when a step lasts a second, and what is logged. */
+/** Returns the screen output and the log lines when each step takes one second. */
 function shown(isTTY: boolean): { readonly text: string; readonly lines: readonly string[] } {
   const screen = {
     isTTY,
@@ -30,9 +30,9 @@ function shown(isTTY: boolean): { readonly text: string; readonly lines: readonl
   return { text: screen.text.replaceAll('\u001b[K', ''), lines };
 }
 
-test('on a terminal steps are ticked off, and it is said when clients may come', () => {
+test('a terminal shows each finished step and when clients can switch', () => {
   const { text, lines } = shown(true);
-  // What is drawn over is behind the last carriage return of its line.
+  // Only the text after the last carriage return of a line stays visible.
   expect(text.split('\n').map(line => line.split('\r').at(-1))).toEqual([
     '✓ asking the source, 1.0 s',
     '✓ raising the revision, 1.0 s',
@@ -45,7 +45,7 @@ test('on a terminal steps are ticked off, and it is said when clients may come',
   expect(lines).toEqual([]);
 });
 
-test('elsewhere they are log lines', () => {
+test('steps are logged when the output is not a terminal', () => {
   const { text, lines } = shown(false);
   expect(text).toBe('Clients may come now.\n');
   expect(lines).toEqual(STEPS.map(({ step }) => step));

@@ -60,7 +60,7 @@ test('status escapes names', async () => {
   expect(await output('status', `--http-url=http://127.0.0.1:${server.port}`)).toContain(ESCAPED);
 });
 
-test('auth held escapes names, and auth settle takes them as printed', async () => {
+test('auth held escapes names, and auth settle accepts the escaped form', async () => {
   const dataDir = new DataDir(mkdtempSync(join(tmpdir(), 'etcd-syncer-held-')));
   onTestFinished(() => rmSync(dataDir.path, { recursive: true }));
   await dataDir.identity.write({ clusterId: 1n, memberId: 2n, peerUrls: [], sourcePeers: [] });

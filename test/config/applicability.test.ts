@@ -22,7 +22,7 @@ const BASE: Readonly<Record<Configuration, GivenFlags>> = {
   },
 };
 
-/** Validates as `run` does, and returns the texts of the warnings. */
+/** Validates the options as `run` does, and returns the warning texts. */
 function warningsOf(configuration: Configuration, flags: GivenFlags, environment = {}): string[] {
   const loaded = loadSettings({ ...BASE[configuration], ...flags }, environment);
   refuseUnsafeOptions(loaded);
@@ -71,7 +71,7 @@ test.each<[Configuration, GivenFlags, string]>([
     '--check-sample has no effect with --mode',
   ],
   ['replica', { destUser: 'root:secret' }, '--dest-user has no effect without --dest-endpoints'],
-])('%s with %j draws one warning', (configuration, flags, text) => {
+])('%s with %j produces one warning', (configuration, flags, text) => {
   expect(warningsOf(configuration, flags)).toEqual([expect.stringContaining(text)]);
 });
 
@@ -81,7 +81,7 @@ test.each<[Configuration, GivenFlags]>([
   ['zookeeper', { auth: 'skip', checkInterval: '0', sourceName: 'x' }],
   ['replica', { auth: 'replicate', ha: false, forwardWrites: true, checkInterval: '1h' }],
   ['replica', { destEndpoints: 'b:2379', destUser: 'root:secret', destCacert: '/ca.crt' }],
-])('%s with %j draws no warning', (configuration, flags) => {
+])('%s with %j produces no warning', (configuration, flags) => {
   expect(warningsOf(configuration, flags)).toEqual([]);
 });
 
@@ -125,11 +125,11 @@ test.each<[GivenFlags, string[]]>([
     { destUser: 'root', destPasswordFile: '/nowhere' },
     ['ETCD_SYNCER_DEST_PASSWORD has no effect: --dest-password-file takes precedence'],
   ],
-])('a password variable with %j', (flags, expected) => {
+])('warns about a password variable only if it is ignored: %j', (flags, expected) => {
   expect(warningsOf('raft', flags, { ETCD_SYNCER_DEST_PASSWORD: 'secret' })).toEqual(expected);
 });
 
-test('files with secrets draw a warning when every user can read them', () => {
+test('warns about world-readable files that contain secrets', () => {
   const open = fileWith('secret', 0o644);
   const config = fileWith('source-user: root:secret\n', 0o644);
   const flags = { config, httpTokenFile: open, destCacert: open, destKey: fileWith('key', 0o640) };
@@ -139,7 +139,7 @@ test('files with secrets draw a warning when every user can read them', () => {
   ]);
 });
 
-test('the report has the origin of each value, and no password', () => {
+test('the report shows the origin of each value, and no password', () => {
   const config = fileWith('source: watch\nlease-ttl-floor: 1m\nname: x\ndest-user: root:hunter2\n');
   const environment = { ETCD_SYNCER_PREFIX: 'a/,b/', ETCD_SYNCER_SOURCE_PASSWORD: 'hunter2' };
   const report = reportSettings(
@@ -160,7 +160,7 @@ test('the report has the origin of each value, and no password', () => {
   expect(JSON.stringify(report)).not.toContain('hunter2');
 });
 
-test('a mistyped key of the file gets a suggestion', () => {
+test('a mistyped key in the config file gets a suggestion', () => {
   const config = fileWith('dest-endpoint: b:2379\n');
   expect(() => loadConfig({ config }, {})).toThrow('did you mean dest-endpoints?');
 });

@@ -8,7 +8,7 @@ import { Authority, CertificateFolder } from '../kit/certs.ts';
 
 const logger = createLogger({ level: 'silent', format: 'json' });
 
-/** How many watch over certificate files: each has a timer. */
+/** Counts the certificate file watchers. Each has one timer. */
 function watchers(): number {
   return vi.getTimerCount();
 }
@@ -21,7 +21,7 @@ async function withFiles(use: (ca: string) => Promise<void>): Promise<void> {
   await use(ca);
 }
 
-test('a client that is closed leaves its certificate files alone, one for another user does not', async () => {
+test('closing a client stops watching its certificate files, but closing one derived for another user does not', async () => {
   await withFiles(async ca => {
     const config = loadConfig({ sourceCacert: ca, destCacert: ca }, {});
     for (const open of [openSourceClient, openDestinationClient]) {
@@ -34,7 +34,7 @@ test('a client that is closed leaves its certificate files alone, one for anothe
   });
 });
 
-test('all that was opened of a source is closed with it, also when a part cannot be opened', async () => {
+test('closing a source closes all its clients, and so does a failure to open one of them', async () => {
   await withFiles(async ca => {
     const flags = {
       sourceEndpoints: ['https://127.0.0.1:1'],
@@ -43,7 +43,8 @@ test('all that was opened of a source is closed with it, also when a part cannot
       peerTrustedCaFile: ca,
     };
     const source = await openSource({ config: loadConfig(flags, {}), environment: {}, logger });
-    // Its own client, that of the reference member, the peers, and what asks for the size of databases.
+    // The source client, the reference member's client, the peer connections, and the client that
+    // queries database sizes.
     expect(watchers()).toBe(4);
     source.close();
     expect(watchers()).toBe(0);

@@ -19,7 +19,7 @@ function withFile(text: string, use: (path: string) => void): void {
   }
 }
 
-test('flag before environment before file before default', () => {
+test('the order of precedence is flag, environment, file, default', () => {
   withFile('lease-ttl-floor: 1m\nname: from-file\nprefix: [/a/, /b/]\n', path => {
     const environment = {
       ETCD_SYNCER_NAME: 'from-environment',
@@ -41,14 +41,14 @@ test.each([
   [{ leaseTtlFloor: 'soon' }, {}, '--lease-ttl-floor'],
   [{}, { ETCD_SYNCER_AUTH: 'maybe' }, 'ETCD_SYNCER_AUTH'],
   [{ listenPeerUrls: ['10.0.0.1'] }, {}, '--listen-peer-urls'],
-])('a wrong value names where it came from: %j %j', (flags, environment, from) => {
+])('the error for an invalid value says where it was set: %j %j', (flags, environment, from) => {
   expect(() => loadConfig(flags, environment)).toThrow(
     expect.objectContaining({ code: 'CONFIG_INVALID' }),
   );
   expect(() => loadConfig(flags, environment)).toThrow(from);
 });
 
-test('blanks around commas and the last slash of a URL say nothing', () => {
+test('ignores spaces around commas and the trailing slash of a URL', () => {
   const environment = { ETCD_SYNCER_SOURCE_ENDPOINTS: 'https://a:2379/ , b:2379' };
   const flags = { listenPeerUrls: ['http://c:2390/, http://d:2390'] };
   expect(loadConfig(flags, environment)).toMatchObject({
@@ -64,11 +64,11 @@ test.each([
   { httpListen: '127.0.0.1:93800' },
   { sourceEndpoints: ['http://10.0.0.1'] },
   { destEndpoints: ['10.0.0.1'] },
-])('an address that there cannot be, or that lacks its port, is refused at once: %j', flags => {
+])('rejects an address that is invalid or has no port: %j', flags => {
   expect(() => loadConfig(flags, {})).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
 });
 
-test('https has a port of its own; a log that has no room, and two places for the same keys, are refused', () => {
+test('accepts an https URL without a port, and rejects a log size of 0 and conflicting destination prefixes', () => {
   expect(loadConfig({ destEndpoints: ['https://etcd.example.com'] }, {})).toMatchObject({
     destEndpoints: ['https://etcd.example.com'],
   });
@@ -78,7 +78,7 @@ test('https has a port of its own; a log that has no room, and two places for th
   expect(() => keyFilterOf(config)).toThrow(refused);
 });
 
-test('a wrong value is quoted, but not one that may hold a password', () => {
+test('quotes an invalid value in the error, unless it may contain a password', () => {
   const once = /: listen-peer-urls must be http\(s\):\/\/host:port, not "b:2"$/;
   expect(() => loadConfig({ listenPeerUrls: ['http://a:1,b:2'] }, {})).toThrow(once);
   const flags = { sourcePeers: ['http://root:sec,ret@a:2380'] };
@@ -91,7 +91,7 @@ test.each([
   { referenceMember: 'https://root:secret@10.0.0.1:2379' },
   { sourcePeers: ['http://root:secret@10.0.0.1:2380'] },
   { replicaUrl: 'http://root:secret@10.0.0.1:9380' },
-])('a user in a URL is refused, and told where to name it, without its password: %j', flags => {
+])('rejects credentials in a URL, naming the flags to use and hiding the password: %j', flags => {
   const message = expect.stringMatching(/--source-user and --dest-user$/);
   const refusal = expect.objectContaining({ code: 'CONFIG_INVALID', message });
   expect(() => loadConfig(flags, {})).toThrow(refusal);
@@ -104,7 +104,7 @@ test.each([
   [{ leaseTtlFloor: '2500ms' }, 'whole seconds'],
   [{ checkInterval: '720h' }, '596h or less'],
   [{ sourceElectionTimeout: '5000' }, 'milliseconds need their unit: 5000ms'],
-])('a duration that cannot be used says what is allowed: %j', (flags, allowed) => {
+])('the error for an unusable duration says what is allowed: %j', (flags, allowed) => {
   expect(() => loadConfig(flags, {})).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
   expect(() => loadConfig(flags, {})).toThrow(allowed);
 });
@@ -116,7 +116,7 @@ async function requireGiven(flags: GivenFlags): Promise<void> {
   await requireRunnable(loadConfig(flags, {}), {});
 }
 
-test('the seat has no address at which members would dial themselves', async () => {
+test('refuses to advertise a wildcard address, at which members would dial themselves', async () => {
   const refusal = {
     code: 'CONFIG_INVALID',
     message: expect.stringContaining('--initial-advertise-peer-urls'),
@@ -149,7 +149,7 @@ test.each<[GivenFlags, string]>([
   [{ ...REPLICA, sourceEndpoints: [] }, '--source-endpoints'],
   [{ ...REPLICA, httpTokenFile: undefined }, '--http-token-file'],
   [{ ...REPLICA, httpListen: '0.0.0.0:9380' }, '--replica-url'],
-])('what does not go together is refused before a start: %j', async (flags, named) => {
+])('rejects incomplete or conflicting options before starting: %j', async (flags, named) => {
   await requireGiven(RUNNABLE);
   await requireGiven(REPLICA);
   await expect(requireGiven(flags)).rejects.toThrow(named);
@@ -182,7 +182,7 @@ test.each<[GivenFlags, Readonly<Record<string, unknown>>]>([
   [{ httpListen: ':9380' }, { httpListen: '0.0.0.0:9380' }],
   [{ dataDir: '~/standby' }, { dataDir: new DataDir(join(homedir(), 'standby')) }],
   [{ destCacert: '~/ca.pem' }, { destCacert: join(homedir(), 'ca.pem') }],
-])('what Go, Kubernetes and shells write is taken: %j', (flags, values) => {
+])('accepts the notations of Go, Kubernetes and shells: %j', (flags, values) => {
   expect(loadConfig(flags, {})).toMatchObject(values);
 });
 
@@ -191,12 +191,12 @@ test.each([
   [{ dataDir: '~operator/standby' }, 'whole path'],
   [{ leaseTtlFloor: '10m5' }, '1h30m'],
   [{ logLevel: 'loud' }, 'trace, debug, info, warn or error'],
-])('what could be meant in two ways says what is allowed: %j', (flags, allowed) => {
+])('the error for an ambiguous value says what is allowed: %j', (flags, allowed) => {
   expect(() => loadConfig(flags, {})).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
   expect(() => loadConfig(flags, {})).toThrow(allowed);
 });
 
-test('a data directory that an older release has made under the name ~ is found again', () => {
+test('keeps using a data directory that an older release created under a literal ~', () => {
   const before = process.cwd();
   withFile('', path => {
     process.chdir(dirname(path));
@@ -213,11 +213,11 @@ test.each([
   ['carriage returns', '# ours\rname: a\rprefix: [b]\r'],
   ['carriage returns and line feeds', 'name: a\r\nprefix: [b]\r\n'],
   ['a byte order mark', '\ufeffname: a\nprefix: [b]\n'],
-  ['no blank behind the colon', 'name:a\nprefix:[b]\n'],
+  ['no space after the colon', 'name:a\nprefix:[b]\n'],
   ['no-break spaces', 'name:\u00a0a\nprefix\u00a0:\u00a0[b]\n'],
   ['a full-width colon', 'name：a\nprefix： [b]\n'],
   ['tabs', 'name:\ta\nprefix:\t[b]\n'],
-])('a file with %s says what it says without', (_, text) => {
+])('reads a file with %s like a normal one', (_, text) => {
   withFile(text, path => {
     expect(loadConfig({ config: path }, {})).toMatchObject({ name: 'a', prefix: ['b'] });
   });
@@ -230,13 +230,13 @@ test.each([
   ['sourceEndpoints: a:1\n', /:1:18: there is no option sourceEndpoints: it is called source-endp/],
   ['name: a\n---\nname: b\n', /:2:.*take out the line ---/],
   ['My standby\nname: a\n', /:1:.*is not `name: value`/],
-])('a file that says something else than it seems to names the line: %j', (text, message) => {
+])('rejects a file that does not mean what it appears to, and reports the line: %j', (text, message) => {
   withFile(text, path => {
     expect(() => loadConfig({ config: path }, {})).toThrow(message);
   });
 });
 
-test('the file: unknown options and broken YAML name the line', () => {
+test('reports the line of an unknown option, and rejects invalid YAML', () => {
   withFile('name: x\nnane: y\n', path => {
     expect(() => loadConfig({ config: path }, {})).toThrow(/config\.yaml:2:.*nane/);
   });
@@ -247,7 +247,7 @@ test('the file: unknown options and broken YAML name the line', () => {
   });
 });
 
-test('an option of the file without a value, or an empty variable, is as if it were not there', () => {
+test('treats an empty value in the file or the environment as unset', () => {
   withFile('prefix:\nexclude-prefix: null\nsource-user:\njoin: ~\nname: from-file\n', path => {
     const environment = {
       ETCD_SYNCER_NAME: '',
@@ -266,7 +266,7 @@ test('an option of the file without a value, or an empty variable, is as if it w
   });
 });
 
-test('text of the file stays as it is written', () => {
+test('keeps strings in the file exactly as written', () => {
   withFile('prefix: [0x10, 007, true]\ndest-prefix: 1.0\njoin: True\nmax-txn-ops: 64\n', path => {
     const values = {
       prefix: ['0x10', '007', 'true'],
@@ -284,26 +284,26 @@ test.each([
   ['prefix: *all', 'CONFIG_FILE'],
   ['dest-user: root:secret\ndest-user: root:secret', 'CONFIG_FILE'],
   ['name: x\n  dest-user: root:secret', 'CONFIG_FILE'],
-])('a file that cannot be meant so is refused, and not quoted: %j', (text, code) => {
+])('rejects a malformed file without quoting its contents: %j', (text, code) => {
   withFile(text, path => {
     const refusal = { code, message: expect.not.stringContaining('secret') };
     expect(() => loadConfig({ config: path }, {})).toThrow(expect.objectContaining(refusal));
   });
 });
 
-test('an item of a list in the file is one prefix, whatever is in it', () => {
+test('treats a list item in the file as one prefix, even if it contains a comma', () => {
   withFile('exclude-prefix: ["tenant, a/"]\nprefix: a/, b/\n', path => {
     const values = { excludePrefix: ['tenant, a/'], prefix: ['a/', 'b/'] };
     expect(loadConfig({ config: path }, {})).toMatchObject(values);
   });
 });
 
-test('a password comes from its file without the line break, or from the environment', () => {
+test('reads a password from its file, without the line break, or from the environment', () => {
   withFile('secret\n', path => expect(loadPassword('NAME', path, {})).toBe('secret'));
   expect(loadPassword('NAME', undefined, { NAME: 'other' })).toBe('other');
 });
 
-test('a password of the environment goes before its file of the configuration file, but not before one that is given beside it', () => {
+test('a password variable overrides a password file set in the config file, but not one set by flag or variable', () => {
   withFile('file\n', password => {
     withFile(`dest-user: root\ndest-password-file: ${password}\n`, path => {
       const used = (flags: GivenFlags, environment: NodeJS.ProcessEnv): string | undefined =>
@@ -321,7 +321,7 @@ test('a password of the environment goes before its file of the configuration fi
 });
 
 test.each(['source', 'dest'] as const)(
-  'a user of the %s that has no password is told where to put it',
+  'the error for a %s user without a password says how to provide one',
   side => {
     const config = loadConfig({ [`${side}User`]: 'root' }, {});
     const variable = `ETCD_SYNCER_${side.toUpperCase()}_PASSWORD`;

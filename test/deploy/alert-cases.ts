@@ -1,27 +1,27 @@
-/** Series as promtool writes them: "0+60x120" grows by 60 a minute, "0x120" stays. */
+/** Series in promtool's notation: "0+60x120" grows by 60 a minute, and "0x120" is constant. */
 export type Series = Readonly<Record<string, string>>;
 
-/** What an alert fires on, beside what a healthy replicator shows. */
+/** The series that make an alert fire, as overrides of `HEALTHY`. */
 export interface AlertCase {
   readonly alert: string;
   readonly change: Series;
-  /** Hours until it has to fire; undefined = two. */
+  /** Hours after which the alert must be firing. Defaults to 2. */
   readonly hours?: number;
 }
 
 const LABELS = 'job="etcd-syncer",instance="a"';
 
-/** A series of the one instance there is. */
+/** Names a series of the single test instance. */
 export function series(metric: string, labels = ''): string {
   return `${metric}{${LABELS}${labels === '' ? '' : `,${labels}`}}`;
 }
 
-/** Start times of a process that is started again after so many minutes each. */
+/** Start times of a process that restarts every `minutes`. */
 function startsEach(minutes: number): string {
   return Array.from({ length: 180 }, (_, minute) => minute - (minute % minutes)).join(' ');
 }
 
-/** All is well for three hours; the clock begins at 0. */
+/** Three hours of healthy operation. The clock starts at 0. */
 export const HEALTHY: Series = {
   [series('up')]: '1x180',
   [series('process_start_time_seconds')]: '1x180',
@@ -46,14 +46,14 @@ export const HEALTHY: Series = {
   [series('etcd_syncer_log_fsync_seconds_bucket', 'le="+Inf"')]: '0+100x180',
   [series('etcd_syncer_event_loop_stall_seconds')]: '0.02x180',
   [series('etcd_syncer_errors_total', 'code="DEST_UNREACHABLE"')]: '1x180',
-  // In two hundred days.
+  // Expires in 200 days.
   [series('etcd_syncer_certificate_expiry_timestamp_seconds', 'file="a.crt"')]: '17280000x180',
   [series('etcd_syncer_server_certificate_expiry_timestamp_seconds', 'url="https://a"')]:
     '17280000x180',
   [series('etcd_syncer_auth_held')]: '0x180',
   [series('etcd_syncer_entries_total', 'outcome="applied"')]: '0+600x180',
   [series('etcd_syncer_leases_lost_total')]: '0x180',
-  // We were away once.
+  // One comparison, after a single outage.
   [series('etcd_syncer_source_comparisons_total')]: '0x90 1x90',
   [series('etcd_syncer_zookeeper_snapshots_total')]: '1x180',
   [series('etcd_syncer_replica_members_absent')]: '0x180',
@@ -71,40 +71,40 @@ const PROMOTED: Series = {
   [series('etcd_syncer_source_silent_seconds')]: '0+60x180',
 };
 
-/** What is no trouble though it looks like it: nothing fires. */
+/** Situations that look like trouble but must not fire any alert. */
 export const QUIET: Readonly<Record<string, Series>> = {
-  'a standby of replica mode that receives its first snapshot': {
+  'a standby in replica mode is receiving its first snapshot': {
     [series('etcd_syncer_lag_entries')]: '9x180',
     [series('etcd_syncer_last_confirmed_timestamp_seconds')]: '0x180',
     [series('etcd_syncer_replica_member_state', 'member="a",state="installing"')]: '1x180',
   },
-  'all is well': {},
-  'promoted, and not stopped yet': PROMOTED,
-  'no checks are made': {
+  'replication is healthy': {},
+  'the instance is still running after promotion': PROMOTED,
+  'periodic checks are disabled': {
     [series('etcd_syncer_check_interval_seconds')]: '0x180',
     [series('etcd_syncer_check_last_success_timestamp_seconds')]: '0x180',
   },
-  'a replica that can not ask who writes, since the destination is away': {
+  'an instance cannot find the active one because the destination is down': {
     [series('etcd_syncer_role', 'role="candidate"')]: '1x180',
     [series('etcd_syncer_source_connected')]: '0x180',
   },
-  'a standby that found differences when it wrote': {
+  'a passive instance found differences while it was active': {
     [series('etcd_syncer_role', 'role="standby"')]: '1x180',
     [series('etcd_syncer_standby_warm')]: '1x180',
     [series('etcd_syncer_check_differences', 'kind="value"')]: '2x180',
   },
 };
 
-/** One for each alert; two hours in it has to fire. */
+/** One case for each alert. */
 export const ALERT_CASES: readonly AlertCase[] = [
   {
-    // Another lives.
+    // Another instance is still up.
     alert: 'EtcdSyncerDown',
     change: { 'up{job="etcd-syncer",instance="b"}': '0x180' },
   },
   {
     alert: 'EtcdSyncerRestarting',
-    // Each five minutes, as Kubernetes starts what ends at once.
+    // Every five minutes, like a pod in CrashLoopBackOff.
     change: { [series('process_start_time_seconds')]: startsEach(5) },
   },
   {
@@ -112,7 +112,7 @@ export const ALERT_CASES: readonly AlertCase[] = [
     change: { [series('etcd_syncer_source_connected')]: '0x180' },
   },
   {
-    // Two members that do not lead are reached.
+    // Two followers are reachable, but the leader is not.
     alert: 'EtcdSyncerSourceSilent',
     change: {
       [series('etcd_syncer_source_connected')]: '1x180',
@@ -167,7 +167,7 @@ export const ALERT_CASES: readonly AlertCase[] = [
     change: { [series('etcd_syncer_event_loop_stall_seconds')]: '3x180' },
   },
   {
-    // The first of its kind: a counter that begins at 1.
+    // The first error with this code, so the counter starts at 1.
     alert: 'EtcdSyncerSeatTrouble',
     change: { [series('etcd_syncer_errors_total', 'code="SEAT_STOLEN"')]: '_x115 1x60' },
   },
@@ -190,7 +190,7 @@ export const ALERT_CASES: readonly AlertCase[] = [
   },
   {
     alert: 'EtcdSyncerLeasesLost',
-    // Found before the first scrape of a process that was away for long.
+    // Counted before the first scrape after a long outage.
     change: { [series('etcd_syncer_leases_lost_total')]: '_x110 3x70' },
   },
   {
@@ -208,7 +208,7 @@ export const ALERT_CASES: readonly AlertCase[] = [
   },
   {
     alert: 'EtcdSyncerAskedForVotes',
-    // Asked before the first scrape.
+    // The vote was requested before the first scrape.
     change: { [series('etcd_syncer_votes_total', 'granted="true"')]: '_x110 1x70' },
   },
   {
@@ -218,7 +218,7 @@ export const ALERT_CASES: readonly AlertCase[] = [
   {
     alert: 'EtcdSyncerChecksFail',
     change: {
-      // Not once since the process was started.
+      // No check has succeeded since the process started.
       [series('etcd_syncer_check_last_success_timestamp_seconds')]: '0x180',
     },
   },

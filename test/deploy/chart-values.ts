@@ -2,7 +2,7 @@ export const CHART = 'deploy/helm/etcd-syncer';
 
 export interface ClusterKind {
   readonly values: Readonly<Record<string, unknown>>;
-  /** What somebody has made before. */
+  /** Secrets that must exist before the chart is installed. */
   readonly secrets: readonly string[];
 }
 

@@ -5,7 +5,7 @@ import { parseAllDocuments } from 'yaml';
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
-/** Files below deploy/, by their paths from the root of the repository. */
+/** Files under deploy/, as paths relative to the repository root. */
 export const DEPLOY_FILES = readdirSync(join(ROOT, 'deploy'), {
   recursive: true,
   withFileTypes: true,
@@ -35,7 +35,7 @@ export function readDashboard(): { readonly panels: readonly Panel[] } {
   return JSON.parse(readText('deploy/helm/etcd-syncer/monitoring/dashboard.json'));
 }
 
-/** A query with Grafana's variables as it would fill them in. */
+/** Substitutes Grafana's variables in a query. */
 export function fillIn(expr: string): string {
   return expr
     .replaceAll('$__rate_interval', '30s')
@@ -43,7 +43,7 @@ export function fillIn(expr: string): string {
     .replaceAll('$job', 'etcd-syncer');
 }
 
-/** The documents of a YAML file. Throws at its first fault. */
+/** Parses every document of a YAML file. Throws on the first syntax error. */
 export function readYaml(path: string): unknown[] {
   return parseAllDocuments(readText(path)).map(document => {
     const [fault] = document.errors;

@@ -4,7 +4,7 @@ import { expect } from 'vitest';
 import { type LoadedConfig, loadSettings } from '../../src/config/load.ts';
 import { containerOf, find, type Resource, temporaryFolder } from './helm.ts';
 
-/** What the program is given in the first pod of a release. */
+/** The configuration that the first pod of a release receives. */
 export interface Pod {
   /** The lines of the configuration file. */
   readonly file: readonly string[];

@@ -44,7 +44,7 @@ test.each(Object.entries(EXPECTED))(
     const { config, environment } = loaded;
 
     expect(config).toMatchObject(expected);
-    // The same steps as `run`. The first three throw when they refuse.
+    // The same steps as `run`. The first three throw on an invalid configuration.
     refuseUnsafeOptions(loaded);
     modeOf(config).validateOptions(config);
     await modeOf(config).validateFiles(config, environment);
@@ -57,7 +57,7 @@ if (HELM === undefined) {
     expect(HELM).toBeUndefined();
   });
 } else {
-  test('the stored configurations are those that the chart renders', async () => {
+  test('the stored configurations match what the chart renders', async () => {
     const pods = Object.entries(CLUSTERS).map(([kind, { values }]) => [
       kind,
       podOf(render(values)),

@@ -31,12 +31,12 @@ interface PolicyRule {
 }
 
 describe('the chart', () => {
-  test('its version, and that of the program, are those of package.json', () => {
+  test('version and appVersion match package.json', () => {
     const { version } = JSON.parse(readText('package.json')) as { version: string };
     expect(readYaml(`${CHART}/Chart.yaml`)).toMatchObject([{ version, appVersion: version }]);
   });
 
-  test('files that templates read are there: for others Helm gives an empty text', () => {
+  test('every file that a template reads exists (Helm renders a missing file as empty)', () => {
     const templates = ['monitoring.yaml'].map(name => readText(`${CHART}/templates/${name}`));
     const read = [...templates.join('\n').matchAll(/\.Files\.Get "([^"]+)"/g)].map(
       match => match[1] ?? '',
@@ -50,7 +50,7 @@ describe('the chart', () => {
     expect(schema).toBe(withConfigSchema(schema));
   });
 
-  test('every object in the schema that lists its keys refuses others', () => {
+  test('every schema object that lists its keys rejects unknown keys', () => {
     const open: string[] = [];
     JSON.parse(readText(CHART_SCHEMA), (key, value) => {
       if (value?.properties !== undefined && value.additionalProperties !== false) open.push(key);
@@ -71,13 +71,13 @@ function egressPorts(all: readonly Resource[]): unknown[] {
 
 const kinds = Object.entries(CLUSTERS) as [string, ClusterKind][];
 
-describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
-  test.each(kinds)('%s: Helm has nothing against it', (_, { values }) => {
+describe.runIf(HELM !== undefined)('the rendered chart', () => {
+  test.each(kinds)('%s: passes helm lint', (_, { values }) => {
     expect(lint(values)).toContain('0 chart(s) failed');
   });
 
   test.each(kinds)(
-    '%s: what is mounted exists, and holds the files of the configuration',
+    '%s: every mounted volume exists, and every configured file is in one',
     (_, { values, secrets }) => {
       const all = render(values);
       const { containers, volumes } = find(all, 'StatefulSet').spec.template.spec as {
@@ -108,7 +108,7 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
     },
   );
 
-  test.each(kinds)('%s: everything that selects pods selects those of the set', (_, { values }) => {
+  test.each(kinds)("%s: every selector matches the StatefulSet's pods", (_, { values }) => {
     const all = render(values);
     const { metadata, spec } = find(all, 'StatefulSet').spec.template;
     const pods = { ...metadata.labels, 'statefulset.kubernetes.io/pod-name': 'east-etcd-syncer-0' };
@@ -159,7 +159,7 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
   );
 
   test.each(kinds.filter(([, { values }]) => 'networkPolicy' in values))(
-    '%s: the network policy opens every port, none of them to everyone, and the way out',
+    '%s: the network policy opens every port to specific peers only, and allows the egress needed',
     (_, { values }) => {
       const all = render(values);
       const ingress: PolicyRule[] = find(all, 'NetworkPolicy').spec.ingress;
@@ -333,7 +333,7 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
     expect(all.map(({ spec }) => spec)).toEqual(render(values).map(({ spec }) => spec));
   });
 
-  test('three values do for a cluster without TLS', () => {
+  test('three values are enough for a cluster without TLS', () => {
     const config = configOf(CLUSTERS.plain.values);
     expect(config).toMatchObject({
       sourceEndpoints: ['http://10.0.0.1:2379'],
@@ -350,12 +350,12 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
     expect(config.peerCertFile).toBeUndefined();
   });
 
-  test('options go before what the chart sets', () => {
+  test("options under `config` override the chart's defaults", () => {
     const values = { ...CLUSTERS.plain.values, config: { ha: false, 'dest-prefix': 'copy/' } };
     expect(configOf(values)).toMatchObject({ ha: false, destPrefix: 'copy/' });
   });
 
-  test('the certificate for members has the names that etcd compares', () => {
+  test('the peer certificate has the names that etcd verifies', () => {
     const { spec } = find(
       render(CLUSTERS.certManager.values),
       'Certificate',
@@ -372,7 +372,7 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
     expect(spec.usages).toEqual(expect.arrayContaining(['server auth', 'client auth']));
   });
 
-  test('alerts and dashboard are those of the files, of this release', () => {
+  test('the alerts and the dashboard match their files, scoped to this release', () => {
     const all = render(CLUSTERS.certManager.values);
     expect(find(all, 'ConfigMap', 'east-etcd-syncer-dashboard').data).toEqual({
       'etcd-syncer.json': readText(`${CHART}/monitoring/dashboard.json`),
@@ -401,14 +401,14 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
   });
 
   test.each([
-    ['a value that is not there', { sorce: 'http://a:2379' }, /sorce/],
+    ['an unknown value', { sorce: 'http://a:2379' }, /sorce/],
     ['no source', { source: '' }, /source: name the client URLs/],
-    ['an option by the name of a variable', { config: { destPrefix: 'a' } }, /destPrefix/],
+    ['an option in camel case', { config: { destPrefix: 'a' } }, /destPrefix/],
     ['a mistyped option', { config: { 'dest-prefx': 'a' } }, /dest-prefx/],
-    ['a mistyped choice of an option', { config: { 'on-nonempty': 'purge' } }, /on-nonempty/],
+    ['a mistyped option value', { config: { 'on-nonempty': 'purge' } }, /on-nonempty/],
     ['a mistyped source kind', { sourceKind: 'wach' }, /sourceKind/],
     ['no destination', { destination: '' }, /destination: name the client URLs/],
-    ['a contradiction', { mode: 'mirror', config: { mode: 'replica' } }, /remove config.mode/],
+    ['a contradictory mode', { mode: 'mirror', config: { mode: 'replica' } }, /remove config.mode/],
     [
       'a standby in mirror mode',
       { standby: { peers: 'http://s:2380' } },
@@ -416,7 +416,7 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
     ],
     ['ZooKeeper ports for etcd', { zookeeper: { clientEndpoints: 'zk' } }, /needs sourceKind/],
     ['a policy without members', { networkPolicy: { enabled: true } }, /networkPolicy.members/],
-  ])('%s is refused with its name', (_, more, reason) => {
+  ])('%s is rejected with an error that names it', (_, more, reason) => {
     expect(() => render({ ...CLUSTERS.plain.values, ...more })).toThrow(reason);
   });
 
@@ -431,7 +431,7 @@ describe.runIf(HELM !== undefined)('what Helm makes of it', () => {
     ['replica', { config: { 'standby-listen-peer-urls': 'http://0.0.0.0:1' } }, /one URL more/],
     ['zookeeperClient', { replicas: 2 }, /need ZooKeeper's quorum ports/],
     ['zookeeperClient', { zookeeper: {} }, /source: name the quorum ports/],
-  ] as const)('%s with %j is refused', (kind, more, reason) => {
+  ] as const)('%s with %j is rejected', (kind, more, reason) => {
     expect(() => render({ ...CLUSTERS[kind].values, ...more })).toThrow(reason);
   });
 });

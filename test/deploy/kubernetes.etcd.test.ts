@@ -14,7 +14,10 @@ const SERVER = findProgram('KUBE_APISERVER_BIN', ['kube-apiserver']);
 const HELM = findProgram('HELM_BIN', ['helm']);
 const KUBECTL = findProgram('KUBECTL_BIN', ['kubectl']);
 
-/** Kinds that operators bring, open to all fields: only whether they are known is found out. */
+/**
+ * Custom resources that operators install. Their test definitions accept any field, so only the
+ * kind is validated.
+ */
 const OPERATORS = [
   ['monitoring.coreos.com', 'ServiceMonitor'],
   ['monitoring.coreos.com', 'PrometheusRule'],
@@ -40,9 +43,9 @@ function definition(group: string, kind: string): unknown {
 }
 
 if (SERVER !== undefined && HELM !== undefined && KUBECTL !== undefined) {
-  test('a Kubernetes API server takes the chart for each kind of cluster, and the manifests', async () => {
+  test('a Kubernetes API server accepts the manifests, and the chart for every kind of cluster', async () => {
     const programs = (await availableReleases()).at(-1);
-    if (programs === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+    if (programs === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
     await using etcd = await EtcdCluster.start({ programs });
     await using api = await KubeApi.start(KUBECTL, SERVER, etcd.endpoints);
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-kube-'));
@@ -58,7 +61,7 @@ if (SERVER !== undefined && HELM !== undefined && KUBECTL !== undefined) {
     await until(
       async () =>
         (await api.kubectl(['get', 'certificates,prometheusrules,servicemonitors'])) === '',
-      'the kinds of operators are served',
+      'the custom resources to be served',
     );
 
     for (const name of ['base', 'monitoring']) {
@@ -68,7 +71,7 @@ if (SERVER !== undefined && HELM !== undefined && KUBECTL !== undefined) {
     }
 
     for (const [kind, { values }] of Object.entries(CLUSTERS)) {
-      // The names of releases have no capitals.
+      // Release names must be lower case.
       const release = kind.toLowerCase();
       const args = [release, join(ROOT, CHART), `--values=${file(`${kind}.json`, values)}`];
       const rendered = await api.run(HELM, ['template', ...args]);
@@ -83,7 +86,7 @@ if (SERVER !== undefined && HELM !== undefined && KUBECTL !== undefined) {
       expect(notes).toContain(`exec ${release}-etcd-syncer-0 -- etcd-syncer status`);
     }
 
-    // An upgrade keeps the token that was made.
+    // An upgrade keeps the generated token.
     const token = [
       'get',
       'secret',
@@ -102,7 +105,7 @@ if (SERVER !== undefined && HELM !== undefined && KUBECTL !== undefined) {
     expect(await api.kubectl(token)).toBe(before);
   }, 300_000);
 } else {
-  test('not run: manifests given to Kubernetes, no kube-apiserver, kubectl and helm on the PATH', () => {
+  test('not run: validation by Kubernetes needs kube-apiserver, kubectl and helm on the PATH', () => {
     expect([SERVER, HELM, KUBECTL]).toContain(undefined);
   });
 }

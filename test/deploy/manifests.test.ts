@@ -21,22 +21,22 @@ const ENVIRONMENT = [
   'ETCD_SYNCER_SOURCE_PASSWORD',
   'ETCD_SYNCER_DEST_PASSWORD',
 ];
-/** Helm's templates are judged as what it makes of them (helm.test.ts). */
+/** Helm templates are tested in their rendered form, in helm.test.ts. */
 const plainFiles = DEPLOY_FILES.filter(path => !path.includes('/templates/'));
 const yamlFiles = plainFiles.filter(path => path.endsWith('.yaml'));
 
 describe('every file', () => {
-  test('is of a kind that is looked at here', () => {
+  test('is of a type that these tests cover', () => {
     const known = /\.(yaml|json|service|conf)$|^Dockerfile(\.dockerignore)?$/;
     expect(plainFiles.filter(path => !known.test(basename(path)))).toEqual([]);
   });
 
   test.each(yamlFiles)('%s is YAML', path => expect(readYaml(path)).not.toEqual([]));
 
-  test.each(DEPLOY_FILES)('%s uses flags of `run` and variables that are there', path => {
+  test.each(DEPLOY_FILES)('%s uses only existing `run` flags and environment variables', path => {
     const text = readText(path);
-    // After `run`, in lists of arguments and in comments; flags of other programs have no equals sign before a value
-    // of ours.
+    // Only flags after `run` or in argument lists are checked, and only in the form --name=value,
+    // which the flags of other programs do not use here.
     for (const [, line = ''] of text.matchAll(/^(?:ExecStart=.*? run |\s+- (?=--))(.*)$/gm)) {
       for (const [, flag] of line.matchAll(/--([a-z-]+)=/g)) expect(RUN_FLAGS).toContain(flag);
     }
@@ -45,7 +45,7 @@ describe('every file', () => {
   });
 
   test.each(yamlFiles.filter(path => basename(path) === 'config.yaml'))(
-    '%s is read as a configuration',
+    '%s loads as a configuration file',
     path => {
       const config = loadConfig({ config: join(ROOT, path) }, {});
       expect(config.destEndpoints.length).toBeGreaterThan(0);
@@ -75,7 +75,7 @@ describe('the image', () => {
     .filter(line => line.startsWith('!'))
     .map(line => line.slice(1));
 
-  test('the build has what the build script names', () => {
+  test('the build stage copies every file that the build script needs', () => {
     const named = scripts.build?.match(/\S+\.(?:json|mjs)/g) ?? [];
     expect(named).toHaveLength(2);
     expect(copied).toEqual(
@@ -91,7 +91,7 @@ describe('the image', () => {
     for (const path of copied) expect(existsSync(join(ROOT, path)), path).toBe(true);
   });
 
-  test('what is copied is not ignored, and nothing else is let in', () => {
+  test('the ignore file allows exactly the files that are copied', () => {
     const own = [...final.matchAll(/^COPY (?!--from)(.+) \S+$/gm)].flatMap(([, from = '']) =>
       from.split(' '),
     );
@@ -99,7 +99,7 @@ describe('the image', () => {
     expect(readText('deploy/Dockerfile.dockerignore')).toMatch(/^\*\*$/m);
   });
 
-  test('it starts the program of package.json, without a shell, as nobody', () => {
+  test("runs package.json's program without a shell, as a non-root user", () => {
     const program = bin['etcd-syncer'] ?? '';
     expect(final).toContain(`ENTRYPOINT ["node", "/app/${program}"]`);
     for (const path of [dirname(dirname(program)), 'node_modules', 'package.json']) {
@@ -111,7 +111,7 @@ describe('the image', () => {
     expect(final).toMatch(/^USER [1-9]\d*:[1-9]\d*$/m);
   });
 
-  test('it has no health check of its own, which would not see the flags of `run`', () => {
+  test('has no HEALTHCHECK, which could not see the flags of `run`', () => {
     expect(final).not.toMatch(/^HEALTHCHECK /m);
   });
 
@@ -128,29 +128,29 @@ describe('systemd', () => {
     .map(readText)
     .join('\n');
 
-  test('restarts after a failure, but not with a configuration that cannot be used', () => {
+  test('restarts after a failure, but not after a configuration error', () => {
     expect(unit).toMatch(/^Restart=on-failure$/m);
     expect(unit).toMatch(/^RestartPreventExitStatus=2$/m);
     expect(readText('src/cli/main.ts')).toContain('const EXIT_USAGE = 2;');
   });
 
-  test('a line is a section, a comment, or a setting', () => {
+  test('every line is a section, a comment or a setting', () => {
     for (const line of `${unit}\n${drops}`.split('\n'))
       expect(line).toMatch(/^$|^#|^\[\w+\]$|^[A-Z]\w+=/);
   });
 
-  test('the lock of the data directory may be taken', () => {
+  test('the sandbox allows locking the data directory', () => {
     expect(unit).toMatch(/^RestrictAddressFamilies=.*\bAF_UNIX\b/m);
     expect(unit).not.toMatch(/^MemoryDenyWriteExecute=yes/m);
   });
 
-  test('commands that are run by hand find the data directory of the service', () => {
+  test("commands run by hand find the service's data directory", () => {
     const { dataDir } = loadConfig({ config: join(ROOT, 'deploy/systemd/config.yaml') }, {});
     expect(unit).toContain(`StateDirectory=${basename(dataDir.path)}\n`);
     expect(dirname(dataDir.path)).toBe('/var/lib');
   });
 
-  test('what is read from the credentials is put there', () => {
+  test('every credential that is read is also loaded', () => {
     const used = [
       ...drops.matchAll(/^Environment=\w+=\/run\/credentials\/etcd-syncer\.service\/(\S+)$/gm),
     ].map(match => match[1]);
@@ -200,7 +200,7 @@ describe('kubernetes', () => {
     }
   });
 
-  test('replicas are told apart by names that stay, and stand by for each other', () => {
+  test('the pods have stable, distinct names and run as an HA pair', () => {
     expect(spec.replicas).toBe(2);
     expect(readText(`${folder}/config.yaml`)).toMatch(/^ha: true$/m);
     expect(JSON.stringify(set?.spec)).toContain('podAntiAffinity');
@@ -214,7 +214,7 @@ describe('kubernetes', () => {
       expect(variables.get(`ETCD_SYNCER_${name}`)).toContain(`//$(POD_NAME).${spec.serviceName}.`);
   });
 
-  test('the file of the configuration counts for what neither the image nor the pod sets', () => {
+  test('the configuration file supplies the options that neither the image nor the pod sets', () => {
     const image = [
       ...readText('deploy/Dockerfile').matchAll(/^(?:ENV| {4}) ?(ETCD_SYNCER_\w+)=(\S+)/gm),
     ];
@@ -245,14 +245,14 @@ describe('kubernetes', () => {
     expect(optionWarnings(loaded, variables)).toEqual([]);
   });
 
-  test('the overlay in the docs changes the variable that it means', () => {
+  test('the overlay in the docs patches the intended variable', () => {
     const [, at = '', name] =
       /env\/(\d+)\/name\n\s+value: (\w+)/.exec(readText('docs/procedures.md')) ?? [];
     expect(container.env[Number(at)]?.name).toBe(name);
     expect(name).toBe('ETCD_SYNCER_INITIAL_ADVERTISE_PEER_URLS');
   });
 
-  test('variables are expanded by those before them', () => {
+  test('variables refer only to variables defined before them', () => {
     const known = new Set<string>();
     for (const { name, value = '' } of container.env) {
       for (const [, used = ''] of value.matchAll(/\$\((\w+)\)/g)) expect(known).toContain(used);
@@ -260,12 +260,12 @@ describe('kubernetes', () => {
     }
   });
 
-  test('a cut-over that broke off is finished by the pods, which are always started again', () => {
+  test('restarted pods finish an interrupted promotion', () => {
     const config = loadConfig({ config: join(ROOT, folder, 'config.yaml') }, {});
     expect(config).toMatchObject({ ha: true, afterPromote: true });
   });
 
-  test('ports that services, probes and policies name are those of the container', () => {
+  test('services, probes and policies name only ports of the container', () => {
     const names = container.ports.map(({ name }) => name);
     const used = [...JSON.stringify(all).matchAll(/"(?:targetPort|port)":"(\w+)"/g)].map(
       match => match[1],
@@ -277,7 +277,7 @@ describe('kubernetes', () => {
       expect(config).toContain(`0.0.0.0:${containerPort}`);
   });
 
-  test('probes ask for paths that are served', () => {
+  test('the probes use paths that are served', () => {
     const served = readText('src/server/http/health-routes.ts');
     for (const probe of [container.livenessProbe, container.readinessProbe]) {
       expect(served).toContain(`path: '${probe.httpGet.path}'`);
@@ -286,7 +286,7 @@ describe('kubernetes', () => {
     expect(container.readinessProbe.httpGet.path).toBe('/readyz');
   });
 
-  test('what is mounted is there, and every file of the configuration lies in a mount', () => {
+  test('every mount has a volume, and every configured file is in a mount', () => {
     const volumes = [...spec.template.spec.volumes.map(({ name }) => name)];
     volumes.push(...spec.volumeClaimTemplates.map(({ metadata }) => metadata.name));
     expect(container.volumeMounts.map(({ name }) => name).toSorted()).toEqual(volumes.toSorted());
@@ -298,14 +298,14 @@ describe('kubernetes', () => {
     for (const path of files) expect(mounts).toContain(dirname(path));
   });
 
-  test('the heap may take more than half of the memory limit, and leaves room beside it', () => {
+  test('the heap limit is more than half of the memory limit, but leaves headroom', () => {
     const { value = '' } = container.env.find(({ name }) => name === 'NODE_OPTIONS') ?? {};
     const heapMiB = Number(/^--max-old-space-size=(\d+)$/.exec(value)?.[1]);
     const limitGiB = Number(/^(\d+)Gi$/.exec(container.resources.limits.memory)?.[1]);
     expect(heapMiB / (1_024 * limitGiB)).toBe(0.625);
   });
 
-  test('the root is read-only and nobody is root', () => {
+  test('the root file system is read-only and the container is unprivileged', () => {
     expect(container.securityContext).toMatchObject({
       readOnlyRootFilesystem: true,
       allowPrivilegeEscalation: false,

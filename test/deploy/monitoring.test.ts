@@ -19,7 +19,7 @@ const rules = file.groups.flatMap(group => group.rules);
 const dashboard = readDashboard();
 const runbook = readText('docs/runbooks.md');
 
-/** Metrics of others: Prometheus' own, and those of prom-client. */
+/** Metrics that Prometheus or prom-client provides. */
 const FOREIGN = new Set([
   'up',
   'process_start_time_seconds',
@@ -27,9 +27,9 @@ const FOREIGN = new Set([
   'process_resident_memory_bytes',
   'nodejs_heap_size_used_bytes',
 ]);
-/** Labels that the scrape adds, and those of a histogram. */
+/** Labels that the scrape adds. */
 const SCRAPED = ['job', 'instance'];
-/** What may stand in a label, where the code has a list of it. */
+/** Allowed values of the labels that have a fixed set. */
 const VALUES: Readonly<Record<string, readonly string[]>> = {
   phase: PHASES,
   code: Object.keys(ERROR_CODES),
@@ -69,22 +69,22 @@ function expectSound(source: string): void {
 
 describe('alert rules', () => {
   test.each(rules.map(rule => [rule.alert, rule] as const))(
-    '%s is of metrics that are there',
+    '%s uses only existing metrics',
     (_, rule) => {
       expectSound(rule.expr);
       expect(['critical', 'warning', 'info']).toContain(rule.labels.severity);
-      // Instances of other programs must not raise it.
+      // Metrics of other jobs must not fire the alert.
       for (const { metric, matchers } of parsePromql(rule.expr).selectors) {
         expect(matchers, metric).toContainEqual({ label: 'job', op: '=', value: 'etcd-syncer' });
       }
     },
   );
 
-  test('no two have one name', () => {
+  test('names are unique', () => {
     expect(new Set(rules.map(({ alert }) => alert)).size).toBe(rules.length);
   });
 
-  test('each has its section in docs/runbooks.md, with what it means, what to look at, what to do', () => {
+  test('each has a section in docs/runbooks.md with its meaning, diagnosis and remedy', () => {
     const sections = new Map(
       runbook.split(/^## /m).map(section => [section.split('\n', 1)[0] ?? '', section] as const),
     );
@@ -99,7 +99,7 @@ describe('alert rules', () => {
     );
   });
 
-  test('codes that the runbook names are in the catalogue', () => {
+  test('every error code in the runbooks is in the catalogue', () => {
     const named = [...runbook.matchAll(/`(?:explain )?([A-Z]+_[A-Z_]+)`/g)].map(match => match[1]);
     expect(named.length).toBeGreaterThan(10);
     for (const code of named) expect(Object.keys(ERROR_CODES)).toContain(code);
@@ -107,14 +107,13 @@ describe('alert rules', () => {
 });
 
 describe('dashboard', () => {
-  // A variable of Grafana inside of a text.
   const targets = dashboard.panels.flatMap(({ title, targets }) =>
     targets.map(target => [`${title}: ${target.legendFormat}`, target.expr] as const),
   );
 
   test.each(targets)('%s', (_, expr) => expectSound(expr));
 
-  test('no panel lies over another', () => {
+  test('panels do not overlap', () => {
     const taken = new Set<string>();
     for (const { title, gridPos } of dashboard.panels) {
       for (let x = gridPos.x; x < gridPos.x + gridPos.w; x += 1) {
@@ -128,7 +127,7 @@ describe('dashboard', () => {
   });
 });
 
-describe('the reader of expressions', () => {
+describe('the PromQL parser', () => {
   test.each([
     ['rate(etcd_syncer_x[5m]', 'wants'],
     ['etcd_syncer_x{code="A"', 'wants'],
@@ -136,7 +135,7 @@ describe('the reader of expressions', () => {
     ['etcd_syncer_x 5', 'an operator'],
     ['sum by code (etcd_syncer_x)', 'wants ('],
     ['etcd_syncer_x{code~"A"}', 'unknown'],
-  ])('refuses %s', (source, reason) => {
+  ])('rejects %s', (source, reason) => {
     expect(() => parsePromql(source)).toThrow(reason);
   });
 

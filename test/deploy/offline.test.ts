@@ -7,7 +7,7 @@ import { parseAllDocuments } from 'yaml';
 import { ROOT } from './files.ts';
 
 const UNIT = 'etcd-syncer.service';
-/** Of 0 to 100, as `systemd-analyze security` counts what a service might do to its host. */
+/** Highest acceptable exposure score from `systemd-analyze security`, on a scale of 0 to 100. */
 const MOST_EXPOSED = 15;
 
 type Labels = Readonly<Record<string, string>>;
@@ -27,12 +27,12 @@ interface Rendered {
   };
 }
 
-/** Where the command is, and its first arguments. */
+/** The installed program and subcommand that run kustomize. */
 const KUSTOMIZE = [['kubectl', 'kustomize'] as const, ['kustomize', 'build'] as const].find(
   ([program, command]) => spawnSync(program, [command, '--help']).status === 0,
 );
 
-describe.runIf(KUSTOMIZE !== undefined)('what kustomize makes of the manifests', () => {
+describe.runIf(KUSTOMIZE !== undefined)('the manifests rendered by kustomize', () => {
   const [program, command] = KUSTOMIZE ?? ['', ''];
   const render = (name: string): Rendered[] => {
     const text = execFileSync(program, [command, join(ROOT, 'deploy/kubernetes', name)], {
@@ -42,7 +42,7 @@ describe.runIf(KUSTOMIZE !== undefined)('what kustomize makes of the manifests',
     return parseAllDocuments(text).map(document => document.toJS() as Rendered);
   };
 
-  test('everything that selects pods selects those of the set', () => {
+  test("every selector matches the StatefulSet's pods", () => {
     const all = render('base');
     const pods = all.find(({ kind }) => kind === 'StatefulSet')?.spec.template.metadata.labels;
     expect(pods).toBeDefined();
@@ -59,14 +59,14 @@ describe.runIf(KUSTOMIZE !== undefined)('what kustomize makes of the manifests',
     }
   });
 
-  test('members of the source beside it may speak to the peer port', () => {
+  test('the network policy lets neighbouring source members reach the peer port', () => {
     const policy = render('base').find(({ kind }) => kind === 'NetworkPolicy');
     expect(JSON.stringify(policy?.spec)).toContain(
       '{"key":"app.kubernetes.io/name","operator":"In","values":["etcd"]}',
     );
   });
 
-  test('the set mounts the configuration that is made, under its name with the hash', () => {
+  test('the StatefulSet mounts the generated ConfigMap by its hashed name', () => {
     const all = render('base');
     const made = all.find(({ kind }) => kind === 'ConfigMap')?.metadata.name;
     expect(made).toMatch(/^etcd-syncer-\w+$/);
@@ -74,7 +74,7 @@ describe.runIf(KUSTOMIZE !== undefined)('what kustomize makes of the manifests',
     expect(volumes?.flatMap(({ configMap }) => configMap?.name ?? [])).toEqual([made]);
   });
 
-  test('the monitor finds the service, and its port', () => {
+  test('the ServiceMonitor selects the service and its port', () => {
     const all = render('monitoring');
     const monitor = all.find(({ kind }) => kind === 'ServiceMonitor')?.spec;
     const found = all.filter(
@@ -94,7 +94,10 @@ test.runIf(KUSTOMIZE === undefined)('not run: kustomize and kubectl are not on t
   expect(KUSTOMIZE).toBeUndefined();
 });
 
-/** A copy of the unit and what belongs to it, with a program that is there; returns its path. */
+/**
+ * Copies the unit and its drop-ins, points it at an existing node binary, and returns the copy's
+ * path.
+ */
 function unitCopy(): string {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-unit-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
@@ -104,13 +107,13 @@ function unitCopy(): string {
   return path;
 }
 
-/** What is said about our files; about others of the host anything may be. */
+/** Warnings about this unit. Warnings about the host's other units are ignored. */
 function complaints(path: string): string[] {
   const { stdout, stderr } = spawnSync('systemd-analyze', ['verify', path], { encoding: 'utf8' });
   return `${stdout}${stderr}`.split('\n').filter(line => line.includes(UNIT));
 }
 
-/** Of a version that judges files that are not installed. */
+/** Whether systemd-analyze is recent enough to analyze a unit that is not installed. */
 const hasAnalyze =
   spawnSync('systemd-analyze', ['security', '--offline=true', unitPath()]).status === 0;
 
@@ -118,18 +121,18 @@ function unitPath(): string {
   return join(ROOT, 'deploy/systemd', UNIT);
 }
 
-describe.runIf(hasAnalyze)('what systemd makes of the unit', () => {
-  test('it takes every setting, those of the drop-ins too', () => {
+describe.runIf(hasAnalyze)('the unit under systemd-analyze', () => {
+  test('every setting is accepted, including those of the drop-ins', () => {
     expect(complaints(unitCopy())).toEqual([]);
   });
 
-  test('a setting that it does not know would be noticed', () => {
+  test('an unknown setting is reported', () => {
     const path = unitCopy();
     appendFileSync(join(`${path}.d`, 'operators.conf'), 'ProtectClok=yes\n');
     expect(complaints(path).join('\n')).toContain("Unknown key 'ProtectClok'");
   });
 
-  test('the service may do little to its host', () => {
+  test('the exposure score is within the limit', () => {
     const args = ['security', '--offline=true', `--threshold=${MOST_EXPOSED}`, '--no-pager'];
     const { status, stdout } = spawnSync('systemd-analyze', [...args, unitPath()], {
       encoding: 'utf8',

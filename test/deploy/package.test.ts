@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { longTest } from '../kit/long.ts';
 import { ROOT } from './files.ts';
 
-test('the package holds the program, its page and its codecs', () => {
+test('the package contains the program, its status page and its codecs', () => {
   const listing = execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], {
     cwd: ROOT,
     encoding: 'utf8',
@@ -21,7 +21,7 @@ test('the package holds the program, its page and its codecs', () => {
 });
 
 longTest(
-  'a fresh clone makes a package that runs once it is installed',
+  'a package built from a fresh clone installs and runs',
   () => {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-package-'));
     onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
@@ -29,7 +29,7 @@ longTest(
       execFileSync(program, args, { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] });
     const clone = join(dir, 'clone');
     run('git', ['clone', '--quiet', ROOT, clone], dir);
-    // What is tested is the tree as it is, committed or not.
+    // Test the working tree, including uncommitted changes.
     for (const name of ['package.json', 'scripts', 'src']) {
       cpSync(join(ROOT, name), join(clone, name), { recursive: true });
     }

@@ -16,22 +16,25 @@ import { ALERTS, fillIn, ROOT, readDashboard } from './files.ts';
 const PROMETHEUS = 'prometheus';
 const isThere = spawnSync(PROMETHEUS, ['--version']).status === 0;
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
 const expressions = readDashboard().panels.flatMap(({ title, targets }) =>
   targets.map(({ expr }) => ({ title, expr: fillIn(expr) })),
 );
-/** Of what is not there: a snapshot under way, an error, other instances, TLS. */
+/**
+ * Panels that stay empty here, because the test has no snapshot in progress, errors, other
+ * instances or TLS.
+ */
 const QUIET = ['Bootstrap', 'Errors by code', 'Replicas', 'First certificate ends in'];
 /** Metrics that the pair of this test does not export. */
 const OF_OTHERS = Object.entries(METRICS).flatMap(([name, { appliesTo }]) =>
   appliesTo.includes('raft') ? [] : [name],
 );
-/** What the state shows in the place of a phase. */
+/** Queries that return data only when the process is down or the source is silent. */
 const DEAD = /^(up|etcd_syncer_source_silent_seconds)\{.*\} (== 0|> 60)/;
 
-/** A Prometheus that scrapes one address every second and judges the alerts. */
+/** A Prometheus server that scrapes one address and evaluates the alerts every second. */
 class Prometheus implements AsyncDisposable {
   readonly #dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-prometheus-'));
   readonly #child;
@@ -61,7 +64,7 @@ class Prometheus implements AsyncDisposable {
     return answer.data;
   }
 
-  /** How many series it gives. */
+  /** Returns the number of series in the result. */
   async query(expr: string): Promise<number> {
     const data = await this.#get(`query?query=${encodeURIComponent(expr)}`);
     return (data as { result: readonly unknown[] }).result.length;
@@ -85,7 +88,7 @@ class Prometheus implements AsyncDisposable {
 
 if (isThere) {
   longTest(
-    'a real Prometheus finds something for every query of the dashboard, and nothing to raise',
+    'a real Prometheus returns data for every dashboard query and fires no alert',
     async () => {
       const syncerArgs = ['--check-interval=2s'];
       await using pair = await Pair.start({ source: programs, destination: programs, syncerArgs });
@@ -107,7 +110,7 @@ if (isThere) {
         }
         await until(
           async () => (await prometheus.rules()).every(({ health }) => health === 'ok'),
-          'every alert was judged without an error',
+          'every alert to be evaluated without an error',
         );
         const rules = await prometheus.rules();
         expect(rules.length).toBeGreaterThan(20);

@@ -10,7 +10,7 @@ export interface Selector {
 
 export interface Expression {
   readonly selectors: readonly Selector[];
-  /** Labels of by, without, on and ignoring. */
+  /** Labels named in by, without, on and ignoring clauses. */
   readonly labels: readonly string[];
 }
 
@@ -48,8 +48,8 @@ const BINARY = new Set([
 const MATCHING = new Set(['=', '!=', '=~', '!~']);
 
 /**
- * Reads the part of PromQL that the rules and the dashboard are written in, by its grammar: anything else is
- * an error with the place where it stands.
+ * Parses the subset of PromQL that the alert rules and the dashboard use. Anything else throws an
+ * error that gives its position.
  */
 export function parsePromql(source: string): Expression {
   return new Parser(source).parse();
@@ -119,7 +119,7 @@ class Parser {
       while (!this.#take('}')) {
         const label = this.#kind('name');
         const op = this.#kind('mark');
-        if (!MATCHING.has(op)) throw this.#fault('a way to match');
+        if (!MATCHING.has(op)) throw this.#fault('a matching operator');
         matchers.push({ label, op, value: this.#kind('text') });
         if (this.#peek !== '}') this.#expect(',');
       }

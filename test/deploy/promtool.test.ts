@@ -16,10 +16,10 @@ const [file] = readYaml(ALERTS) as [
 const alerts = file.groups.flatMap(group => group.rules.map(({ alert }) => alert));
 const isThere = spawnSync(PROMTOOL, ['--version']).status === 0;
 
-/** What a query gives: labels, and values. */
+/** The result of a query. */
 type Samples = readonly { readonly labels: string; readonly value: number }[];
 
-/** A test as promtool takes it: what queries give after so many hours. */
+/** Builds a promtool unit test that expects these query results after `hours`. */
 function unitTest(
   name: string,
   change: Series,
@@ -31,7 +31,7 @@ function unitTest(
     interval: '1m',
     input_series: Object.entries({ ...HEALTHY, ...change }).map(([series, values]) => ({
       series,
-      // Up to an hour later.
+      // Extend the series to one hour past the evaluation time.
       values: values.replace(/x180$/, `x${(hours + 1) * 60}`),
     })),
     promql_expr_test: Object.entries(queries).map(([expr, samples]) => ({
@@ -42,7 +42,7 @@ function unitTest(
   };
 }
 
-/** Which alerts fire by then, and no others. */
+/** Builds a test that expects exactly the alerts in `firing` after `hours`. */
 function alertTest(
   name: string,
   change: Series,
@@ -54,7 +54,7 @@ function alertTest(
   return unitTest(name, change, { [firingNow]: samples }, hours);
 }
 
-/** The output of promtool; throws with it when a test fails. */
+/** Returns promtool's output, or throws with it if a test fails. */
 function runTests(tests: readonly unknown[]): string {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-rules-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
@@ -70,11 +70,11 @@ test('every alert has a case', () => {
 });
 
 if (isThere) {
-  test('promtool takes the rules', () => {
+  test('promtool accepts the rules', () => {
     execFileSync(PROMTOOL, ['check', 'rules', RULES], { stdio: 'pipe' });
   });
 
-  test('each alert fires in its case and no other does; none fires while all is well', () => {
+  test('each case fires only its own alert, and healthy cases fire none', () => {
     const quiet = Object.entries(QUIET).map(([name, change]) => alertTest(name, change, []));
     const cases = ALERT_CASES.map(({ alert, change, hours }) =>
       alertTest(alert, change, [alert], hours),
@@ -82,7 +82,7 @@ if (isThere) {
     expect(runTests([...quiet, ...cases])).toContain('SUCCESS');
   }, 300_000);
 
-  test('the first tile of the dashboard shows the phase, a dead source, or a process that is gone', () => {
+  test("the dashboard's first panel shows the phase, a silent source or a process that is down", () => {
     const [phase = '', silent = '', down = ''] = (readDashboard().panels[0]?.targets ?? []).map(
       ({ expr }) => `count(${fillIn(expr)}) or vector(0)`,
     );
@@ -96,14 +96,14 @@ if (isThere) {
       runTests([
         unitTest('well', {}, shown(1, 0, 0)),
         unitTest('dead source', change('EtcdSyncerSourceSilent'), shown(0, 1, 0)),
-        // Whose source may be gone.
+        // After promotion, a silent source is expected.
         unitTest('promoted', change('EtcdSyncerPromoted'), shown(1, 0, 0)),
         unitTest('gone', change('EtcdSyncerDown'), shown(1, 0, 1)),
       ]),
     ).toContain('SUCCESS');
   });
 
-  test('a case that is wrong would be noticed', () => {
+  test('a wrong expectation fails', () => {
     expect(() => runTests([alertTest('wrong', {}, ['EtcdSyncerDown'])])).toThrow('FAILED');
   });
 } else {

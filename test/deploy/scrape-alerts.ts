@@ -13,7 +13,7 @@ const [file] = readYaml(ALERTS) as [
 ];
 const RULES = file.groups.flatMap(group => group.rules);
 
-/** The values of a /metrics answer, by series as it is written there. */
+/** The values of a /metrics response, keyed by the series as written there. */
 export type Scrape = ReadonlyMap<string, number>;
 
 export function parseScrape(text: string): Scrape {

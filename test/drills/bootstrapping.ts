@@ -6,13 +6,13 @@ import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { MemorySampler, type Resident } from './memory.ts';
 
-/** What a run of `bootstrap` was like. */
+/** The outcome of one `bootstrap` run. */
 export interface Bootstrapped {
   readonly code: number | null;
   readonly seconds: number;
   readonly memory: Resident;
   readonly output: string;
-  /** What it said, and when. */
+  /** Its log messages, each with the seconds since the start. */
   readonly steps: string;
 }
 
@@ -23,7 +23,7 @@ export interface BootstrapOptions {
   readonly dataDir: string;
 }
 
-/** Starts the program; whoever asked ends it. */
+/** Starts `bootstrap`. The caller must dispose of the process. */
 export async function startBootstrap({
   source,
   destination,
@@ -40,7 +40,7 @@ export async function startBootstrap({
   ]);
 }
 
-/** Runs it to its end. */
+/** Runs `bootstrap` to completion. */
 export async function bootstrap(options: BootstrapOptions): Promise<Bootstrapped> {
   const startedMs = Date.now();
   await using program = await startBootstrap(options);

@@ -9,24 +9,27 @@ import { checkPair } from '../mirror/check/run-check.ts';
 import { type Drill, type DrillOptions, type Findings, spread } from './findings.ts';
 import { MemorySampler, mib } from './memory.ts';
 
-/** Runs without a difference before any is planted. */
+/** Number of checks that must be clean before differences are planted. */
 const RUNS = 20;
 const CAUGHT_UP_MS = 600_000;
 const MAX_HEAP_MIB = 48;
 const VALUE_BYTES = 100;
 const PUT_PAUSE_MS = 5;
-/** A hundred thousand keys at the most, so that the gentle check has its end. */
+/** Limits the throttled check to 100,000 keys, so that it finishes in reasonable time. */
 const COST_PREFIX = '--only-prefix=bulk/000';
 const MIB = 1024 * 1024;
 
-/** `check` under load: what it finds, what it must not find, repairs, and what it costs. */
+/**
+ * Runs `check` under load to test detection, false positives and repair, and to measure its cost.
+ */
 export const check: Drill = {
   name: 'check',
   about:
-    'check under load: a hundred planted differences, none that is not there, repair, its cost',
+    'check under load: 100 planted differences, no false positives, repair, and cost',
   async run(options, findings) {
     using token = new OperatorToken();
-    // So long that no keepalive is due, which would bring back a lease that is taken away.
+    // Long enough that no keepalive is due, since one would recreate a lease that the drill
+    // revokes.
     const syncerArgs = ['--lease-ttl-floor=10000h', token.flag];
     const quota = ['--quota-backend-bytes=8589934592'];
     await using pair = await Pair.start({
@@ -46,7 +49,7 @@ export const check: Drill = {
     } finally {
       await load.stop();
     }
-    findings.figure('requests of the load meanwhile', `${load.done}, ${load.failed} failed`);
+    findings.figure('requests sent by the load', `${load.done}, ${load.failed} failed`);
     await cost(pair, options, findings);
   },
 };
@@ -65,8 +68,8 @@ async function planted(pair: Pair, findings: Findings, token: string): Promise<v
   const { report } = await checkPair(pair, ['--limit=1000']);
   const found = report.first.map(({ kind, subject }) => `${kind} ${subject}`).sort();
   findings.check('differences planted', wanted.length === 100, wanted.length);
-  findings.none('of them not found', missingIn(wanted, found));
-  findings.none('found though not planted', missingIn(found, wanted));
+  findings.none('planted differences not found', missingIn(wanted, found));
+  findings.none('false positives', missingIn(found, wanted));
   findings.figure(
     'by kind',
     Object.entries(report.by_kind)
@@ -76,10 +79,10 @@ async function planted(pair: Pair, findings: Findings, token: string): Promise<v
   );
   const repaired = await checkPair(pair, ['--repair', '--yes', token]);
   findings.figure('repair', JSON.stringify(repaired.report.repair?.done));
-  findings.check('exit code after it', repaired.code === 0, repaired.code ?? 'none');
+  findings.check('exit code after the repair', repaired.code === 0, repaired.code ?? 'none');
 }
 
-/** Each line of one list that the other lacks; two equal lines are two. */
+/** Returns the lines of `wanted` that `found` lacks, counting duplicates separately. */
 function missingIn(wanted: readonly string[], found: readonly string[]): string[] {
   const left = [...found];
   return wanted.filter(line => {
@@ -101,7 +104,7 @@ async function manyKeys(pair: Pair, { keys }: DrillOptions, findings: Findings):
   memory.stop();
   const { report, peakRssMiB } = run;
   findings.check(
-    `keys compared under load, a heap of ${MAX_HEAP_MIB} MiB`,
+    `keys compared under load, with a heap of ${MAX_HEAP_MIB} MiB`,
     report.compared.keys !== undefined && report.compared.keys >= keys,
     report.compared.keys ?? 0,
   );
@@ -109,31 +112,31 @@ async function manyKeys(pair: Pair, { keys }: DrillOptions, findings: Findings):
     'differences',
     report.first.map(({ kind, subject }) => `${kind} ${subject}`),
   );
-  findings.figure('pairs of revisions', report.pairs.length);
+  findings.figure('revision pairs', report.pairs.length);
   findings.figure(
-    'seconds, keys a second',
+    'seconds, keys per second',
     `${report.seconds.toFixed(1)}, ${(keys / report.seconds).toFixed(0)}`,
   );
   findings.figure(
-    'memory at most (RSS)',
-    `${peakRssMiB.toFixed(0)} MiB of ${((keys * (VALUE_BYTES + 13)) / MIB).toFixed(0)} MiB of keys and values on each side`,
+    'peak memory (RSS)',
+    `${peakRssMiB.toFixed(0)} MiB for ${((keys * (VALUE_BYTES + 13)) / MIB).toFixed(0)} MiB of keys and values on each side`,
   );
   const { max } = memory;
   findings.figure(
-    'memory of the replicator meanwhile (RSS)',
-    `${mib(max.total)}, ${mib(max.file)} of it pages of files`,
+    'memory of etcd-syncer during the check (RSS)',
+    `${mib(max.total)}, of which ${mib(max.file)} is file-backed`,
   );
   await pair.destination.etcdctl(['del', bulkKey(keys - 1)]);
   const again = await checkPair(pair, ['--keys-only', '--no-leases', '--no-auth'], heap);
   findings.check(
-    'one that is missing at the end is found',
+    'a missing last key is detected',
     again.report.first[0]?.subject === bulkKey(keys - 1),
     again.report.differences,
   );
   findings.figure('seconds with --keys-only', again.report.seconds.toFixed(1));
 }
 
-/** What single writes to the source wait for while it is read, beside the same time without. */
+/** Measures put latency at the source with and without a running check. */
 async function cost(pair: Pair, options: DrillOptions, findings: Findings): Promise<void> {
   const results = new Map<string, { p50: number; p99: number }[]>();
   const measure = async (name: string, work: () => Promise<unknown>): Promise<void> => {

@@ -10,14 +10,14 @@ const READ_MS = 15_000;
 export interface SeenCheckpoint {
   readonly index: number;
   readonly writer: string;
-  /** How often its key had been written then. */
+  /** The key's version after this write. */
   readonly version: number;
   readonly atMs: number;
 }
 
 /**
- * Every single write of the checkpoint at the destination, by a watch of the etcd3 client from the first
- * revision on: what a poll would miss is here too.
+ * Records every write of the checkpoint at the destination. It watches from revision 1 with the
+ * etcd3 client, so it also sees writes that polling would miss.
  */
 export class CheckpointWatch {
   readonly seen: SeenCheckpoint[] = [];
@@ -44,7 +44,7 @@ export class CheckpointWatch {
     return new CheckpointWatch(watch);
   }
 
-  /** Waits until the watch has delivered the checkpoint that is at the destination now. */
+  /** Waits until the watch has delivered the destination's current checkpoint. */
   async complete(): Promise<void> {
     let version = 0;
     await until(async () => {
@@ -59,12 +59,15 @@ export class CheckpointWatch {
     );
   }
 
-  /** Processes that wrote a checkpoint. */
+  /** The number of processes that wrote a checkpoint. */
   get writers(): number {
     return new Set(this.seen.map(({ writer }) => writer)).size;
   }
 
-  /** Where the index went back, a write was missed, or a writer came back after its successor. */
+  /**
+   * Lists violations: the index went backwards, a write was missed, or an instance wrote after its
+   * successor.
+   */
   faults(): string[] {
     const found = [...this.#failures];
     const gone = new Set<string>();
@@ -83,7 +86,7 @@ export class CheckpointWatch {
     return found;
   }
 
-  /** Longest time between two writes that were seen, in seconds. */
+  /** The longest gap between two observed writes, in seconds. */
   longestPause(): number {
     let longest = 0;
     for (const [i, { atMs }] of this.seen.entries()) {
@@ -100,7 +103,7 @@ export class CheckpointWatch {
     if (isBeside(key)) return;
     const fields = JSON.parse(value.toString()) as { index?: unknown; writer?: unknown };
     if (typeof fields.index !== 'number' || typeof fields.writer !== 'string') {
-      this.#failures.push(`${key.toString()} is no checkpoint: ${value.toString()}`);
+      this.#failures.push(`${key.toString()} is not a checkpoint: ${value.toString()}`);
       return;
     }
     this.seen.push({
@@ -112,7 +115,10 @@ export class CheckpointWatch {
   }
 }
 
-/** Whether it is a key beside the checkpoint: who leads, who led last, the seat of the replicas. */
+/**
+ * Whether this is one of the HA keys stored next to the checkpoint: the active instance, the
+ * previous one, or the shared learner.
+ */
 function isBeside(key: Buffer): boolean {
   return key.toString().slice(PREFIX.length).includes('/');
 }

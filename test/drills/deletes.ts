@@ -1,6 +1,6 @@
 import { Etcd3 } from 'etcd3';
 
-/** The deletes below a prefix, as a watch tells them. */
+/** Records the deletes under a prefix in the order that a watch reports them. */
 export class Deletes {
   readonly keys: string[] = [];
   readonly #revisions: string[] = [];
@@ -21,7 +21,10 @@ export class Deletes {
     return deletes;
   }
 
-  /** Keys that went before others which went before them at `source`. Those of one transaction go at once. */
+  /**
+   * Lists keys deleted in a different order than at `source`. Deletes in one transaction count as
+   * simultaneous.
+   */
   outOfOrder(source: Deletes): string[] {
     const places = new Map(source.keys.map((key, place) => [key, place]));
     const found: string[] = [];

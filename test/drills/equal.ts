@@ -3,10 +3,10 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 
 const PAGE_KEYS = 2_000;
 const CHECKPOINTS = '__etcd_syncer__/';
-/** Differences named. */
+/** The comparison stops after this many differences. */
 const NAMED = 20;
 
-/** Compares two clusters page by page, for more keys than one would hold in memory. */
+/** Compares two clusters page by page, so the keys need not fit in memory. */
 export async function equalContents(a: EtcdCluster, b: EtcdCluster): Promise<string[]> {
   const [left, right] = [keysOf(a), keysOf(b)];
   const found: string[] = [];
@@ -15,7 +15,7 @@ export async function equalContents(a: EtcdCluster, b: EtcdCluster): Promise<str
     const [mine, theirs] = [one.value, other.value];
     const order = mine === undefined ? 1 : theirs === undefined ? -1 : mine.key.compare(theirs.key);
     if (order < 0) found.push(`${mine?.key} is missing`);
-    else if (order > 0) found.push(`${theirs?.key} is there only`);
+    else if (order > 0) found.push(`${theirs?.key} is extra`);
     else if (mine?.text !== theirs?.text) found.push(`${mine?.key} differs`);
     if (order <= 0) one = await left.next();
     if (order >= 0) other = await right.next();

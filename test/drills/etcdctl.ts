@@ -6,7 +6,7 @@ import { CommandError, runCommand } from '../kit/run-command.ts';
 import { until } from '../kit/until.ts';
 import type { Drill } from './findings.ts';
 
-/** What operators and their scripts ask a cluster. */
+/** Commands that operators and their scripts commonly run. */
 const COMMANDS: readonly (readonly string[])[] = [
   ['endpoint', 'health', '--cluster'],
   ['endpoint', 'health', '--cluster', '-w', 'json'],
@@ -16,15 +16,18 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['endpoint', 'status', '--cluster', '-w', 'json'],
 ];
 
-/** What operators see of a source with our seat, beside one with an ordinary learner that has no client URL. */
+/**
+ * Compares etcdctl's output for a source with etcd-syncer's learner and one with an ordinary
+ * learner that has no client URL.
+ */
 export const etcdctl: Drill = {
   name: 'etcdctl',
-  about: 'what etcdctl says of a source with our seat, and of one with an ordinary learner',
+  about: "etcdctl's output with etcd-syncer's learner, compared with an ordinary learner",
   async run(options, findings) {
     const clients = await availableReleases();
     await using plain = await EtcdCluster.start({ programs: options.source, size: 3 });
     const peerUrl = `http://127.0.0.1:${await freePort()}`;
-    await until(async () => (await plain.addLearner(peerUrl)) > 0n, 'the source to take a learner');
+    await until(async () => (await plain.addLearner(peerUrl)) > 0n, 'the source to accept a learner');
     const withLearner = new Map<string, Answer>();
     for (const { version, etcdctl: program } of clients) {
       for (const command of COMMANDS) {
@@ -45,7 +48,7 @@ export const etcdctl: Drill = {
         codes.set(`exit ${ours.code}`, (codes.get(`exit ${ours.code}`) ?? 0) + 1);
         if (theirs?.code !== ours.code || theirs.shape !== ours.shape) {
           different.push(
-            `${command.join(' ')}: exit ${ours.code}, a learner's ${theirs?.code}\n${ours.shape}\n--- a learner's\n${theirs?.shape}`,
+            `${command.join(' ')}: exit ${ours.code}, with an ordinary learner ${theirs?.code}\n${ours.shape}\n--- with an ordinary learner\n${theirs?.shape}`,
           );
         }
       }
@@ -60,7 +63,7 @@ export const etcdctl: Drill = {
 
 interface Answer {
   readonly code: number;
-  /** What it printed, both streams, with all that differs from cluster to cluster made equal. */
+  /** The output, normalized to remove everything that varies between clusters. */
   readonly shape: string;
 }
 
@@ -80,7 +83,9 @@ async function ask(
   }
 }
 
-/** IDs, addresses, sizes, times and the order of lines go; words, columns and fields stay. */
+/**
+ * Masks IDs, addresses, sizes and times, and sorts the lines. Words, columns and fields are kept.
+ */
 function shapeOf(output: string): string {
   if (/^\s*[[{]/.test(output)) return JSON.stringify(shapeOfJson(JSON.parse(output)), null, 1);
   return (
@@ -102,7 +107,7 @@ function shapeOf(output: string): string {
   );
 }
 
-/** Field names and types; truth values stay as they are. */
+/** Keeps field names and booleans, and replaces other values with their types. */
 function shapeOfJson(value: unknown): unknown {
   if (Array.isArray(value)) {
     return value.map(item => JSON.stringify(shapeOfJson(item))).toSorted();

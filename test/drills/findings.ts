@@ -1,47 +1,53 @@
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 
-/** What the drills run on, and how much of it. */
+/** The etcd releases that the drills use, and the size of each drill. */
 export interface DrillOptions {
   readonly source: EtcdBinaries;
   readonly destination: EtcdBinaries;
-  /** SIGKILLs of the replicator. */
+  /** Number of SIGKILLs. */
   readonly kills: number;
-  /** SIGSTOPs and SIGTERMs of the writer of two. */
+  /** Number of SIGSTOPs (`freezes`) and SIGTERMs (`shutdowns`) of the active instance. */
   readonly freezes: number;
   readonly shutdowns: number;
-  /** Changes of the source's leader. */
+  /** Number of leader changes at the source. */
   readonly changes: number;
-  /** How long the destination stays away in one piece, in seconds. */
+  /** Length of the uninterrupted destination outage, in seconds. */
   readonly outage: number;
-  /** Windows of each sort in which the source's write rate is measured. */
+  /**
+   * Number of windows in which the source's write rate is measured, both with and without
+   * etcd-syncer.
+   */
   readonly windows: number;
   /** Length of a window in seconds. */
   readonly window: number;
-  /** Whether each side has a processor of its own there, as on hosts of their own. */
+  /** Pins the two sides to separate CPUs during those windows, to approximate separate hosts. */
   readonly apart: boolean;
-  /** How often a seat is ended in each way. */
+  /** How many times the learner is removed, and how many times it is made a voter. */
   readonly seats: number;
-  /** Keys that a snapshot holds. */
+  /** Number of keys in a snapshot. */
   readonly keys: number;
-  /** Leases of the leases drill, and --lease-ttl-floor in it, in seconds. */
+  /** Number of leases in the leases drill, and its --lease-ttl-floor in seconds. */
   readonly leases: number;
   readonly floor: number;
-  /** How often figures that are ratios are taken. */
+  /** How many times each ratio is measured. */
   readonly rounds: number;
-  /** Damaged files of each kind. */
+  /** Number of damaged files of each kind. */
   readonly flips: number;
   readonly seed: number;
 }
 
-/** One line of a drill's result: a figure, or a statement that holds or does not. */
+/** One row of a drill's result: a measurement, or a check that passed or failed. */
 export interface Finding {
   readonly what: string;
   readonly value: string;
-  /** undefined = a figure that proves nothing by itself. */
+  /** Undefined for a measurement, which neither passes nor fails. */
   readonly holds?: boolean;
 }
 
-/** Collects what one drill finds. A drill goes on after a statement that fails: the rest is worth knowing. */
+/**
+ * Collects the results of one drill. A failed check does not stop the drill, since the remaining
+ * results are still useful.
+ */
 export class Findings {
   readonly rows: Finding[] = [];
 
@@ -49,18 +55,21 @@ export class Findings {
     this.rows.push({ what, value: String(value) });
   }
 
-  /** @param shown what was counted or seen, for both outcomes */
+  /** @param shown the observed value, printed whether the check passes or fails */
   check(what: string, holds: boolean, shown: string | number): void {
     this.rows.push({ what, value: String(shown), holds });
   }
 
-  /** A statement that holds when the list is empty; its first lines are shown otherwise. */
+  /** Records a check that passes if the list is empty, and shows its first items otherwise. */
   none(what: string, found: readonly string[]): void {
     const shown = found.length === 0 ? 'none' : `${found.length}: ${found.slice(0, 5).join('; ')}`;
     this.rows.push({ what, value: shown, holds: found.length === 0 });
   }
 
-  /** One of several parts of a drill: when it breaks off it has failed, and the next one is run all the same. */
+  /**
+   * Runs one part of a drill. If it throws, the part fails and the drill continues with the next
+   * one.
+   */
   async part(name: string, run: () => Promise<void>): Promise<void> {
     console.error(`  ${name}`);
     const before = this.rows.length;
@@ -68,7 +77,7 @@ export class Findings {
       await run();
     } catch (error) {
       console.error(error);
-      this.none(`${name}: what broke it off`, [String(error)]);
+      this.none(`${name}: aborted by an error`, [String(error)]);
     }
     for (const { what, value, holds } of this.rows.slice(before)) {
       console.error(`    ${what}: ${value}${holds === false ? ' FAILS' : ''}`);
@@ -82,14 +91,14 @@ export class Findings {
 
 export interface Drill {
   readonly name: string;
-  /** One line for people. */
+  /** One-line description for --help. */
   readonly about: string;
-  /** Tools that this machine lacks for it; none unless given. */
+  /** Returns the required tools that are not installed. */
   lacking?(): string[];
   run(options: DrillOptions, findings: Findings): Promise<void>;
 }
 
-/** Middle, least and most of some measurements, as text. */
+/** Formats the median, minimum and maximum of some measurements. */
 export function spread(values: readonly number[], digits = 0): string {
   const [least, most] = [Math.min(...values), Math.max(...values)];
   return `median ${median(values).toFixed(digits)}, min ${least.toFixed(digits)}, max ${most.toFixed(digits)}`;

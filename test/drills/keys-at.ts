@@ -3,7 +3,7 @@ import { Etcd3 } from 'etcd3';
 const PAGE_KEYS = 1_000;
 const CHECKPOINTS = '__etcd_syncer__/';
 
-/** What a cluster held at one revision. */
+/** A cluster's keys at one revision. */
 export class KeysAt {
   readonly #keys: ReadonlyMap<string, string>;
   /** The cluster's revision when it was read. */
@@ -26,21 +26,27 @@ export class KeysAt {
     return this.#keys.has(key);
   }
 
-  /** One line for each key that differs in value or lease, is missing there, or is there only. */
+  /**
+   * Returns one line for each key that is missing or extra in `other`, or differs in value or
+   * lease.
+   */
   differencesTo(other: KeysAt): string[] {
     const found: string[] = [];
     for (const [key, held] of this.#keys) {
       const there = other.#keys.get(key);
-      if (there !== held) found.push(`${key}: ${there ?? 'missing'} in place of ${held}`);
+      if (there !== held) found.push(`${key}: ${there ?? 'missing'} instead of ${held}`);
     }
     for (const key of other.#keys.keys()) {
-      if (!this.#keys.has(key)) found.push(`${key} is there only`);
+      if (!this.#keys.has(key)) found.push(`${key} is extra`);
     }
     return found;
   }
 }
 
-/** Reads all keys with the etcd3 package, at a revision of the cluster. @param revision 0 = the current one */
+/**
+ * Reads all keys at a revision, using the etcd3 package.
+ * @param revision 0 for the current revision
+ */
 export async function keysAt(endpoints: readonly string[], revision = 0): Promise<KeysAt> {
   const client = new Etcd3({ hosts: [...endpoints] });
   try {

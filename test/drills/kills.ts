@@ -7,13 +7,16 @@ import type { Drill } from './findings.ts';
 import { judgeSingleWrites, SingleWrites } from './single-writes.ts';
 
 const SETTLE_MS = 120_000;
-/** A life lasts up to this: the shortest end before the checkpoint is claimed, the longest after many batches. */
+/**
+ * Each process runs for a random time up to this limit. The shortest runs end before the checkpoint
+ * is claimed, and the longest after many batches.
+ */
 const LONGEST_LIFE_MS = 4_000;
 
-/** SIGKILL of the replicator again and again under load. */
+/** Kills etcd-syncer repeatedly under load. */
 export const kills: Drill = {
   name: 'kills',
-  about: 'SIGKILL of the replicator at random moments under load',
+  about: 'SIGKILL of etcd-syncer at random moments under load',
   async run(options, findings) {
     await using pair = await Pair.start(options);
     await using watch = await CheckpointWatch.start(pair.destination.endpoints);
@@ -26,13 +29,14 @@ export const kills: Drill = {
     const load = new Load({ endpoints: source.endpoints, seed: options.seed });
     const singles = new SingleWrites(source.endpoints);
     for (let kill = 0; kill < options.kills; kill += 1) {
-      // On a busy machine a start outlasts most lives, and no kill would meet a batch.
+      // On a busy machine, startup outlasts most runs, so no kill would otherwise interrupt a
+      // batch.
       if (kill % 2 === 0) await syncer.until(({ destination }) => destination.batches > 0);
       await sleep(random() * LONGEST_LIFE_MS);
       const phase = (await syncer.status().catch(() => undefined))?.phase ?? 'starting';
       phases.set(phase, (phases.get(phase) ?? 0) + 1);
       const code = await syncer.kill('SIGKILL');
-      if (code !== null) ownEnds.push(`exit code ${code} by itself: ${syncer.output.slice(-300)}`);
+      if (code !== null) ownEnds.push(`exited by itself with code ${code}: ${syncer.output.slice(-300)}`);
       syncer.start();
     }
     await load.stop();
@@ -40,19 +44,19 @@ export const kills: Drill = {
     findings.none('differences at the end', await pair.settledDifferences(SETTLE_MS));
     await watch.complete();
     const { keys, leases } = await readContents(pair.destination.endpoints);
-    findings.figure(`phases of the ${options.kills} kills`, counts(phases));
-    findings.none('ends of its own', ownEnds);
-    findings.figure('requests answered', load.done + singles.done);
+    findings.figure(`phases at the ${options.kills} kills`, counts(phases));
+    findings.none('unexpected exits', ownEnds);
+    findings.figure('successful requests', load.done + singles.done);
     findings.figure(
-      'requests failed meanwhile',
+      'failed requests',
       `${load.failed + singles.failed} ${load.lastFailure}`,
     );
-    findings.figure('of the mixed load', counts(load.doneByKind));
+    findings.figure('mixed load by request type', counts(load.doneByKind));
     findings.figure('keys, leases compared', `${keys.size}, ${leases.size}`);
     await judgeSingleWrites(pair, findings);
-    findings.figure('checkpoints watched', watch.seen.length);
-    findings.check('processes that claimed it', watch.writers > 1, watch.writers);
-    findings.none('checkpoints that went back or were missed', watch.faults());
+    findings.figure('checkpoints observed', watch.seen.length);
+    findings.check('processes that claimed the checkpoint', watch.writers > 1, watch.writers);
+    findings.none('checkpoints that went backwards or were missed', watch.faults());
   },
 };
 

@@ -11,7 +11,10 @@ import { until } from '../kit/until.ts';
 
 const SOURCE = join(dirname(fileURLToPath(import.meta.url)), 'kubernetes');
 
-/** What test/drills/kubernetes says, several times a second; there each field has its meaning. */
+/**
+ * The report that the Go program in test/drills/kubernetes prints several times a second. The
+ * fields are documented there.
+ */
 export interface KubernetesReport {
   readonly written: number;
   readonly failed: number;
@@ -30,7 +33,7 @@ export function lackingForKubernetes(): string[] {
   return spawnSync('go', ['version']).status === 0 ? [] : ['Go'];
 }
 
-/** Builds the program; dispose it to remove it. */
+/** The compiled Go program. Disposing of it deletes the binary. */
 export class KubernetesProgram {
   readonly path: string;
   readonly #dir: string;
@@ -57,7 +60,7 @@ export class KubernetesProgram {
   }
 }
 
-/** An API server's storage and its clients on one etcd. */
+/** Runs an API server's storage layer and its clients against one etcd. */
 export class KubernetesClients {
   readonly #child: ChildProcess;
   readonly #reports: { readonly atMs: number; readonly report: KubernetesReport }[] = [];
@@ -81,11 +84,14 @@ export class KubernetesClients {
 
   get now(): KubernetesReport {
     const last = this.#reports.at(-1);
-    if (last === undefined) throw new Error(`nothing is known of Kubernetes yet: ${this.#log}`);
+    if (last === undefined) throw new Error(`the Kubernetes clients have not reported yet: ${this.#log}`);
     return last.report;
   }
 
-  /** Waits until a report says so, and returns the seconds from then to it. */
+  /**
+   * Waits for a report that meets `condition`, and returns the seconds from `sinceMs` to that
+   * report.
+   */
   async secondsUntil(
     condition: (report: KubernetesReport) => boolean,
     sinceMs: number,

@@ -10,16 +10,22 @@ import {
 import { STANDBYS, type Standby } from './standbys.ts';
 import { SwitchedAddress } from './switched-address.ts';
 
-/** Clients write before etcd-syncer begins, so that a standby that `run` has written stands below the source. */
+/**
+ * Clients write for this long before etcd-syncer starts, so that a standby filled by `run` has a
+ * lower revision than the source.
+ */
 const BEFORE_MS = 10_000;
 const START_MS = 120_000;
-/** Longer than candidates take to give up a lead, and to win one. */
+/** Long enough for a leader election candidate to lose leadership, and for another to win it. */
 const AFTER_MS = 30_000;
 
-/** What holds revisions in a Kubernetes, through cut-overs by an address that is switched: nobody is restarted. */
+/**
+ * Tests the parts of Kubernetes that remember revisions across a promotion. The etcd address is
+ * switched, and no client is restarted.
+ */
 export const kubernetes: Drill = {
   name: 'kubernetes',
-  about: "Kubernetes' storage, caches, old objects and elections through cut-overs",
+  about: "Kubernetes' storage, caches, stale objects and elections across promotions",
   lacking: lackingForKubernetes,
   async run(options, findings) {
     using program = await KubernetesProgram.build();
@@ -60,29 +66,29 @@ async function one(
     '--leases-in-background',
     ...(isPlanned ? [] : ['--accept-loss']),
   ]);
-  if (code !== 0) throw new Error(`promote ends with ${code}: ${JSON.stringify(status)}`);
+  if (code !== 0) throw new Error(`promote exited with ${code}: ${JSON.stringify(status)}`);
   address.switchTo(destination.endpoints[0] ?? '');
   const openMs = performance.now();
   const figure = (what: string, seconds: number): void =>
     findings.figure(`${name}: ${what}`, seconds.toFixed(1));
-  figure('seconds until clients may come', (openMs - closedMs) / 1_000);
+  figure('seconds until clients can switch', (openMs - closedMs) / 1_000);
   const { destination_revision: there, highest_revision: highest } = status;
   findings.figure(
-    `${name}: revision of the standby, highest of the source`,
+    `${name}: standby revision, highest source revision`,
     `${there}, ${highest}`,
   );
   const { written } = clients.now;
   const wait = (condition: (report: KubernetesReport) => boolean, what: string): Promise<number> =>
     clients.secondsUntil(condition, openMs, what);
-  figure('then, until a write', await wait(report => report.written > written, 'a write'));
+  figure('further seconds until the first write', await wait(report => report.written > written, 'a write'));
   const seconds = await wait(
     report => report.written > written && isFresh(report),
     'fresh caches',
   ).catch(() => undefined);
   findings.check(
-    `${name}: then, until lists and caches are fresh`,
+    `${name}: further seconds until lists and caches are fresh`,
     seconds !== undefined,
-    seconds?.toFixed(1) ?? 'they stay old',
+    seconds?.toFixed(1) ?? 'they stay stale',
   );
   await sleep(AFTER_MS);
 
@@ -90,24 +96,24 @@ async function one(
   const check = (what: string, holds: boolean, shown: string | number): void =>
     findings.check(`${name}: ${what}`, holds, shown);
   check(
-    'caches later',
+    'caches stay fresh',
     isFresh(after),
-    `${after.oldInCache} old objects, ${after.oldInList} in lists`,
+    `${after.oldInCache} stale objects, ${after.oldInList} in lists`,
   );
   const { oldRefused, oldAccepted } = after;
   check(
-    'old objects written back',
+    'writes of stale objects',
     oldAccepted === 0,
-    `${oldRefused} refused, ${oldAccepted} taken`,
+    `${oldRefused} rejected, ${oldAccepted} accepted`,
   );
   check('false conflicts', after.conflicts === 0, after.conflicts);
   const lost = after.lost - before.lost;
-  if (isPlanned) check('acknowledged writes that are gone', lost === 0, lost);
-  else findings.figure(`${name}: acknowledged writes that are gone`, lost);
+  if (isPlanned) check('acknowledged writes lost', lost === 0, lost);
+  else findings.figure(`${name}: acknowledged writes lost`, lost);
   const compacted = await destination.etcdctl(['get', 'compact_rev_key', '--print-value-only']);
-  check('compaction goes on', Number(compacted) > status.destination_revision, compacted.trim());
-  check('leaders beside another', after.doubles === 0, after.doubles);
-  findings.figure(`${name}: writes, terms of leaders`, `${after.written}, ${after.terms}`);
+  check('compaction continues', Number(compacted) > status.destination_revision, compacted.trim());
+  check('overlapping leaders', after.doubles === 0, after.doubles);
+  findings.figure(`${name}: writes, leader terms`, `${after.written}, ${after.terms}`);
 }
 
 function isFresh({ written, oldInCache, oldInList }: KubernetesReport): boolean {

@@ -11,7 +11,7 @@ import { judgeSingleWrites, SingleWrites } from './single-writes.ts';
 const SETTLE_MS = 120_000;
 const CALM_MS = 2_000;
 
-/** The source's leader is killed and comes back, or hands over, in turns. */
+/** Alternately kills and restarts the source's leader, and transfers its leadership. */
 export const leader: Drill = {
   name: 'leader',
   about: "the source's leader killed and restarted, or moved, under load",
@@ -50,22 +50,22 @@ export const leader: Drill = {
       `${options.changes}: ${options.changes - moves} kills, ${moves} moves`,
     );
     findings.figure('term', `${before.source.term} to ${after.source.term}`);
-    findings.figure('seconds until what the new leader committed was there', spread(pauses, 1));
-    findings.figure('longest pause of the checkpoint in seconds', watch.longestPause().toFixed(1));
-    findings.figure('requests answered', load.done + singles.done);
+    findings.figure("seconds until the new leader's first write was replicated", spread(pauses, 1));
+    findings.figure('longest gap between checkpoints, in seconds', watch.longestPause().toFixed(1));
+    findings.figure('successful requests', load.done + singles.done);
     findings.figure(
-      'requests failed meanwhile',
+      'failed requests',
       `${load.failed + singles.failed} ${load.lastFailure}`,
     );
     findings.figure('keys, leases compared', `${keys.size}, ${leases.size}`);
     await judgeSingleWrites(pair, findings);
-    findings.none('checkpoints that went back or were missed', watch.faults());
-    findings.check('processes that claimed it', watch.writers === 1, watch.writers);
+    findings.none('checkpoints that went backwards or were missed', watch.faults());
+    findings.check('processes that claimed the checkpoint', watch.writers === 1, watch.writers);
     const votes = await votesAnswered(pair);
-    findings.check('votes that our seat was asked for', votes === 0, votes);
+    findings.check('vote requests sent to the learner', votes === 0, votes);
     const { ours, theirs } = voteLines(pair, after.source.member_id);
-    findings.check("members' log lines on votes and candidates", theirs > 0, theirs);
-    findings.none('of them that name our seat', ours);
+    findings.check("election lines in the members' logs", theirs > 0, theirs);
+    findings.none('election lines that name the learner', ours);
   },
 };
 
@@ -79,7 +79,10 @@ async function leaderOf(pair: Pair): Promise<EtcdMember> {
   return found;
 }
 
-/** Hands leadership to another voter; one that is not up to date refuses it, then another is tried. */
+/**
+ * Transfers leadership to another voter, retrying while the transfer is refused because the target
+ * is not up to date.
+ */
 async function moveLeader(pair: Pair, from: EtcdMember): Promise<number> {
   await until(async () => {
     for (const line of (await pair.source.etcdctl(['member', 'list'])).trim().split('\n')) {
@@ -93,7 +96,7 @@ async function moveLeader(pair: Pair, from: EtcdMember): Promise<number> {
   return 1;
 }
 
-/** Waits until an entry that was committed after the change is at the destination. */
+/** Waits until a write committed after the leader change has reached the destination. */
 async function followed(pair: Pair): Promise<void> {
   await until(async () => {
     const value = `${Date.now()}`;
@@ -115,7 +118,10 @@ async function votesAnswered(pair: Pair): Promise<number> {
   return sum;
 }
 
-/** raft's lines on votes and candidates in the members' logs, and those of them with our ID. */
+/**
+ * Finds raft's election lines in the members' logs. Returns their total, and the lines that contain
+ * the learner's ID.
+ */
 function voteLines(pair: Pair, memberId: string): { ours: string[]; theirs: number } {
   const ours: string[] = [];
   let theirs = 0;

@@ -1,17 +1,17 @@
 import { Etcd3 } from 'etcd3';
 
 const TICK_MS = 100;
-/** Each lease is renewed this often within its TTL. */
+/** Renewals of each lease per TTL. */
 const RENEWALS = 3;
 /**
- * A member answers the keepalives of a stream one after the other, each behind what it has to apply: owners have
- * many.
+ * A member handles the keepalives of one stream sequentially, each after its pending applies, so
+ * the load is spread over several streams.
  */
 const STREAMS = 16;
 
 type KeepAlives = Awaited<ReturnType<Etcd3['leaseClient']['leaseKeepAlive']>>;
 
-/** Renews leases as their owners would, spread in time. */
+/** Renews leases as their owners would, spread evenly over time. */
 export class LeaseOwner {
   readonly #client: Etcd3;
   readonly #streams: readonly KeepAlives[];
@@ -27,7 +27,7 @@ export class LeaseOwner {
     this.#timer = setInterval(() => this.#renew(Math.ceil(this.#ids.size / ticks)), TICK_MS);
   }
 
-  /** @param ttl of the leases, in seconds */
+  /** @param ttl the leases' TTL in seconds */
   static async start(endpoints: readonly string[], ttl: number): Promise<LeaseOwner> {
     const client = new Etcd3({ hosts: [...endpoints] });
     const streams: KeepAlives[] = [];

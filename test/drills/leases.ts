@@ -15,19 +15,19 @@ const TTL = 60;
 const PREFIX = 'leased/';
 const SETTLE_MS = 600_000;
 const REST_SECONDS = 30;
-/** USER_HZ: what /proc counts processor time in. */
+/** USER_HZ, the unit of CPU time in /proc. */
 const TICKS_A_SECOND = 100;
 const CPU_LIMIT = 0.1;
 const MEMORY_LIMIT = 300 * 1024 * 1024;
 
 /**
- * As many leases as a large service registry has: what they cost at rest, and that none is lost or revoked out of
- * order.
+ * Replicates as many leases as a large service registry has. Measures their idle cost, and checks
+ * that none is lost or revoked out of order.
  */
 export const leases: Drill = {
   name: 'leases',
   about:
-    "100,000 leases: the cost at rest, the destination's leader killed, all of it away, revoked",
+    "100,000 leases: idle cost, loss of the destination's leader, a full outage, revocation",
   async run(options, findings) {
     await using source = await EtcdCluster.start({ programs: options.source });
     await using destination = await EtcdCluster.start({ programs: options.destination, size: 3 });
@@ -55,7 +55,7 @@ export const leases: Drill = {
     );
     const arrivedMs = await timed(() => isEqual(source, destination));
     findings.figure(
-      'seconds of granting, until equal after it',
+      'seconds to grant, further seconds until equal',
       `${sec(grantedMs)}, ${sec(arrivedMs)}`,
     );
     await syncer.caughtUp();
@@ -63,7 +63,7 @@ export const leases: Drill = {
     await sleep(REST_SECONDS * 1_000);
     const share = (cpuSeconds(syncer.pid) - before) / REST_SECONDS;
     const percent = `${(share * 100).toFixed(1)} %`;
-    findings.check('own CPU at rest, of a core', share < CPU_LIMIT, percent);
+    findings.check('idle CPU use, as a share of one core', share < CPU_LIMIT, percent);
 
     const reader = new Etcd3({ hosts: destination.endpoints });
     const deletes = await Deletes.watch(destination.endpoints, PREFIX);
@@ -78,16 +78,16 @@ export const leases: Drill = {
     for (const member of destination.members) member.start();
     await destination.ready();
     await syncer.caughtUp(SETTLE_MS);
-    // Whatever is not kept alive again ends within this.
+    // Any lease whose keepalives did not resume expires within this time.
     await sleep((TTL + REST_SECONDS) * 1_000);
-    findings.none('missing after all was away', await missing(options.leases, reader));
-    findings.none('keys deleted meanwhile', deletes.keys);
+    findings.none('missing after the full outage', await missing(options.leases, reader));
+    findings.none('keys deleted during the faults', deletes.keys);
     const lost = syncer.output.split('DEST_LEASE_LOST').length - 1;
-    findings.check('times that leases were lost and made again', lost === 0, lost);
+    findings.check('times that leases were lost and recreated', lost === 0, lost);
     memory.stop();
     const { total, anonymous } = memory.max;
-    const limit = `RSS at most, below ${mib(MEMORY_LIMIT)}`;
-    findings.check(limit, total < MEMORY_LIMIT, `${mib(total)}, ${mib(anonymous)} without files`);
+    const limit = `peak RSS, below ${mib(MEMORY_LIMIT)}`;
+    findings.check(limit, total < MEMORY_LIMIT, `${mib(total)}, ${mib(anonymous)} anonymous`);
 
     deletes.close();
     const there = await Deletes.watch(destination.endpoints, PREFIX);
@@ -101,27 +101,30 @@ export const leases: Drill = {
       });
       await isEqual(source, destination);
     });
-    findings.figure('seconds of revoking, until equal', sec(revokedMs));
-    findings.figure('of them gone there when they were to be revoked', gone);
+    findings.figure('seconds to revoke, until equal', sec(revokedMs));
+    findings.figure('leases already gone when revoked', gone);
     const isSeen = ({ keys }: Deletes): boolean => keys.length >= options.leases;
     await until(() => isSeen(here) && isSeen(there), 'all deletes to be seen', SETTLE_MS);
     findings.none(
       'leases left',
       (await reader.leaseClient.leaseLeases()).leases.map(l => l.ID),
     );
-    findings.none('revoked in another order', there.outOfOrder(here));
+    findings.none('revoked out of order', there.outOfOrder(here));
     there.close();
     here.close();
     reader.close();
   },
 };
 
-/** Half of them negative, which is legal. */
+/** Half of the IDs are negative, which etcd allows. */
 function idOf(number: number): string {
   return String(number % 2 === 0 ? number : -number);
 }
 
-/** False when there is no such lease any more: it ran out while its owner was busy, or the answer was lost. */
+/**
+ * Revokes a lease. Returns false if it no longer exists, because it expired while its owner was
+ * busy or an earlier response was lost.
+ */
 async function isRevoked(client: Etcd3, ID: string): Promise<boolean> {
   for (;;) {
     try {
@@ -129,13 +132,13 @@ async function isRevoked(client: Etcd3, ID: string): Promise<boolean> {
       return true;
     } catch (error) {
       if (error instanceof EtcdLeaseInvalidError) return false;
-      // A member that is busy, on a machine that does all of this.
+      // Members can be overloaded, since everything runs on one machine.
       if (!(error instanceof Error && isRecoverableError(error))) throw error;
     }
   }
 }
 
-/** Leases and keys that are not at the destination. */
+/** Reports whether the destination's lease and key counts differ from `count`. */
 async function missing(count: number, reader: Etcd3): Promise<string[]> {
   const { leases } = await reader.leaseClient.leaseLeases();
   const keys = await reader.getAll().prefix(PREFIX).count();
@@ -145,20 +148,20 @@ async function missing(count: number, reader: Etcd3): Promise<string[]> {
   return found;
 }
 
-/** Waits until both hold the same keys and leases. */
+/** Waits until both clusters hold the same keys and leases. */
 async function isEqual(source: EtcdCluster, destination: EtcdCluster): Promise<void> {
   const wanted = await readContents(source.endpoints);
   await until(
     async () => differences(wanted, await readContents(destination.endpoints)).length === 0,
-    'both to be equal',
+    'both clusters to be equal',
     SETTLE_MS,
   );
 }
 
-/** Processor time that a process has used. */
+/** The CPU time that a process has used. */
 function cpuSeconds(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
-  // utime and stime, the 14th and 15th of the whole line.
+  // utime and stime, fields 14 and 15 of the full line.
   return (Number(fields[11]) + Number(fields[12])) / TICKS_A_SECOND;
 }
 

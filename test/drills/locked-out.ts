@@ -2,9 +2,12 @@ import { fill, forEachKey } from '../kit/bulk.ts';
 import { PromotePair, reportOf } from '../kit/promote-pair.ts';
 import type { Drill, DrillOptions, Findings } from './findings.ts';
 
-/** Longer than the drill takes, so that nobody has to keep them alive, and below the floor, so that they are raised. */
+/**
+ * Longer than the drill, so the leases need no keepalives, and below the TTL floor, so their TTL is
+ * raised.
+ */
 const TTL = 550;
-/** A destination gets what it has still to be told within this. */
+/** Time allowed for the destination to catch up. */
 const SETTLE_MS = 600_000;
 
 interface Load {
@@ -14,10 +17,13 @@ interface Load {
   readonly flags: readonly string[];
 }
 
-/** How long nobody may write: the source's clients are stopped, or it is dead, and those of the destination wait. */
+/**
+ * Measures the write downtime of a promotion: the source is dead or its clients are stopped, and
+ * the destination is not yet writable.
+ */
 export const lockedOut: Drill = {
   name: 'locked-out',
-  about: 'how long a cut-over keeps clients out, with 10,000 and --leases leases, and --keys keys',
+  about: 'write downtime of a promotion, with 10,000 and --leases leases, and --keys keys',
   async run(options, findings) {
     const loads: readonly Load[] = [
       { what: '10,000 leases', leases: 10_000, keys: 0, flags: [] },
@@ -65,10 +71,10 @@ async function cutOver(
   findings.figure(`${name}: seconds`, `${seconds.toFixed(1)} (${stepsOf(syncer.output)})`);
   const left = warnings.filter(({ code }) => code === 'DEST_REVISION_LOW').length;
   const raised = warnings.find(({ text }) => text.includes('live longer'))?.text ?? 'none';
-  findings.figure(`${name}: revision, raised leases`, `${left === 0 ? 'high' : 'low'}, ${raised}`);
+  findings.figure(`${name}: revision, leases with a raised TTL`, `${left === 0 ? 'high' : 'low'}, ${raised}`);
 }
 
-/** What took half a second or more, by the log. */
+/** Lists the promotion steps that took at least half a second, according to the log. */
 function stepsOf(output: string): string {
   const lines = output.split('\n').filter(line => line.includes('"msg":"promotion"'));
   const steps = lines.map(line => JSON.parse(line) as { time: number | string; step: string });

@@ -1,4 +1,4 @@
-// The long-running proofs, on real clusters: `npm run drills -- --help`.
+// Long-running tests on real clusters. See `npm run drills -- --help`.
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { binariesFor } from '../kit/binaries.ts';
@@ -72,33 +72,33 @@ const HELP = `npm run drills -- [options]
 
 ${DRILLS.map(({ name, about }) => `  ${name.padEnd(16)}  ${about}`).join('\n')}
 
-  --only <drills>        some of them, with commas (default: all)
-  --source <version>     etcd of the source (3.5.30)
+  --only <drills>        comma-separated drills to run (default: all)
+  --source <version>     etcd version of the source (3.5.30)
   --destination <version>
-  --kills <n>            SIGKILLs of the replicator, of the writer of two, or of the source (50)
-  --freezes <n>          SIGSTOPs of the writer of two (20)
-  --shutdowns <n>        SIGTERMs of it (10)
-  --changes <n>          changes of the source's leader (10)
-  --outage <seconds>     the destination away in one piece (60)
-  --windows <n>          windows of each sort, replicator attached and stopped (8)
+  --kills <n>            SIGKILLs of etcd-syncer, the active instance or the source (50)
+  --freezes <n>          SIGSTOPs of the active instance (20)
+  --shutdowns <n>        SIGTERMs of the active instance (10)
+  --changes <n>          leader changes at the source (10)
+  --outage <seconds>     length of the uninterrupted destination outage (60)
+  --windows <n>          measurement windows, both with and without etcd-syncer (8)
   --window <seconds>     length of a window (5)
-  --apart                in them source and load have one processor, all others the other
-  --seats <n>            times that a seat is ended in each way (3)
-  --leases <n>           leases of the leases and locked-out drills (100000)
-  --floor <seconds>      its --lease-ttl-floor (600)
-  --rounds <n>           rounds of the drill snapshot-file (1)
-  --flips <n>            files with a flipped bit, and cut files, of the drill snapshot-damage (1000)
-  --keys <n>             keys of the snapshot, check and locked-out drills (200000)
+  --apart                pin the source and the load to one CPU, and the rest to another
+  --seats <n>            times that the learner is removed, and is made a voter (3)
+  --leases <n>           leases in the leases and locked-out drills (100000)
+  --floor <seconds>      --lease-ttl-floor in the leases drill (600)
+  --rounds <n>           rounds of the snapshot-file drill (1)
+  --flips <n>            bit flips, and truncations, in the snapshot-damage drill (1000)
+  --keys <n>             keys in the snapshot, check and locked-out drills (200000)
   --seed <n>
-  --json <file>          the result for programs, too
+  --json <file>          also write the results as JSON
 
-Exit 0 when everything holds, 1 when something does not, or was not run.`;
+Exits with 0 if every check passes, and 1 if a check fails or a drill could not run.`;
 
 interface Result {
   readonly drill: string;
   readonly seconds: number;
   readonly findings: Findings;
-  /** Tools without which it was not run. */
+  /** Required tools that are not installed. If there are any, the drill was not run. */
   readonly lacking: readonly string[];
 }
 
@@ -110,7 +110,7 @@ async function main(): Promise<number> {
   }
   const wanted = values.only === '' ? DRILLS.map(({ name }) => name) : values.only.split(',');
   const unknown = wanted.find(name => DRILLS.every(drill => drill.name !== name));
-  if (unknown !== undefined) throw new Error(`there is no drill ${unknown}: see --help`);
+  if (unknown !== undefined) throw new Error(`unknown drill ${unknown}: see --help`);
   const options: DrillOptions = {
     source: await binariesFor(values.source),
     destination: await binariesFor(values.destination),
@@ -142,14 +142,14 @@ async function main(): Promise<number> {
   const failed = results.filter(({ findings }) => !findings.hold);
   const notRun = results.filter(({ lacking }) => lacking.length > 0);
   const names = (of: readonly Result[]): string => of.map(({ drill }) => drill).join(', ');
-  if (failed.length > 0) console.log(`\nNOT everything holds: ${names(failed)}`);
-  if (notRun.length > 0) console.log(`\nNOT everything was run: ${names(notRun)}`);
+  if (failed.length > 0) console.log(`\nFAILED: ${names(failed)}`);
+  if (notRun.length > 0) console.log(`\nNOT RUN: ${names(notRun)}`);
   if (failed.length + notRun.length > 0) return 1;
   console.log('\neverything holds');
   return 0;
 }
 
-/** A drill that breaks off has failed; the others are run all the same. */
+/** A drill that throws is recorded as failed, so that the others still run. */
 async function runDrill(drill: Drill, options: DrillOptions): Promise<Result> {
   const findings = new Findings();
   const lacking = drill.lacking?.() ?? [];
@@ -159,7 +159,7 @@ async function runDrill(drill: Drill, options: DrillOptions): Promise<Result> {
     await drill.run(options, findings);
   } catch (error) {
     console.error(error);
-    findings.none('what broke it off', [error instanceof Error ? error.message : String(error)]);
+    findings.none('aborted by an error', [error instanceof Error ? error.message : String(error)]);
   }
   return { drill: drill.name, seconds: (performance.now() - startedMs) / 1_000, findings, lacking };
 }
@@ -167,10 +167,10 @@ async function runDrill(drill: Drill, options: DrillOptions): Promise<Result> {
 function table(results: readonly Result[]): string {
   const rows = results.flatMap(({ drill, seconds, findings, lacking }) =>
     lacking.length > 0
-      ? [[drill, `not run: lacks ${lacking.join(', ')}`]]
+      ? [[drill, `not run: needs ${lacking.join(', ')}`]]
       : [
           ...findings.rows.map(({ what, value, holds }) => [drill, what, verdict(holds), value]),
-          [drill, 'seconds in all', '', seconds.toFixed(0)],
+          [drill, 'total seconds', '', seconds.toFixed(0)],
         ],
   );
   const widths = [0, 1, 2].map(column => Math.max(...rows.map(row => row[column]?.length ?? 0)));
@@ -203,9 +203,9 @@ function asJson({ source, destination, ...options }: DrillOptions, results: read
 
 function count(text: string, name: string): number {
   const value = Number(text);
-  if (!Number.isInteger(value) || value < 1) throw new Error(`--${name} is not a count: ${text}`);
+  if (!Number.isInteger(value) || value < 1) throw new Error(`--${name} must be a positive integer, not ${text}`);
   return value;
 }
 
-// A drill that broke off leaves timers and watches behind, which would keep the process.
+// An aborted drill leaves timers and watches open, which would keep the process alive.
 process.exit(await main());

@@ -5,18 +5,24 @@ const SAMPLE_MS = 250;
 /** Resident memory of a process, in bytes. */
 export interface Resident {
   readonly total: number;
-  /** Without pages of files, such as those of the state's store, which the kernel takes back at will. */
+  /**
+   * Excludes file-backed pages, such as the state store's, which the kernel can reclaim at any
+   * time.
+   */
   readonly anonymous: number;
-  /** Those pages of files; the program itself is some 43 MiB of it. */
+  /** File-backed pages. The executable accounts for about 43 MiB of them. */
   readonly file: number;
 }
 
-/** Samples the resident memory of whatever process is the replicator, from /proc, until it is stopped. */
+/**
+ * Samples a process's resident memory from /proc until stopped. It follows the process across
+ * restarts.
+ */
 export class MemorySampler {
   readonly samples: Resident[] = [];
   readonly #timer: NodeJS.Timeout;
 
-  /** @param pid the process now; 0 while there is none */
+  /** @param pid returns the current process ID, or 0 while no process is running */
   constructor(pid: () => number) {
     this.#timer = setInterval(() => {
       const now = residentOf(pid());
@@ -42,15 +48,15 @@ function residentOf(pid: number): Resident | undefined {
   try {
     status = readFileSync(`/proc/${pid}/status`, 'utf8');
   } catch (error) {
-    // Between two processes there is none.
+    // The process is being restarted.
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
     throw error;
   }
   const field = (name: string): number =>
     Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(status)?.[1] ?? 0) * 1024;
-  // The peak that the kernel has seen, between two samples as well.
+  // The kernel's high-water mark, which includes peaks between samples.
   const total = field('VmHWM');
-  // A process that has ended and is not collected yet has no memory.
+  // A zombie process reports no memory.
   return total === 0 ? undefined : { total, anonymous: field('RssAnon'), file: field('RssFile') };
 }
 

@@ -12,9 +12,9 @@ export interface OpenWatch {
 }
 
 /**
- * A watch on a cluster in which members come and go. A token is known to some members later than to others; etcd3
- * gives a watch up for that, and another one of the same client may never be answered: each attempt has a client of
- * its own.
+ * Opens a watch on a cluster whose members may be restarting. An auth token reaches some members
+ * later than others. etcd3 abandons the watch on that error, and a second watch on the same client
+ * may hang, so each attempt uses a new client.
  */
 export async function openWatch(
   endpoints: readonly string[],
@@ -26,13 +26,13 @@ export async function openWatch(
     const client = new Etcd3({
       hosts: [...endpoints],
       ...(auth && { auth }),
-      // A call without one may wait for ever on a member that went away meanwhile.
+      // Without a deadline, a call can wait forever on a member that has stopped.
       defaultCallOptions: ({ isStream }) => (isStream ? {} : { deadline: Date.now() + CALL_MS }),
     });
     let watcher: Watcher | undefined;
     try {
       watcher = await Promise.race([build(client.watch()).create(), sleep(PATIENCE_MS, undefined)]);
-      if (watcher === undefined) throw new Error('it was not answered');
+      if (watcher === undefined) throw new Error('the watch request timed out');
       opened = { client, watcher };
     } finally {
       if (watcher === undefined) client.close();
@@ -43,7 +43,10 @@ export async function openWatch(
   return opened;
 }
 
-/** Ends it and its client. One whose member is gone is never told that it has ended. */
+/**
+ * Cancels the watch and closes its client. The wait is bounded, because a stopped member never
+ * confirms the cancellation.
+ */
 export async function closeWatch({ client, watcher }: OpenWatch): Promise<void> {
   await Promise.race([watcher.cancel(), sleep(PATIENCE_MS)]);
   client.close();

@@ -10,20 +10,31 @@ import { MemorySampler, mib } from './memory.ts';
 
 const SETTLE_MS = 300_000;
 const WORKERS = 16;
-/** As long as a small Kubernetes object: the backlog outgrows the log's cache and its first segment. */
+/**
+ * The size of a small Kubernetes object, so that the backlog outgrows the log's cache and its first
+ * segment.
+ */
 const VALUE_BYTES = 3_000;
-/** Before a window begins, what the change before it has stirred up has settled. */
+/** Pause before each window, to let the effects of starting or stopping etcd-syncer settle. */
 const SETTLING_MS = 1_500;
-/** Entries that may be under way to the replicator when its window begins. */
+/** Entries that may still be in flight to etcd-syncer when its window begins. */
 const UNDER_WAY = 500;
-/** Node's own, the store's pages, the queue and the overlay at their limits, and what waits for the collector. */
+/**
+ * Covers the Node.js runtime, the store's pages, a full queue and overlay, and uncollected garbage.
+ */
 const MEMORY_LIMIT = 512 * 1024 * 1024;
-/** Far from a measurement: it tells a source that is held up from one that shares its processors and its disk. */
+/**
+ * A loose bound. It only distinguishes a source that is blocked from one that shares its CPUs and
+ * disk.
+ */
 const LEAST_RATIO = 0.5;
-/** Of fewer windows the median is an accident. */
+/** With fewer windows, the median is not meaningful. */
 const ENOUGH_WINDOWS = 4;
 
-/** The destination is away: what that does to the source and to the replicator's memory, and how it ends. */
+/**
+ * Stops the destination, and measures the effect on the source, etcd-syncer's memory, and the time
+ * to catch up.
+ */
 export const outage: Drill = {
   name: 'outage',
   about: "the destination stopped under load: the source's write rate, memory, catching up",
@@ -52,7 +63,7 @@ export const outage: Drill = {
 
     const attached: number[] = [];
     const stopped: number[] = [];
-    // A B, B A, A B ...: what changes slowly on the machine falls on both alike.
+    // Alternate the order (AB, BA, AB, ...) so that slow drift on the machine affects both alike.
     for (let pairOf = 0; pairOf < options.windows; pairOf += 1) {
       const order = pairOf % 2 === 0 ? [true, false] : [false, true];
       for (const isAttached of order) {
@@ -74,10 +85,10 @@ export const outage: Drill = {
     await syncer.caughtUp();
     memory.stop();
     findings.none('differences at the end', found);
-    findings.figure('destination away for seconds', seconds(backMs - startedMs));
-    findings.figure('of them without an end, attached', options.outage);
-    findings.figure('requests a second, attached', `${spread(attached)} of ${attached.length}`);
-    findings.figure('requests a second, stopped', `${spread(stopped)} of ${stopped.length}`);
+    findings.figure('seconds of destination outage', seconds(backMs - startedMs));
+    findings.figure('of which uninterrupted, with etcd-syncer running', options.outage);
+    findings.figure('requests per second, etcd-syncer running', `${spread(attached)} of ${attached.length}`);
+    findings.figure('requests per second, etcd-syncer stopped', `${spread(stopped)} of ${stopped.length}`);
     const ratio = median(attached) / median(stopped);
     if (options.windows < ENOUGH_WINDOWS) findings.figure('ratio of the medians', ratio.toFixed(3));
     else {
@@ -85,29 +96,29 @@ export const outage: Drill = {
       findings.check(what, ratio > LEAST_RATIO, ratio.toFixed(3));
       const least = Math.min(...stopped);
       const isNoise = median(attached) >= least ? 'yes' : `no, below ${least.toFixed(0)}`;
-      findings.figure('attached within what the windows without it vary by', isNoise);
+      findings.figure('rate with etcd-syncer is within the noise of the rate without', isNoise);
     }
-    findings.figure('entries behind when it came back', lag.entries);
-    findings.figure('local log then', mib(log_bytes));
-    findings.figure('seconds until equal, load ended', seconds(caughtUpMs - backMs));
+    findings.figure('lag in entries at the end of the outage', lag.entries);
+    findings.figure('local log size at the end of the outage', mib(log_bytes));
+    findings.figure('seconds until equal, with the load stopped', seconds(caughtUpMs - backMs));
     const { total, anonymous } = memory.max;
     findings.figure('RSS before the outage', mib(idle.total));
     findings.figure('RSS samples', memory.samples.length);
-    findings.figure('RSS at most, without pages of files', mib(anonymous));
-    findings.check(`RSS at most, below ${mib(MEMORY_LIMIT)}`, total < MEMORY_LIMIT, mib(total));
+    findings.figure('peak anonymous RSS', mib(anonymous));
+    findings.check(`peak RSS, below ${mib(MEMORY_LIMIT)}`, total < MEMORY_LIMIT, mib(total));
     const { keys, leases } = await readContents(destination.endpoints);
-    findings.figure('requests answered', load.done);
+    findings.figure('successful requests', load.done);
     findings.figure('keys, leases compared', `${keys.size}, ${leases.size}`);
   },
 };
 
-/** While the replicator is stopped, the source must not throw away what it has not got. */
+/** Flags that stop the source from discarding entries while etcd-syncer is stopped. */
 function keepWholeLog(source: EtcdBinaries): string[] {
   if (source.line === '3.4' || source.line === '3.5') return ['--snapshot-count=100000000'];
   return ['--snapshot-count=100000000', '--snapshot-catchup-entries=100000000'];
 }
 
-/** Starts or stops the replicator, if need be. */
+/** Starts or stops etcd-syncer as needed. */
 async function attach(pair: Pair, isAttached: boolean): Promise<void> {
   const { syncer } = pair;
   if (!isAttached) await syncer.kill('SIGKILL');
@@ -117,7 +128,7 @@ async function attach(pair: Pair, isAttached: boolean): Promise<void> {
   }
 }
 
-/** Waits until the replicator receives what the source commits. */
+/** Waits until etcd-syncer keeps up with the source's commits. */
 async function keepsUp({ source, syncer }: Pair): Promise<void> {
   await until(async () => {
     const [status] = JSON.parse(await source.etcdctl(['endpoint', 'status', '-w', 'json'])) as {
@@ -125,10 +136,10 @@ async function keepsUp({ source, syncer }: Pair): Promise<void> {
     }[];
     const { received } = (await syncer.status()).positions;
     return status !== undefined && status.Status.raftIndex - received < UNDER_WAY;
-  }, 'the replicator to receive what the source commits');
+  }, "etcd-syncer to keep up with the source's commits");
 }
 
-/** Requests that the source answered per second. */
+/** Successful requests per second at the source. */
 async function writeRate(load: Load, windowSeconds: number): Promise<number> {
   await sleep(SETTLING_MS);
   const [before, startedMs] = [load.done, performance.now()];

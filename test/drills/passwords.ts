@@ -14,23 +14,26 @@ import { peersOf } from '../transport/follower.ts';
 import type { Drill, DrillOptions, Findings } from './findings.ts';
 
 const USERS = 20;
-/** What has come since when a process is at rest: what Node.js read passwords into was used for something else. */
+/** Entries written after the passwords, so that Node.js reuses the buffers that held them. */
 const ENTRIES_AFTER = 500;
 const REST_MS = 10_000;
 const PARALLEL = 8;
 
-/** Looked for by their names, too: a core that does not hold those was not searched. */
+/** User names are the control: if none is found in a core dump, the search did not work. */
 const nameOf = (group: string, number: number): string => `name-of-${group}-${number}`;
 const passwordOf = (name: string, change: number): string => `secret-${change}-of-${name}-5b0c`;
 
-/** The process is ended by SIGABRT, and the core that it leaves is searched, as is everything else that it shows. */
+/**
+ * Searches etcd-syncer's output, data directory and core dump (from SIGABRT) for the source's
+ * passwords.
+ */
 export const passwords: Drill = {
   name: 'passwords',
   about:
-    'no password of the source in logs, metrics, status, data directory and core, by log and by snapshot',
+    'no source password in logs, metrics, status, data directory or core dump, via log or snapshot',
   async run(options, findings) {
     if (CoreFolder.obstacle !== undefined) {
-      findings.check('a core can be had', false, CoreFolder.obstacle);
+      findings.check('core dumps are available', false, CoreFolder.obstacle);
       return;
     }
     await byLog(options, findings);
@@ -49,7 +52,7 @@ async function byLog(options: DrillOptions, findings: Findings): Promise<void> {
     await allIsThere(pair, root);
     await pair.syncer.kill('SIGABRT');
     const atOnce = cores.take([...early, nameOf('early', 0)]);
-    holdsNone(findings, 'in a core as soon as all is there', atOnce, early);
+    holdsNone(findings, 'in a core dump right after catching up', atOnce, early);
 
     start(pair);
     await pair.syncer.caughtUp();
@@ -57,11 +60,11 @@ async function byLog(options: DrillOptions, findings: Findings): Promise<void> {
     await put(root, ENTRIES_AFTER);
     await sleep(REST_MS);
     await allIsThere(pair, root);
-    await showsNone(pair, findings, 'by the log', late);
+    await showsNone(pair, findings, 'via the log', late);
     await pair.syncer.kill('SIGABRT');
     const names = [nameOf('early', 0), nameOf('late', 0)];
     const atRest = cores.take([...late, ...names]);
-    holdsNone(findings, `in a core ${ENTRIES_AFTER} entries later`, atRest, late);
+    holdsNone(findings, `in a core dump ${ENTRIES_AFTER} entries later`, atRest, late);
   } finally {
     root.close();
   }
@@ -76,12 +79,12 @@ async function bySnapshot(options: DrillOptions, findings: Findings): Promise<vo
     await outgrowLog(root, options.source);
     start(pair);
     await pair.syncer.caughtUp();
-    findings.check('through a snapshot', pair.syncer.output.includes('"msg":"seeded"'), '');
+    findings.check('a snapshot was used', pair.syncer.output.includes('"msg":"seeded"'), '');
     await allIsThere(pair, root);
-    await showsNone(pair, findings, 'by a snapshot', words);
+    await showsNone(pair, findings, 'via a snapshot', words);
     await pair.syncer.kill('SIGABRT');
     const core = cores.take([...words, nameOf('saved', 0)]);
-    holdsNone(findings, 'in a core once the snapshot is loaded', core, words);
+    holdsNone(findings, 'in a core dump after loading the snapshot', core, words);
   } finally {
     root.close();
   }
@@ -102,12 +105,14 @@ async function startPair(
   });
 }
 
-/** By peer URLs, so that it has no password of the source itself. */
+/** Connects by peer URLs, so that etcd-syncer is not given a source password itself. */
 function start(pair: Pair): void {
   pair.syncer.start([`--source-peers=${peersOf(pair.source).join(',')}`]);
 }
 
-/** Adds users, lets them log in, changes their passwords; all passwords that the source was told. */
+/**
+ * Adds users, logs them in and changes their passwords. Returns every password sent to the source.
+ */
 async function addUsers({ source }: Pair, root: Etcd3, group: string): Promise<string[]> {
   const open = new Etcd3({ hosts: source.endpoints });
   const words: string[] = [];
@@ -126,14 +131,17 @@ async function addUsers({ source }: Pair, root: Etcd3, group: string): Promise<s
   return words;
 }
 
-/** What is put last arrives last: all passwords are hashed by then. */
+/**
+ * Waits for a final write to replicate. Replication is ordered, so all passwords have been hashed
+ * by then.
+ */
 async function allIsThere({ destination }: Pair, root: Etcd3): Promise<void> {
   const { header } = await root.put('last').value('1');
   const value = String(header.revision);
   await root.put('last').value(value);
   await until(
     async () => (await destination.etcdctl(['get', 'last', '--print-value-only'])).trim() === value,
-    'what was put last at the destination',
+    'the last write to reach the destination',
   );
 }
 
@@ -163,7 +171,7 @@ async function showsNone(
   const found = Object.entries(shown).flatMap(([where, text]) =>
     words.filter(word => text.includes(word)).map(word => `${word} in ${where}`),
   );
-  findings.none(`shown, ${how}: log (trace), metrics, status, page`, found);
+  findings.none(`exposed, ${how}: log (trace), metrics, status, page`, found);
   findings.none(`in the data directory, ${how}`, filesHolding(syncer.dataDir, words));
 }
 

@@ -9,10 +9,13 @@ import type { Standby } from './standbys.ts';
 import { SwitchedAddress } from './switched-address.ts';
 
 const START_MS = 180_000;
-/** A client gives up on an insert after that. */
+/** Timeout of one SQL statement. */
 const INSERT_MS = 4_000;
 
-/** Two databases under Patroni on a pair's source, by one address that can be switched, and a client of theirs. */
+/**
+ * Two PostgreSQL servers under Patroni, and a client that writes to them. Patroni reaches the
+ * source through one switchable address.
+ */
 export class PatroniCluster {
   readonly members: readonly PatroniMember[];
   readonly address: SwitchedAddress;
@@ -69,13 +72,16 @@ export class PatroniCluster {
     }
   }
 
-  /** The leader notes whom it has to reach, in its next round. */
+  /**
+   * Enables failsafe mode, and waits for the leader to record the members it must reach, which it
+   * does in its next loop.
+   */
   async #enableFailsafe(): Promise<void> {
     await this.control(['edit-config', '--force', '-s', 'failsafe_mode=true']);
     const { source } = this.#setup.pair;
     await until(
       async () => (await source.etcdctl(['get', `/service/${SCOPE}/failsafe`])) !== '',
-      'the list of members that the leader has to reach',
+      'the failsafe member list',
     );
   }
 
@@ -87,19 +93,19 @@ export class PatroniCluster {
     await Promise.all(this.#setup.pair.source.members.map(member => member.stop('SIGKILL')));
   }
 
-  /** Resolves when clients may come to the destination. */
+  /** Resolves when clients can switch to the destination. */
   async promote(args: readonly string[]): Promise<void> {
     const { code, status } = await this.#setup.promote(['--leases-in-background', ...args]);
-    if (code !== 0) throw new Error(`promote ends with ${code}: ${JSON.stringify(status)}`);
+    if (code !== 0) throw new Error(`promote exited with ${code}: ${JSON.stringify(status)}`);
   }
 
-  /** patronictl, as an operator runs it on a member's host. */
+  /** Runs patronictl as an operator would on a member's host. */
   async control(args: readonly string[]): Promise<string> {
     const config = this.members[0]?.config ?? '';
     return await this.#programs.run(this.#programs.patroni('patronictl'), ['-c', config, ...args]);
   }
 
-  /** Whether `patronictl list` shows one. */
+  /** Whether `patronictl list` shows a leader. */
   async listsLeader(): Promise<boolean> {
     const listed = await this.control(['list', '--format=json']);
     return (JSON.parse(listed) as { Role: string }[]).some(({ Role }) => Role === 'Leader');
@@ -115,11 +121,11 @@ export class PatroniCluster {
     return leader;
   }
 
-  /** Seconds that the leader's key outlives it for. */
+  /** The granted TTL of the leader key's lease, in seconds. */
   async leaseOfLeader(): Promise<number> {
     const { destination } = this.#setup.pair;
     const key = await destination.etcdctl(['get', `/service/${SCOPE}/leader`, '--write-out=json']);
-    // IDs need all of their 63 bits.
+    // Lease IDs have 63 bits, which JSON.parse would round.
     const id = /"lease":(\d+)/.exec(key)?.[1];
     if (id === undefined) throw new Error(`the leader's key has no lease: ${key}`);
     const args = ['lease', 'timetolive', BigInt(id).toString(16)];
@@ -132,7 +138,7 @@ export class PatroniCluster {
     return acknowledged.filter(row => !there.has(String(row))).length;
   }
 
-  /** By whichever member takes writes. */
+  /** Runs a statement on the member that accepts writes. */
   #sql(statement: string): Promise<string> {
     const hosts = this.members.map(() => '127.0.0.1').join(',');
     const ports = this.members.map(({ port }) => port).join(',');

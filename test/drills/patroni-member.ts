@@ -40,8 +40,8 @@ export class PatroniMember {
   }
 
   /**
-   * Writes the configuration that the next start reads.
-   * @param etcd URL of the one address that it is to use: it doesn't ask etcd for others
+   * Writes the configuration for the next start.
+   * @param etcd the only etcd URL that Patroni uses; member discovery is off
    */
   configure(etcd: string): void {
     const address = `127.0.0.1:${this.port}`;
@@ -60,7 +60,8 @@ export class PatroniMember {
         bin_dir: this.#programs.postgres,
         pgpass: join(this.#dir, 'pgpass'),
         authentication: { superuser: { username: 'postgres' }, replication: { username: 'copy' } },
-        // With mmap what a killed server leaves is in its folder, not in /dev/shm.
+        // With mmap, a killed server leaves its shared memory in its own folder rather than in
+        // /dev/shm.
         parameters: { unix_socket_directories: this.#dir, dynamic_shared_memory_type: 'mmap' },
         pg_hba: ['local all all trust', ...trusted],
       },
@@ -86,14 +87,14 @@ export class PatroniMember {
     this.#child = child;
   }
 
-  /** What its health checks tell load balancers: who has the lock, and who follows. */
+  /** Queries the role health check that Patroni offers to load balancers. */
   async is(role: 'primary' | 'replica'): Promise<boolean> {
     const response = await fetch(`http://127.0.0.1:${this.#restPort}/${role}`);
     await response.text();
     return response.ok;
   }
 
-  /** Ends Patroni as systemd does: PostgreSQL ends with it, unless the cluster is paused. */
+  /** Stops Patroni as systemd does. PostgreSQL stops with it, unless the cluster is paused. */
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     const child = this.#child;
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
@@ -102,7 +103,7 @@ export class PatroniMember {
     await gone;
   }
 
-  /** Its host dies. */
+  /** Simulates a host failure. */
   async die(): Promise<void> {
     await this.stop('SIGKILL');
     this.#killPostgres();
@@ -114,8 +115,9 @@ export class PatroniMember {
   }
 
   /**
-   * The server outlives Patroni; its own processes end without it. A file with its number is left when it was killed:
-   * another process may have that now.
+   * Kills the postmaster, which outlives Patroni. Its child processes exit by themselves. A killed
+   * postmaster leaves its PID file behind and the PID may be reused, so the process's working
+   * directory is checked first.
    */
   readonly #killPostgres = (): void => {
     const data = join(this.#dir, 'data');

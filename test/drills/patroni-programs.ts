@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path';
 import { runCommand } from '../kit/run-command.ts';
 
 const PATRONI = ['patroni[etcd3]==4.1.5', 'psycopg[binary]==3.3.10'];
-/** Where Debian has the servers, by major version; none is in the path. */
+/** Debian installs the servers here, by major version, and not on the PATH. */
 const DEBIAN = '/usr/lib/postgresql';
 
 /** PostgreSQL refuses to run as root. */
@@ -14,10 +14,13 @@ const AS_POSTGRES =
     ? ['setpriv', '--reuid=postgres', '--regid=postgres', '--clear-groups', '--']
     : [];
 
-/** Python that the account of PostgreSQL may use: one in the home of root is not. */
+/**
+ * Candidates for a Python that the postgres account can run. One in root's home directory is not
+ * accessible to it.
+ */
 const PYTHONS = ['python3', '/usr/bin/python3'];
 
-/** What a machine lacks for `PatroniPrograms`. */
+/** Lists the tools that `PatroniPrograms` needs and that are not installed. */
 export function lackingForPatroni(): string[] {
   const lacking: string[] = [];
   if (!runs('true')) lacking.push('an account named postgres');
@@ -26,11 +29,11 @@ export function lackingForPatroni(): string[] {
   return lacking;
 }
 
-/** Patroni in an environment of its own, PostgreSQL of the machine, and a folder for their data. */
+/** Patroni in a virtual environment, the system's PostgreSQL, and a folder for their data. */
 export class PatroniPrograms {
-  /** Belongs to the account that they run as. */
+  /** Owned by the account that the programs run as. */
   readonly dir: string;
-  /** Of PostgreSQL's programs. */
+  /** PostgreSQL's bin directory. */
   readonly postgres: string;
 
   private constructor(dir: string, postgres: string) {
@@ -54,12 +57,12 @@ export class PatroniPrograms {
     return programs;
   }
 
-  /** A program of the environment. */
+  /** The path of a program in the virtual environment. */
   patroni(name: string): string {
     return join(this.dir, 'venv', 'bin', name);
   }
 
-  /** The words of a command that is to run as the account that the folder belongs to. */
+  /** Builds a command line that runs as the folder's owner. */
   command(program: string, args: readonly string[]): [string, string[]] {
     const [first = '', ...rest] = [...AS_POSTGRES, program, ...args];
     return [first, rest];
@@ -70,7 +73,7 @@ export class PatroniPrograms {
     return await runCommand(...this.command(program, args), options);
   }
 
-  /** Without what would point them to other servers. */
+  /** Omits variables that would point the programs to other servers. */
   get environment(): NodeJS.ProcessEnv {
     const kept = Object.entries(process.env).filter(([name]) => !/^(ETCD|PATRONI|PG)/.test(name));
     return { ...Object.fromEntries(kept), HOME: this.dir, LC_ALL: 'C.UTF-8' };

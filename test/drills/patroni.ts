@@ -7,11 +7,11 @@ import { lackingForPatroni, PatroniPrograms } from './patroni-programs.ts';
 import { STANDBYS, type Standby } from './standbys.ts';
 
 const CALM_MS = 5_000;
-/** What operators take until they promote, after the source has died. */
+/** Time that operators take to decide on a failover after the source dies. */
 const DECIDING_MS = 30_000;
-/** Two rounds of Patroni's loop: by then it has refreshed its lease at the new place. */
+/** Two Patroni loops, by which time it has refreshed its lease at the destination. */
 const SETTLE_MS = 20_000;
-/** What a takeover takes beyond the TTL, on a busy machine. */
+/** Time that a Patroni failover may take beyond the TTL on a busy machine. */
 const TAKEOVER_SECONDS = 15;
 
 interface CutOver {
@@ -53,7 +53,10 @@ const CUT_OVERS: readonly CutOver[] = [
   { name: 'unplanned, failsafe_mode', failsafe: true, isHarmless: true, run: unplanned },
 ];
 
-/** As docs/patroni.md has it: while the Patroni of the leader does not answer, another database would take the lead beside it. */
+/**
+ * Resumes only once the leader is listed, as docs/patroni.md advises. While the leader's Patroni is
+ * unresponsive, another member would become a second primary.
+ */
 async function resume(cluster: PatroniCluster): Promise<void> {
   await until(() => cluster.listsLeader(), 'patronictl to list the leader');
   await cluster.control(['resume', '--wait']);
@@ -67,10 +70,10 @@ async function unplanned(cluster: PatroniCluster): Promise<void> {
   cluster.address.switchTo(cluster.destinationUrl);
 }
 
-/** Databases whose leader is elected in etcd: through each cut-over, and the death of the leader after it. */
+/** Runs PostgreSQL under Patroni through each kind of promotion, and then kills its leader. */
 export const patroni: Drill = {
   name: 'patroni',
-  about: 'PostgreSQL under Patroni through cut-overs, and the death of its leader after each',
+  about: 'PostgreSQL under Patroni across promotions, with its leader killed after each',
   lacking: lackingForPatroni,
   async run(options, findings) {
     using programs = await PatroniPrograms.install();
@@ -101,14 +104,14 @@ async function one(
   const beganMs = performance.now();
   await cutOver.run(cluster);
   const openMs = performance.now();
-  await until(() => writer.hasWrittenSince(openMs), 'a write after the cut-over');
+  await until(() => writer.hasWrittenSince(openMs), 'a write after the promotion');
   await sleep(SETTLE_MS);
   const pause = writer.longestPause(beganMs);
   check('seconds without writes', !cutOver.isHarmless || pause < 3, pause.toFixed(1));
   const stays = await cluster.leader();
   check('leader', stays === leader, stays === leader ? 'stays' : 'another');
   const missing = await cluster.missingRows();
-  check('rows that were acknowledged and are gone', missing === 0, missing);
+  check('acknowledged rows lost', missing === 0, missing);
   const ttl = await cluster.leaseOfLeader();
   check("TTL of the leader's lease", ttl === TTL, ttl);
 
@@ -117,12 +120,12 @@ async function one(
   const deadline = (TTL + TAKEOVER_SECONDS) * 1_000;
   const isNoticed = await until(
     async () => writer.hasWrittenSince(diedMs + 1_000),
-    'the other member to lead',
+    'the other member to become leader',
     deadline,
   ).then(
     () => true,
     () => false,
   );
   const seconds = writer.longestPause(diedMs);
-  check('next death of the leader: seconds without writes', isNoticed, seconds.toFixed(1));
+  check('seconds without writes after the leader is killed', isNoticed, seconds.toFixed(1));
 }

@@ -8,12 +8,12 @@ import { EtcdCluster } from '../kit/cluster.ts';
 import type { DrillOptions } from './findings.ts';
 
 const VALUE_BYTES = 256;
-/** Keys for trying a plan. */
+/** Number of keys written to try out a plan. */
 const TRIAL_KEYS = 60_000;
 const BATCHES = [250, 500, 1_000, 2_000] as const;
 const WORKERS = [1, 2, 4] as const;
 
-/** How a loader writes: puts in a transaction, and transactions under way. */
+/** Puts per transaction (`batch`), and transactions in flight (`workers`). */
 export interface Plan {
   readonly batch: number;
   readonly workers: number;
@@ -25,7 +25,7 @@ export interface Loading extends Plan {
   readonly rate: number;
 }
 
-/** With room for many keys, and little of them in memory. */
+/** Starts a cluster with a large quota and a short in-memory raft log. */
 export function largeCluster(
   { source, destination }: DrillOptions,
   side: 'source' | 'destination',
@@ -36,7 +36,7 @@ export function largeCluster(
   });
 }
 
-/** All plans on a new destination each, the fastest first. */
+/** Tries every plan on a fresh destination, and returns the results, fastest first. */
 export async function tryPlans(options: DrillOptions): Promise<Loading[]> {
   const trials: Loading[] = [];
   for (const workers of WORKERS) {
@@ -49,7 +49,7 @@ export async function tryPlans(options: DrillOptions): Promise<Loading[]> {
   return trials.sort((a, b) => b.rate - a.rate);
 }
 
-/** Nothing but puts in nested transactions, as large and as many at a time as planned. */
+/** Writes only puts, in nested transactions, with the plan's batch size and concurrency. */
 export async function load(cluster: EtcdCluster, keys: number, plan: Plan): Promise<Loading> {
   const client = new EtcdClient({
     endpoints: cluster.endpoints,
@@ -72,7 +72,7 @@ export async function load(cluster: EtcdCluster, keys: number, plan: Plan): Prom
         limits,
       );
       const { succeeded } = await client.txn(request);
-      if (!succeeded) throw new Error('a plain transaction was not made');
+      if (!succeeded) throw new Error('the guard of a plain transaction failed');
     }
   };
   const startedMs = performance.now();

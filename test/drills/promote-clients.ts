@@ -5,10 +5,13 @@ import { watchFromOld } from '../kit/old-watch.ts';
 
 const BEAT_MS = 1_000;
 const FIRST_ID = 1_000;
-/** The planned cut-over writes it last of all. */
+/** The last key written before the switchover. */
 export const WRITTEN_LAST = 'app/last';
 
-/** Owners of leases, each with a key: they renew at the source, then some of them at the destination. */
+/**
+ * Clients that each own a lease and a key. They renew at the source, and after promotion half of
+ * them renew at the destination.
+ */
 export class Owners {
   readonly #ids: readonly string[];
   #client: Etcd3;
@@ -42,13 +45,16 @@ export class Owners {
     return new Owners(client, stream, ids);
   }
 
-  /** Nobody renews: the source is not there. */
+  /** Stops all renewals, as when the source is down. */
   pause(): void {
     this.#living = [];
     this.#stream.cancel();
   }
 
-  /** The first half goes on at the destination, with their IDs; the others are dead. */
+  /**
+   * The first half of the owners resume renewing the same IDs at the destination. The rest stay
+   * dead.
+   */
   async moveHalf(endpoints: readonly string[]): Promise<void> {
     this.pause();
     this.#client.close();
@@ -59,12 +65,15 @@ export class Owners {
     for (const ID of this.#living) this.#stream.write({ ID });
   }
 
-  /** A stream ends with an error when its member is killed; whether the leases live is asked in the end. */
+  /**
+   * A stream fails when its member is killed. That is expected, and the leases are checked at the
+   * end.
+   */
   #follow(): void {
     this.#stream.on('error', () => undefined);
   }
 
-  /** Leases and keys of the living that are gone, and of the dead that are there. */
+  /** Lists leases and keys that are missing for live owners, or still present for dead ones. */
   async faults(endpoints: readonly string[]): Promise<string[]> {
     const client = new Etcd3({ hosts: [...endpoints] });
     try {
@@ -74,9 +83,9 @@ export class Owners {
       const found: string[] = [];
       for (const id of this.#ids) {
         const isAlive = this.#living.includes(id);
-        if (there.has(id) !== isAlive) found.push(`lease ${id} is ${isAlive ? 'gone' : 'there'}`);
+        if (there.has(id) !== isAlive) found.push(`lease ${id} is ${isAlive ? 'missing' : 'still present'}`);
         if (keys.has(`owned/${id}`) !== isAlive) {
-          found.push(`key of ${id} is ${isAlive ? 'gone' : 'there'}`);
+          found.push(`key of ${id} is ${isAlive ? 'missing' : 'still present'}`);
         }
       }
       return found;
@@ -92,7 +101,7 @@ export class Owners {
   }
 }
 
-/** Users at the source, and a key that one of them may read. */
+/** Creates users at the source, and a key that one of them may read. */
 export async function makeUsers(source: EtcdCluster): Promise<void> {
   await source.etcdctl(['user', 'add', 'root:root-password']);
   await source.etcdctl(['role', 'add', 'root']);
@@ -105,8 +114,9 @@ export async function makeUsers(source: EtcdCluster): Promise<void> {
 }
 
 /**
- * Kinds of clients on a promoted destination; one line for whatever does not go as it should. @param sourceRevision a
- * revision of the source that one of them still holds
+ * Runs typical client workloads against a promoted destination, and returns one line for each
+ * failure.
+ * @param sourceRevision a source revision that a client still remembers
  */
 export async function clientsOn(cluster: EtcdCluster, sourceRevision: number): Promise<string[]> {
   const found: string[] = [];
@@ -122,7 +132,7 @@ export async function clientsOn(cluster: EtcdCluster, sourceRevision: number): P
     }
   };
   await attempt('create, update on mod revision, watch', kubernetes);
-  await attempt('a watch from a revision of the source', client =>
+  await attempt('a watch from a source revision', client =>
     watchFromOld(client, sourceRevision),
   );
   await attempt('lock', lock);
@@ -146,7 +156,7 @@ async function kubernetes(client: Etcd3): Promise<string> {
   const update = client.if(key, 'Mod', '==', revision).then(client.put(key).value('two'));
   if (!(await update.commit()).succeeded) return 'the update on the mod revision was refused';
   const late = client.if(key, 'Mod', '==', revision).then(client.put(key).value('three'));
-  if ((await late.commit()).succeeded) return 'an update on an old mod revision was taken';
+  if ((await late.commit()).succeeded) return 'an update on an old mod revision was accepted';
   for (let i = 0; i < 100 && seen.length === 0; i += 1) await sleep(50);
   await watcher.cancel();
   return seen.join() === 'two' ? '' : `the watch saw ${seen.join() || 'nothing'}`;
@@ -160,7 +170,7 @@ async function lock(client: Etcd3): Promise<string> {
     () => true,
     () => false,
   );
-  if (second) return 'two hold the lock';
+  if (second) return 'two clients hold the lock';
   await held.release();
   await other.acquire();
   await other.release();
@@ -178,7 +188,7 @@ async function election(client: Etcd3): Promise<string> {
   return leader === 'first' ? '' : `the leader is ${leader}`;
 }
 
-/** The source's users with their passwords and rights, once auth is on. */
+/** Enables auth, and checks that the source's users keep their passwords and permissions. */
 async function logins(cluster: EtcdCluster, found: string[]): Promise<void> {
   await cluster.etcdctl(['auth', 'enable', '--user=root:root-password']).catch(async () => {
     await cluster.etcdctl(['auth', 'enable']);
@@ -194,5 +204,5 @@ async function logins(cluster: EtcdCluster, found: string[]): Promise<void> {
   const wrong = await cluster
     .etcdctl(['get', WRITTEN_LAST, '--user=alice:another'])
     .then(() => 'taken', String);
-  if (wrong === 'taken') found.push('another password is taken');
+  if (wrong === 'taken') found.push('a wrong password was accepted');
 }

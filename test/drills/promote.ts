@@ -13,22 +13,25 @@ const LONGEST_LOAD_MS = 4_000;
 const LEASE_TTL = 8;
 const LEASES = 100;
 const LEASES_OF_A_KILL = 20;
-/** Revisions above the highest that the source is known to have given out. */
+/** Margin above the highest revision that the source is known to have issued. */
 const BUMP = 1_000;
-/** Keys of the single writes that nobody writes again or deletes. */
+/** Keys of the single writes that are never overwritten or deleted. */
 const WRITTEN_ONCE = /^\/single\/once\//;
 
-/** The cut-over: planned once, and after SIGKILL of the source again and again. */
+/** One switchover, and then repeated failovers after SIGKILL of the source. */
 export const promote: Drill = {
   name: 'promote',
-  about: 'the cut-over: planned, and after the source was killed at random moments under load',
+  about: 'a switchover, and failovers after the source is killed at random moments under load',
   async run(options, findings) {
     await planned(options, findings);
     await unplanned(options, findings);
   },
 };
 
-/** Writers stopped at a known write; half of the owners of leases move over, the others are dead. */
+/**
+ * Writers stop at a known write. Half of the lease owners move to the destination, and the rest are
+ * dead.
+ */
 async function planned(options: DrillOptions, findings: Findings): Promise<void> {
   await using setup = await PromotePair.start(options);
   const { source, destination, syncer } = setup.pair;
@@ -47,14 +50,14 @@ async function planned(options: DrillOptions, findings: Findings): Promise<void>
   await syncer.until(({ promotion }) => promotion?.step === 'settling leases', 120_000);
   const openMs = performance.now() - startedMs;
   const { promotion } = await syncer.status();
-  findings.figure('planned: seconds until clients may come', (openMs / 1_000).toFixed(1));
+  findings.figure('planned: seconds until clients can switch', (openMs / 1_000).toFixed(1));
   findings.check(
-    'planned: nothing is said to be lost',
+    'planned: no loss is reported',
     promotion?.complete === true,
     String(promotion?.complete),
   );
   const last = await destination.etcdctl(['get', WRITTEN_LAST, '--print-value-only']);
-  findings.check('planned: the last write is there', last.trim() === 'the last write', last.trim());
+  findings.check('planned: the last write was replicated', last.trim() === 'the last write', last.trim());
   const wanted = await keysAt(source.endpoints, promotion?.revision);
   const there = await keysAt(destination.endpoints);
   findings.none('planned: differences', wanted.differencesTo(there));
@@ -62,7 +65,7 @@ async function planned(options: DrillOptions, findings: Findings): Promise<void>
   const revision = promotion?.destination_revision ?? 0;
   const highest = promotion?.highest_revision ?? 0;
   findings.check(
-    'planned: revision above that of the source',
+    "planned: revision is above the source's",
     revision > highest + BUMP,
     `${revision} > ${highest} + ${BUMP}`,
   );
@@ -72,10 +75,10 @@ async function planned(options: DrillOptions, findings: Findings): Promise<void>
   findings.check('planned: exit code', code === 0, String(code));
   findings.figure('planned: leases', JSON.stringify(leases));
   findings.none(
-    'planned: leases that went another way',
+    'planned: leases in the wrong state',
     await owners.faults(destination.endpoints),
   );
-  findings.none('planned: what clients met', await clientsOn(destination, highest));
+  findings.none('planned: client failures', await clientsOn(destination, highest));
 }
 
 async function unplanned(options: DrillOptions, findings: Findings): Promise<void> {
@@ -94,7 +97,7 @@ async function unplanned(options: DrillOptions, findings: Findings): Promise<voi
   }
   const sum = (of: (round: Round) => number): number => rounds.reduce((n, r) => n + of(r), 0);
   findings.none(
-    `unplanned, ${options.kills} kills: other than the source at the stated revision, or clients that can't go on`,
+    `unplanned, ${options.kills} kills: differences from the source at the reported revision, or client failures`,
     wrong,
   );
   findings.figure(
@@ -102,22 +105,22 @@ async function unplanned(options: DrillOptions, findings: Findings): Promise<voi
     sum(({ keys }) => keys),
   );
   findings.figure(
-    'unplanned: leases that went on, that ended',
+    'unplanned: leases kept, revoked',
     `${sum(({ leases }) => leases?.alive ?? 0)}, ${sum(({ leases }) => leases?.revoked ?? 0)}`,
   );
   findings.figure(
-    'unplanned: seconds until clients may come, 5 of them waiting for the source',
+    'unplanned: seconds until clients can switch, including 5 of waiting for the source',
     spread(
       rounds.map(({ seconds }) => seconds),
       1,
     ),
   );
   findings.figure(
-    'unplanned: entries not known committed',
+    'unplanned: entries not known to be committed',
     spread(rounds.map(({ status }) => status.unapplied)),
   );
   findings.figure(
-    'unplanned: revisions of the source beyond the stated one',
+    'unplanned: source revisions beyond the reported one',
     spread(rounds.map(({ beyond }) => beyond)),
   );
 }
@@ -126,13 +129,15 @@ interface Round {
   readonly wrong: readonly string[];
   readonly seconds: number;
   readonly status: PromotionStatus;
-  /** Revisions that the source had given out beyond the stated one. */
+  /** Revisions that the source had issued beyond the reported one. */
   readonly beyond: number;
   readonly keys: number;
   readonly leases: PromotionStatus['leases'];
 }
 
-/** @param isAlone the replicator is killed, too: the command has its data directory and nothing else */
+/**
+ * @param isAlone also kill etcd-syncer, so that `promote` has only the data directory to work from
+ */
 async function one(options: DrillOptions, random: () => number, isAlone: boolean): Promise<Round> {
   await using setup = await PromotePair.start(options);
   const { source, destination, syncer } = setup.pair;
@@ -156,7 +161,7 @@ async function one(options: DrillOptions, random: () => number, isAlone: boolean
   const startedMs = performance.now();
   await using program = setup.begin(['--accept-loss', `--bump-revision=${BUMP}`]);
   const isOpen = (): boolean => program.stderr.includes('settling leases') || !program.isRunning;
-  await until(isOpen, 'the command to let clients in', 120_000).catch((error: unknown) => {
+  await until(isOpen, 'the destination to open to clients', 120_000).catch((error: unknown) => {
     throw new Error(`${String(error)}\n${program.stderr.slice(-3_000)}`);
   });
   const seconds = (performance.now() - startedMs) / 1_000;
@@ -166,11 +171,11 @@ async function one(options: DrillOptions, random: () => number, isAlone: boolean
   const status = reportOf(program, code);
   const wrong: string[] = [];
   if (code !== 0) wrong.push(`exit ${code}: ${JSON.stringify(status.error ?? status.hindrances)}`);
-  if (status.complete !== false) wrong.push('it says that nothing is lost');
+  if (status.complete !== false) wrong.push('promote reports that nothing was lost');
   if (status.confirmed < confirmed)
-    wrong.push(`${confirmed} was confirmed, it is at ${status.confirmed}`);
+    wrong.push(`index ${confirmed} was confirmed earlier, but promote reports ${status.confirmed}`);
   for (const key of arrived.keys()) {
-    if (WRITTEN_ONCE.test(key) && !there.has(key)) wrong.push(`${key} was there and is gone`);
+    if (WRITTEN_ONCE.test(key) && !there.has(key)) wrong.push(`${key} was replicated and is now missing`);
   }
   wrong.push(...(await owners.faults(destination.endpoints)));
 

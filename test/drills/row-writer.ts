@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const EVERY_MS = 200;
 
-/** A client that writes rows all the time, and knows when it could. */
+/** Inserts rows continuously, and records when each insert succeeded. */
 export class RowWriter {
   readonly #insert: (row: number) => Promise<unknown>;
   readonly #writtenMs: number[] = [];
@@ -10,7 +10,10 @@ export class RowWriter {
   readonly #end: Promise<void>;
   #isStopped = false;
 
-  /** @param insert resolves when the row was acknowledged; rejects in some seconds when it can't be */
+  /**
+   * @param insert resolves when the row is acknowledged, and must otherwise reject within a few
+   *   seconds
+   */
   constructor(insert: (row: number) => Promise<unknown>) {
     this.#insert = insert;
     this.#end = this.#run();
@@ -30,12 +33,15 @@ export class RowWriter {
     }
   }
 
-  /** Of all rows that were acknowledged. */
+  /** The numbers of all acknowledged rows. */
   get rows(): readonly number[] {
     return this.#rows;
   }
 
-  /** The longest time without a write since then, in seconds; a pause that still lasts counts. */
+  /**
+   * The longest gap between writes since `sinceMs`, in seconds, including a gap that has not ended
+   * yet.
+   */
   longestPause(sinceMs: number): number {
     let longest = 0;
     let last = sinceMs;

@@ -8,7 +8,7 @@ const ENDS = [
   { command: 'promote', code: 'SEAT_PROMOTED' },
 ] as const;
 
-/** The seat is taken away from a running replicator, or made a voter. */
+/** Removes the learner, or makes it a voter, while etcd-syncer is running. */
 export const seat: Drill = {
   name: 'seat',
   about: 'member remove and member promote under load, on sources of one and of three members',
@@ -21,12 +21,12 @@ export const seat: Drill = {
           wrong.push(...(await endSeat(options, sourceSize, command, code, failed)));
         }
         findings.none(
-          `member ${command}, source of ${sourceSize}, ${options.seats} times: other than ${code}, exit 3, a source that goes on`,
+          `member ${command}, source of ${sourceSize}, ${options.seats} times: deviations from ${code}, exit 3 and a working source`,
           wrong,
         );
       }
     }
-    findings.figure('requests failed meanwhile', failed.length === 0 ? 'none' : failed.join('; '));
+    findings.figure('failed requests', failed.length === 0 ? 'none' : failed.join('; '));
   },
 };
 
@@ -44,21 +44,22 @@ async function endSeat(
   const load = new Load({ endpoints: source.endpoints, seed: options.seed });
   await until(() => load.done > 100, 'the load to begin');
   const id = (await syncer.status()).source.member_id;
-  // On a young log a few entries under way are a tenth of it, and then nobody is promoted (isLearnerReady, server.go).
+  // On a short log, a few entries in flight are a tenth of it, and etcd then refuses to promote a
+  // learner (isLearnerReady, server.go).
   await until(async () => {
     await source.etcdctl(['member', command, id]);
     return true;
   }, `member ${command}`);
   const exit = await syncer.exited();
   const { done } = load;
-  await until(() => load.done > done + 100, 'the source to go on');
+  await until(() => load.done > done + 100, 'the source to keep serving');
   await load.stop();
   if (load.failed > 0) failed.push(`${load.failed} at ${command}: ${load.lastFailure}`);
   const wrong: string[] = [];
   if (exit !== 3) wrong.push(`exit ${exit}`);
   if (!syncer.output.includes(code)) wrong.push(`no ${code} in: ${syncer.output.slice(-300)}`);
   if ((await source.etcdctl(['member', 'list'])).includes(syncer.peerUrl)) {
-    wrong.push('the seat is still there');
+    wrong.push('the learner is still a member');
   }
   return wrong;
 }

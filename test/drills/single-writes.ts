@@ -5,12 +5,12 @@ import type { Findings } from './findings.ts';
 
 const PREFIX = '/single/';
 const COUNTERS = 10;
-/** Answers of the comparison stay far below gRPC's limit of 4 MiB. */
+/** Paces the writes, so that the comparison's responses stay well below gRPC's 4 MiB limit. */
 const PAUSE_MS = 8;
 
 /**
- * Writes that can be counted: one put per request, one request at a time. Every other one makes a key that
- * is written this once; those in between count up one of a few counters.
+ * Generates countable writes: one put per request, and one request at a time. Puts alternate
+ * between a new key that is written only once and one of a few counters.
  */
 export class SingleWrites {
   readonly #client: Etcd3;
@@ -40,7 +40,7 @@ export class SingleWrites {
         await this.#client.put(`${PREFIX}${key}`).value(String(n));
         this.done += 1;
       } catch {
-        // It may have been applied or not; it is not tried again under this key.
+        // The outcome is unknown, so the put is not retried.
         this.failed += 1;
       }
       await sleep(PAUSE_MS);
@@ -54,8 +54,8 @@ interface Written {
 }
 
 /**
- * Holds what the single writes left at both ends against each other: an entry that was applied a second
- * time counts a key's version up once more, one that was applied late disturbs the order.
+ * Compares the single writes at both clusters. An entry applied twice raises a key's version, and
+ * one applied late changes the order.
  */
 export async function judgeSingleWrites(pair: Pair, findings: Findings): Promise<void> {
   const source = await readWritten(pair.source.endpoints);
@@ -69,14 +69,17 @@ export async function judgeSingleWrites(pair: Pair, findings: Findings): Promise
     else if (there > version) twice.push(`${key}: version ${there} instead of ${version}`);
     else if (version === 1) onlyOnce += 1;
   }
-  findings.figure('keys of single writes', source.size);
-  findings.check('of them version 1 at both ends', onlyOnce > 0, onlyOnce);
-  findings.none('single writes that are missing', missing);
+  findings.figure('single-write keys', source.size);
+  findings.check('of which at version 1 on both sides', onlyOnce > 0, onlyOnce);
+  findings.none('missing single writes', missing);
   findings.none("versions above the source's: applied twice", twice);
-  findings.none('single writes in another order', outOfOrder(source, destination));
+  findings.none('single writes out of order', outOfOrder(source, destination));
 }
 
-/** Keys whose last change came before that of a key which changed before them at the source. */
+/**
+ * Lists keys whose last modifications are ordered differently at the destination than at the
+ * source.
+ */
 function outOfOrder(
   source: ReadonlyMap<string, Written>,
   destination: ReadonlyMap<string, Written>,
@@ -85,7 +88,7 @@ function outOfOrder(
   let last = 0;
   for (const [key] of [...source].sort(([, a], [, b]) => a.modified - b.modified)) {
     const there = destination.get(key)?.modified ?? last;
-    if (there < last) found.push(`${key} at revision ${there} behind ${last}`);
+    if (there < last) found.push(`${key} at revision ${there} follows revision ${last}`);
     last = there;
   }
   return found;

@@ -13,7 +13,7 @@ import type { Drill, DrillOptions, Findings } from './findings.ts';
 const OPERATIONS = 200;
 const HASH_BYTES = 32;
 const CODE = /^SNAPSHOT_(DAMAGED|HASH|NOT_BBOLT): /;
-/** bbolt walks some damage without an end. */
+/** Some damage sends bbolt into an endless loop. */
 const TOOL_TIMEOUT_MS = 30_000;
 
 type Damage = (data: Buffer, below: (limit: number) => number) => Buffer;
@@ -25,10 +25,13 @@ const flipped: Damage = (data, below) => {
 };
 const cut: Damage = (data, below) => data.subarray(0, below(data.length));
 
-/** Damaged files beside what etcd's own tool says of them: what it refuses may not come out as another state here. */
+/**
+ * Compares etcd-syncer with etcd's own tool on damaged snapshots. A file that the tool rejects must
+ * never load as a different state.
+ */
 export const snapshotDamage: Drill = {
   name: 'snapshot-damage',
-  about: "flipped bits and cut files, judged beside etcd's own tool",
+  about: "flipped bits and truncated files, compared with etcd's own tool",
   async run(options, findings) {
     using folder = new Folder();
     const path = folder.path('saved.db');
@@ -37,16 +40,16 @@ export const snapshotDamage: Drill = {
     const whole = await outcome(folder.write(saved, 'whole.db'));
     if (typeof whole === 'string') throw new Error(whole);
     if (await isRefused(options.source, folder.path('whole.db'))) {
-      throw new Error('the tool refuses the whole file');
+      throw new Error('the tool rejects the undamaged file');
     }
-    findings.figure('bytes of the file, rows', `${saved.length}, ${whole.rows.length}`);
+    findings.figure('file size in bytes, rows', `${saved.length}, ${whole.rows.length}`);
     await judge(options, findings, folder, {
       what: 'a flipped bit',
       damage: flipped,
       saved,
       whole,
     });
-    await judge(options, findings, folder, { what: 'a cut file', damage: cut, saved, whole });
+    await judge(options, findings, folder, { what: 'a truncated file', damage: cut, saved, whole });
     await sealed(options, findings, folder, saved);
   },
 };
@@ -88,22 +91,22 @@ async function judge(
       count[tool ? 'both' : 'usAlone'] += 1;
     } else {
       const isSame = isDeepStrictEqual(contents(ours), contents(whole));
-      if (tool && !isSame) faults.push(`${what} ${round}: another state of what the tool refuses`);
+      if (tool && !isSame) faults.push(`${what} ${round}: loaded a different state from a file that the tool rejects`);
       count[tool ? 'toolAlone' : isSame ? 'neitherSame' : 'neitherOther'] += 1;
     }
   }
   findings.figure(
-    `${what}, without a hash: refused by both; by us alone; by the tool alone, the state being right`,
+    `${what}, without a hash: rejected by both; by etcd-syncer only; by the tool only, with the correct state`,
     `${count.both}; ${count.usAlone}; ${count.toolAlone}`,
   );
   findings.figure(
-    `${what}: refused by neither, the state being right; a value being another`,
+    `${what}: accepted by both, with the correct state; with a changed value`,
     `${count.neitherSame}; ${count.neitherOther}`,
   );
-  findings.none(`${what}: no code, or a wrong state that the tool refuses`, faults);
+  findings.none(`${what}: no error code, or a wrong state from a file that the tool rejects`, faults);
 }
 
-/** With its hash, no damage goes through. */
+/** With the trailing hash, every flipped bit must be detected. */
 async function sealed(
   { seed, flips }: DrillOptions,
   findings: Findings,
@@ -116,19 +119,19 @@ async function sealed(
   for (let round = 0; round < flips; round += 1) {
     const damaged = flipped(Buffer.from(whole), limit => Math.floor(random() * limit));
     const ours = await outcome(folder.write(damaged));
-    if (typeof ours !== 'string') faults.push(`round ${round}: taken`);
+    if (typeof ours !== 'string') faults.push(`round ${round}: accepted`);
     else if (!CODE.test(ours)) faults.push(`round ${round}: ${ours}`);
   }
-  findings.none(`of ${flips} flipped bits with the hash behind: taken, or no code`, faults);
+  findings.none(`${flips} flipped bits with a trailing hash: accepted, or no error code`, faults);
 }
 
-/** All that replication takes from a file. */
+/** Everything that replication reads from a file. */
 function contents(everything: Everything): unknown {
   const { index, term } = everything.meta;
   return { index, term, ...stateOfFile(everything) };
 }
 
-/** Whether `snapshot status`, which checks the whole database from 3.5 on, fails in any way. */
+/** Whether `snapshot status` fails in any way. From etcd 3.5 on, it checks the whole database. */
 async function isRefused(programs: EtcdBinaries, path: string): Promise<boolean> {
   try {
     await runCommand(snapshotTool(programs), ['snapshot', 'status', path], {

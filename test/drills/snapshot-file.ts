@@ -9,16 +9,19 @@ import { largeCluster, load, tryPlans } from './plain-loader.ts';
 const MEMORY_LIMIT = 300 * 1024 * 1024;
 const LEAST_SHARE = 0.8;
 
-/** `bootstrap --snapshot` into an empty destination: how fast against plain puts, in turns, and at what cost. */
+/**
+ * Measures the rate and memory of `bootstrap --snapshot` into an empty destination, alternating
+ * with plain puts as the baseline.
+ */
 export const snapshotFile: Drill = {
   name: 'snapshot-file',
   about: 'a backup file into an empty destination: rate and memory',
   async run(options, findings) {
     const trials = await tryPlans(options);
     const [fastest] = trials;
-    if (fastest === undefined) throw new Error('nothing was tried');
+    if (fastest === undefined) throw new Error('no plan was tried');
     findings.figure(
-      'plain puts a second by batch x workers',
+      'plain puts per second, by batch x workers',
       trials.map(({ batch, workers, rate }) => `${batch}x${workers}: ${rate}`).join(', '),
     );
     await using source = await largeCluster(options, 'source');
@@ -26,7 +29,7 @@ export const snapshotFile: Drill = {
     using folder = new Folder();
     const file = join(folder.path, 'backup.db');
     await source.etcdctl(['snapshot', 'save', file, '--command-timeout=300s']);
-    findings.figure('keys, bytes of the file', `${options.keys}, ${mib(statSync(file).size)}`);
+    findings.figure('keys, file size', `${options.keys}, ${mib(statSync(file).size)}`);
     const shares: number[] = [];
     for (let round = 1; round <= options.rounds; round += 1) {
       const plain = await (async () => {
@@ -43,17 +46,17 @@ export const snapshotFile: Drill = {
         `${plain.rate}, ${rate}, ${(rate / plain.rate).toFixed(2)}`,
       );
       findings.check('exit code', run.code === 0, `${run.code} ${run.output.slice(-300)}`);
-      findings.figure('of which', run.steps);
+      findings.figure('steps', run.steps);
       const { total, anonymous, file: mapped } = run.memory;
       findings.check(
-        'peak RSS, of it anonymous, of files',
+        'peak RSS: total, anonymous, file-backed',
         total <= MEMORY_LIMIT,
         `${mib(total)}, ${mib(anonymous)}, ${mib(mapped)}`,
       );
       findings.none('differences', await equalContents(source, destination));
       const again = await bootstrap(asked);
       findings.check(
-        'again: no operations',
+        'a second run writes nothing',
         again.output.includes('; 0 puts and deletes'),
         again.output.slice(-200),
       );

@@ -10,7 +10,10 @@ import { largeCluster, load } from './plain-loader.ts';
 const PLAN = { batch: 1_000, workers: 2 };
 const MEMORY_LIMIT = 300 * 1024 * 1024;
 
-/** `bootstrap --snapshot` killed at random moments of its way, resumed, equal in the end. */
+/**
+ * Kills `bootstrap --snapshot` at random moments and resumes it. The destination must end up equal
+ * to the source.
+ */
 export const snapshotKills: Drill = {
   name: 'snapshot-kills',
   about: 'SIGKILL of a bootstrap from a backup file at random moments, resumed',
@@ -26,14 +29,15 @@ export const snapshotKills: Drill = {
       return (await bootstrap(asked)).seconds;
     })();
     findings.figure(
-      'keys, seconds of a run that is left alone',
+      'keys, seconds for an uninterrupted run',
       `${options.keys}, ${wholeSeconds}`,
     );
     const random = seededRandom(options.seed);
     const moments: string[] = [];
     const faults: string[] = [];
     let [kills, ends, peak, peakAnonymous] = [0, 0, 0, 0];
-    // A run that comes to its end is compared, and the next one begins with an empty destination.
+    // After a run completes, the clusters are compared and the next run starts with an empty
+    // destination.
     while (kills < options.kills) {
       await using destination = await largeCluster(options, 'destination');
       const asked = { source, destination, file, dataDir: join(folder.path, `killed-${ends}`) };
@@ -55,7 +59,8 @@ export const snapshotKills: Drill = {
           continue;
         }
         hasEnded = true;
-        // The machine may have had more to do before: lives as long as that would mostly end by themselves.
+        // The earlier timing may have been inflated by load on the machine. Most runs would then
+        // finish before they are killed.
         wholeSeconds = Math.min(wholeSeconds, (performance.now() - startedMs) / 1_000);
         const code = await program.exited();
         if (code !== 0) faults.push(`exit code ${code}: ${program.stderr.slice(-300)}`);
@@ -63,21 +68,21 @@ export const snapshotKills: Drill = {
       faults.push(...(await equalContents(source, destination)));
       ends += 1;
     }
-    findings.figure(`${kills} kills, while`, counted(moments));
-    findings.figure('ways from an empty destination to the end', ends);
-    findings.none('ends with an error, and differences', faults);
+    findings.figure(`steps interrupted by the ${kills} kills`, counted(moments));
+    findings.figure('completed bootstraps', ends);
+    findings.none('failed runs and differences', faults);
     findings.check(
-      'peak RSS over all runs, of it anonymous',
+      'peak RSS over all runs: total, anonymous',
       peak <= MEMORY_LIMIT,
       `${mib(peak)}, ${mib(peakAnonymous)}`,
     );
   },
 };
 
-/** What it said last, without its numbers. */
+/** The last step in the log, without its numbers. */
 function lastStep(log: string): string {
   const messages = [...log.matchAll(/"msg":"([^"]*)"/g)].map(([, text = '']) => text);
-  const last = messages.findLast(text => !text.startsWith('bootstrapping: ')) ?? 'nothing said yet';
+  const last = messages.findLast(text => !text.startsWith('bootstrapping: ')) ?? 'nothing logged yet';
   const step = messages.findLast(text => text.startsWith('bootstrapping: '));
   return step === undefined ? last : `${last}, ${step.split(' ')[1]}`;
 }

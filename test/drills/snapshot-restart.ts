@@ -7,13 +7,16 @@ import type { Drill } from './findings.ts';
 import { MemorySampler, mib } from './memory.ts';
 
 const CAUGHT_UP_MS = 300_000;
-/** 3.4 always keeps this many entries behind its snapshot. */
+/** etcd 3.4 always retains this many entries before its snapshot. */
 const KEPT_BY_34 = 5_000;
 
-/** Stopped while half of the keys change: the restart through a snapshot writes the difference and no more. */
+/**
+ * Changes half of the keys while etcd-syncer is stopped. The restart, which needs a snapshot, must
+ * write only the difference.
+ */
 export const snapshotRestart: Drill = {
   name: 'snapshot',
-  about: 'stopped while half of the keys change or go: a restart through a snapshot',
+  about: 'a restart via a snapshot after half of the keys were changed or deleted',
   async run(options, findings) {
     const sourceFlags = [...flagsOf(options.source), '--quota-backend-bytes=4294967296'];
     await using pair = await Pair.start({ ...options, sourceFlags });
@@ -23,14 +26,15 @@ export const snapshotRestart: Drill = {
     syncer.start();
     await syncer.caughtUp(CAUGHT_UP_MS);
     await syncer.kill('SIGTERM');
-    // A leader that sent a snapshot keeps its log for 30 s (etcdserver releaseDelayAfterSnapshot); a restart forgets
-    // it.
+    // After sending a snapshot, a leader keeps its log for 30 s (etcdserver
+    // releaseDelayAfterSnapshot). A restart clears that delay.
     const [member] = source.members;
     await member?.stop();
     member?.start();
     await source.ready();
 
-    // Of each ten keys four are put anew, one goes: in transactions, since it is the entries that cost time.
+    // Of every ten keys, four are overwritten and one is deleted. Transactions keep this fast,
+    // since the cost is per entry.
     const changes = options.keys / 2;
     await change(endpoints, options.keys);
     const entries = options.source.line === '3.4' ? KEPT_BY_34 + 500 : 1_000;
@@ -49,22 +53,22 @@ export const snapshotRestart: Drill = {
     memory.stop();
     const { operations, batches } = (await syncer.status()).destination;
     const log = syncer.output.split('"msg":"took the seat"').at(-1) ?? '';
-    findings.check('through a snapshot', log.includes('"msg":"seeded"'), seededLine(log));
+    findings.check('a snapshot was used', log.includes('"msg":"seeded"'), seededLine(log));
     findings.figure('keys, of which changed or deleted', `${options.keys}, ${changes}`);
     findings.figure('seconds until caught up', seconds.toFixed(1));
-    // The churn's 50 keys, and what came behind the snapshot.
+    // Allow for the 50 churn keys and the entries after the snapshot.
     findings.check(
       'operations',
       operations >= changes && operations <= changes + entries + 60,
       operations,
     );
     findings.figure('batches', batches);
-    findings.figure('revisions of the destination meanwhile', (await revisionOf(pair)) - before);
+    findings.figure('revisions added at the destination', (await revisionOf(pair)) - before);
     const { total, anonymous } = memory.max;
     findings.figure('RSS', `${mib(total)}, anonymous ${mib(anonymous)}`);
     await until(
       async () => (await equalContents(source, destination)).length === 0,
-      'both are equal',
+      'both clusters to be equal',
       CAUGHT_UP_MS,
     );
     findings.none('differences', await equalContents(source, destination));

@@ -4,10 +4,10 @@ import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { makeStandby, restoreAll } from '../kit/new-standby.ts';
 import type { Pair } from '../kit/pair.ts';
 
-/** How a standby is set up: what its revisions mean to clients of the source depends on it. */
+/** A way to set up a standby, which determines how its revisions relate to the source's. */
 export interface Standby {
   readonly name: string;
-  /** Sets up a pair's destination, an empty cluster, right before the first start of its syncer. */
+  /** Prepares the pair's empty destination just before etcd-syncer first starts. */
   prepare(pair: Pair, programs: EtcdBinaries): Promise<void>;
 }
 
@@ -16,7 +16,7 @@ export const STANDBYS: readonly Standby[] = [
   { name: 'made of a snapshot', prepare: makeAnew },
 ];
 
-/** As procedures.md has it for a new standby. */
+/** Follows the procedure for a new standby in procedures.md. */
 async function makeAnew(pair: Pair, programs: EtcdBinaries): Promise<void> {
   const { source, destination, syncer } = pair;
   const { members } = destination;

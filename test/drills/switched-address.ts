@@ -1,7 +1,7 @@
 import { FaultLink } from '../kit/fault-link.ts';
 import { freePort } from '../kit/ports.ts';
 
-/** The one address that clients have, as of a load balancer: a cut-over switches what is behind it. */
+/** The single address that clients use, like a load balancer's. A promotion switches its target. */
 export class SwitchedAddress {
   readonly #link: FaultLink;
   readonly #nobody: string;
@@ -19,7 +19,7 @@ export class SwitchedAddress {
     return this.#link.url;
   }
 
-  /** Connections end, and new ones find nobody. */
+  /** Resets open connections and makes new ones fail. */
   close(): void {
     this.switchTo(this.#nobody);
   }

@@ -8,19 +8,22 @@ import { type Drill, type Findings, spread } from './findings.ts';
 
 const RATE = 1_000;
 const TICK_MS = 10;
-/** Puts under way at most. Without a limit a busy machine only makes more of them, and the drill sees nothing else any more. */
+/**
+ * Limits the puts in flight. Otherwise they pile up on a busy machine and starve the rest of the
+ * drill.
+ */
 const MOST_UNDER_WAY = 500;
 const KEYS = 5_000;
 const VALUE = 'x'.repeat(100);
-/** Between the first batch of a new writer and the next blow. */
+/** Pause between a new active instance's first batch and the next fault. */
 const CALM_MS = 500;
-/** The lease, the time until the destination revokes it, and a second for all the rest. */
+/** The lease TTL, the time for the destination to revoke it, and one second for everything else. */
 const LIMIT_SECONDS = 6;
 
-/** The writer of two replicas is killed, frozen and told to stop under a steady load. */
+/** Kills, freezes and stops the active instance of an HA pair under steady load. */
 export const takeover: Drill = {
   name: 'takeover',
-  about: `two replicas, the writer killed, frozen and stopped under ${RATE} writes/s`,
+  about: `two instances, with the active one killed, frozen and stopped under ${RATE} writes/s`,
   async run(options, findings) {
     await using replicas = await Replicas.start({ ...options, sourceSize: 3 });
     await using watch = await CheckpointWatch.start(replicas.destination.endpoints);
@@ -42,15 +45,15 @@ export const takeover: Drill = {
     await watch.complete();
     timing(findings, 'SIGKILL', killed);
     timing(findings, 'SIGSTOP', frozen);
-    timing(findings, 'SIGTERM, from its end', stopped);
-    findings.none('differences, looked for after each', scene.differences);
-    findings.none('writes after the next one wrote, or missed', watch.faults());
-    findings.none('seats at the source beside the one of the writer', scene.seats);
-    findings.none('takeovers that were not warm, or took a snapshot', scene.cold);
-    findings.figure('takeovers without a blow', scene.unasked);
-    findings.figure('writes answered, failed', `${scene.load.done}, ${scene.load.failed}`);
-    findings.figure('writes a second while it ran', scene.load.rate.toFixed(0));
-    findings.figure('checkpoints watched', watch.seen.length);
+    timing(findings, 'SIGTERM, measured from exit', stopped);
+    findings.none('differences after each takeover', scene.differences);
+    findings.none('checkpoints that were missed or written by a superseded instance', watch.faults());
+    findings.none("learners at the source other than the active instance's", scene.seats);
+    findings.none('takeovers that were cold or needed a snapshot', scene.cold);
+    findings.figure('takeovers without an injected fault', scene.unasked);
+    findings.figure('writes succeeded, failed', `${scene.load.done}, ${scene.load.failed}`);
+    findings.figure('writes per second', scene.load.rate.toFixed(0));
+    findings.figure('checkpoints observed', watch.seen.length);
   },
 };
 
@@ -59,7 +62,7 @@ function timing(findings: Findings, what: string, seconds: readonly number[]): v
   const p99 = sorted[Math.ceil(sorted.length * 0.99) - 1] ?? Number.NaN;
   const most = sorted.at(-1) ?? Number.NaN;
   findings.check(
-    `${seconds.length} x ${what}: seconds until a batch of the next writer is confirmed`,
+    `${seconds.length} x ${what}: seconds until the new active instance confirms a batch`,
     most < LIMIT_SECONDS,
     `${spread(seconds, 2)}, p99 ${p99.toFixed(2)}`,
   );
@@ -94,7 +97,10 @@ class Scene {
     this.load.close();
   }
 
-  /** @param blow hits the writer; what it returns brings it back. Returns the seconds of each takeover. */
+  /**
+   * Returns the duration of each takeover, in seconds.
+   * @param inject disrupts the active instance, and returns a function that restores it
+   */
   async repeat(times: number, blow: (writer: Syncer) => Promise<() => void>): Promise<number[]> {
     const seconds: number[] = [];
     for (let i = 0; i < times; i += 1) {
@@ -105,7 +111,8 @@ class Scene {
   }
 
   async #takeover(blow: (writer: Syncer) => Promise<() => void>): Promise<number> {
-    // On a machine that is overloaded a lease lapses, and the other replica takes over unasked.
+    // On an overloaded machine the lease can expire, so the other instance may already have taken
+    // over.
     if (!isWriting(await this.#replicas.at(this.#writer).status())) {
       this.unasked += 1;
       this.#writer = 1 - this.#writer;
@@ -116,11 +123,11 @@ class Scene {
     const next = this.#replicas.at(1 - this.#writer);
     const logged = next.output.length;
     const restore = await blow(old);
-    // SIGKILL takes effect before anything else can be sent: what was seen by now may still be its own.
+    // Checkpoints seen up to this point may still be the old instance's.
     const hitMs = performance.now();
     const before = this.#watch.seen.at(-1);
     const first = await this.#firstBatch(before?.writer).catch((cause: unknown) => {
-      throw new Error(`nobody has taken over; the next one said:\n${next.output.slice(logged)}`, {
+      throw new Error(`no takeover happened; the passive instance logged:\n${next.output.slice(logged)}`, {
         cause,
       });
     });
@@ -132,7 +139,10 @@ class Scene {
     return (first - hitMs) / 1_000;
   }
 
-  /** When the first batch of another writer was seen: its claim of the checkpoint brings no new index. */
+  /**
+   * Returns when the new active instance's first batch was seen. Its claim of the checkpoint does
+   * not count, since it does not advance the index.
+   */
   async #firstBatch(old: string | undefined): Promise<number> {
     let claimed: number | undefined;
     let at = this.#watch.seen.length;
@@ -145,7 +155,7 @@ class Scene {
         if (seen.index > claimed) found = seen.atMs;
       }
       return found !== undefined;
-    }, 'a batch of the next writer');
+    }, 'a batch from the new active instance');
     return found ?? Number.NaN;
   }
 
@@ -164,7 +174,7 @@ class Scene {
   }
 }
 
-/** RATE puts a second, in small bundles, whatever becomes of them. */
+/** Sends `RATE` puts per second in small bursts, regardless of their outcome. */
 class SteadyWrites {
   readonly #client: Etcd3;
   readonly #underWay = new Set<Promise<void>>();

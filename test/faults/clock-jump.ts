@@ -1,17 +1,17 @@
-/** Has the wall clock of a process jump that was started with the environment of `clockEnv`. */
+/** Makes the wall clock jump in a process that was started with `clockEnv`. */
 export const CLOCK_SIGNAL = 'SIGWINCH';
 
-/** What it says then. */
+/** The process prints this after each jump. */
 export const CLOCK_JUMPED = 'the clock has jumped to ';
 
 const HOUR_MS = 3_600_000;
-/** One after the other, each from the true time. */
+/** Offsets from the real time, used in turn. */
 const JUMPS_MS = [HOUR_MS, -24 * HOUR_MS];
 
 /*
- * JavaScript sees the wall clock through Date alone, and TLS through what is done natively, which stays as it is.
- * Timers and performance.now() are of the monotonic clock, which does not jump either when somebody sets the clock of
- * a host.
+ * Patches Date, which is JavaScript's only view of the wall clock. Native code such as TLS still
+ * sees the real time. Timers and performance.now() use the monotonic clock, which does not jump
+ * when a host's clock is set either.
  */
 const PRELOAD = `
 const Real = Date;

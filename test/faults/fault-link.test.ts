@@ -7,7 +7,7 @@ import { Uplink } from '../kit/uplink.ts';
 
 let server: Server;
 let link: FaultLink;
-/** What the server was sent, of all connections. */
+/** Everything that the server received, across all connections. */
 let received = '';
 let accepted: Socket[] = [];
 let clients: Socket[] = [];
@@ -56,7 +56,7 @@ async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await sleep(5);
 }
 
-test('requests that are held arrive late, in order, and on the same connection', async () => {
+test('held requests arrive late, in order, and on the same connection', async () => {
   const client = await open();
   link.set({ holds: 'requests' });
   client.socket.write('one ');
@@ -68,7 +68,7 @@ test('requests that are held arrive late, in order, and on the same connection',
   expect(received).toBe('one two');
 });
 
-test('answers that are held: the server has acted, and the client does not know', async () => {
+test('held responses leave the client unaware that the server has acted', async () => {
   const client = await open();
   link.set({ holds: 'answers' });
   client.socket.write('done');
@@ -79,7 +79,7 @@ test('answers that are held: the server has acted, and the client does not know'
   await until(() => client.answer === 'DONE');
 });
 
-test('half open: the client stays connected to nobody, a new connection is served', async () => {
+test('a half-open connection stays open at the client, while new connections work', async () => {
   const client = await open();
   client.socket.write('a');
   await until(() => client.answer === 'A');
@@ -91,7 +91,7 @@ test('half open: the client stays connected to nobody, a new connection is serve
   other.socket.write('c');
   await until(() => other.answer === 'C');
   expect([client.answer, client.socket.destroyed, received]).toEqual(['A', false, 'ac']);
-  // However much it sends, it goes nowhere; it does not stand still.
+  // Further writes are discarded, without back pressure.
   const piece = Buffer.alloc(1024 * 1024);
   for (let i = 0; i < 24; i += 1) {
     await new Promise<void>(resolve => client.socket.write(piece, () => resolve()));
@@ -102,7 +102,7 @@ test('half open: the client stays connected to nobody, a new connection is serve
   expect(other.socket.destroyed).toBe(false);
 });
 
-test('resets end both sides', async () => {
+test('a reset closes both sides', async () => {
   const client = await open();
   link.set({ resets: 1 });
   const closed = new Promise(resolve => client.socket.once('close', resolve));
@@ -111,7 +111,7 @@ test('resets end both sides', async () => {
   expect([received, client.answer]).toEqual(['', '']);
 });
 
-test('only those who say that they are who is meant', async () => {
+test('a fault applies only to connections from the selected members', async () => {
   const [meant, other] = [await open(), await open()];
   link.set({ holds: 'both' }, ['a1']);
   meant.socket.write('GET / HTTP/1.1\r\nX-Server-From: a1\r\n\r\n');
@@ -122,17 +122,18 @@ test('only those who say that they are who is meant', async () => {
   await until(() => meant.answer.includes('A1'));
 });
 
-test('delay and a narrow band: later, and whole', async () => {
+test('delay and a bandwidth limit deliver the data late but complete', async () => {
   const client = await open();
   link.set({ delayMs: 30, bytesPerSecond: 10_000 });
   const startedMs = performance.now();
   client.socket.write('x'.repeat(500));
   await until(() => client.answer.length === 500);
-  // Twice 30 ms, and 50 ms for each way: a lower bound, which no load makes false.
+  // Each direction takes 30 ms of delay and 50 ms of transfer. This is a lower bound, so load
+  // cannot break it.
   expect(performance.now() - startedMs).toBeGreaterThan(100);
 });
 
-test('a shared way: all connections together get its bandwidth, and a delay costs none of it', async () => {
+test('connections share the bandwidth of an uplink, and delay does not reduce it', async () => {
   const requests = new Uplink(1_000_000);
   link.set({ delayMs: 30, uplinks: { requests } });
   const pair = [await open(), await open()];
@@ -148,7 +149,7 @@ test('a shared way: all connections together get its bandwidth, and a delay cost
   await until(() => received.endsWith(' one two'));
 });
 
-test('mute: what the server says on the connections of now is lost for good, a new one is answered', async () => {
+test('mute drops responses on existing connections, while new connections work', async () => {
   const client = await open();
   client.socket.write('a');
   await until(() => client.answer === 'A');
@@ -162,7 +163,7 @@ test('mute: what the server says on the connections of now is lost for good, a n
   expect([client.answer, client.socket.destroyed]).toEqual(['A', false]);
 });
 
-test('cut off: a connection ends with the byte that is too much, and is counted', async () => {
+test('a connection that exceeds its byte limit is cut and counted', async () => {
   link.set({ cutsAfterBytes: 3 });
   const client = await open();
   client.socket.write('abc');
@@ -173,7 +174,7 @@ test('cut off: a connection ends with the byte that is too much, and is counted'
   expect([received, link.cuts]).toEqual(['abc', 1]);
 });
 
-test('what is recorded is every byte of both directions, by connection', async () => {
+test('recording captures every byte in both directions, by connection', async () => {
   await using recording = await FaultLink.start(link.target, { records: true });
   link.target = recording.url;
   for (const text of ['one', 'two']) {

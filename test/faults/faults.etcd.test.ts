@@ -11,13 +11,13 @@ import { SourceHistory } from './source-history.ts';
 
 const all = await availableReleases();
 const release = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
 const HOLD_MS = 1_000;
 const CALM_MS = 1_500;
 
-test('under load, seen by a reader: a state of the source at all times, one writer, equal at the end', async () => {
+test('under faults, readers see only states that the source had, one instance writes, and the clusters end up equal', async () => {
   const random = seededRandom(1);
   await using rig = await FaultRig.start({
     source: programs,
@@ -46,7 +46,10 @@ test('under load, seen by a reader: a state of the source at all times, one writ
   expect(await foreignWriteSeen(rig, history)).toBe(true);
 }, 300_000);
 
-/** What the reader is judged by tells a state that never was: somebody else writes to the destination. */
+/**
+ * A control: the reader must notice a state that the source never had, caused by a foreign write to
+ * the destination.
+ */
 async function foreignWriteSeen(rig: FaultRig, history: SourceHistory): Promise<boolean> {
   const { cluster, login } = rig.destination;
   const reader = new Reader(cluster.endpoints, login);

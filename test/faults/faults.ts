@@ -11,16 +11,16 @@ import { CLOCK_JUMPED, CLOCK_SIGNAL } from './clock-jump.ts';
 import type { LinkedReplica, Way } from './linked-replica.ts';
 import type { FaultRig, LinkedCluster } from './rig.ts';
 
-/** Something that goes wrong for a while. */
+/** A temporary fault that can be injected into the rig. */
 export interface Fault {
   readonly name: string;
   /** Whether CI runs it. */
   readonly isShort?: boolean;
-  /** Only with a replica that stands by. */
+  /** Requires a passive instance. */
   readonly needsStandby?: boolean;
-  /** Why it can't be made to happen here; undefined = it can. */
+  /** Returns why the fault cannot be injected on this machine, or undefined if it can. */
   readonly missing?: (rig: FaultRig) => string | undefined;
-  /** Makes it happen; returns what ends it, `holdMs` later. */
+  /** Injects the fault. Returns a function that ends it, which is called `holdMs` later. */
   begin(rig: FaultRig): Promise<() => Promise<void>>;
 }
 
@@ -92,7 +92,7 @@ const processes: readonly Fault[] = [
   ofLeader("destination's leader: SIGSTOP", destination, freeze),
 ];
 
-/** What several replicas are for. */
+/** Faults that need several instances. */
 const standbys: readonly Fault[] = [
   { ...ofReplica('standby', rig => rig.standby, 'SIGKILL'), needsStandby: true },
   { ...ofReplica('standby', rig => rig.standby, 'SIGSTOP'), needsStandby: true },
@@ -185,13 +185,13 @@ const disks: readonly Fault[] = [
     missing: ({ writer }) => (writer.disk === undefined ? 'a tmpfs cannot be mounted' : undefined),
     begin: async ({ writer }) => {
       const { disk, syncer } = writer;
-      if (disk === undefined) throw new Error('no disk of its own');
+      if (disk === undefined) throw new Error('the instance has no dedicated disk');
       const filler = join(dirname(disk.dataDir), 'filler');
-      // Until there is no room for a block any more.
+      // Write until the disk is full.
       try {
         for (let piece = 0; ; piece += 1) {
           writeFileSync(filler, Buffer.alloc(64 * 1024), { flag: 'a' });
-          if (piece > 100_000) throw new Error('the disk has no end');
+          if (piece > 100_000) throw new Error('the disk never filled up');
         }
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
@@ -227,21 +227,24 @@ const disks: readonly Fault[] = [
   },
 ];
 
-/** So many entries that the members no longer have those that the writer lacks. */
+/** Enough entries that the source discards the ones that the active instance still needs. */
 const BEYOND_LOG = 5_000;
 const CHURN_KEYS = 400;
 const CHURN_BYTES = 256;
 /** etcd keeps all entries for 30 s after it has sent a snapshot. */
 const KEPT_MS = 31_000;
-/** How long a snapshot is on its way to the seat. */
+/** How long the snapshot transfer to the learner should take. */
 const RECEIVE_SECONDS = 3;
-/** To the destination, so that what a snapshot changes takes some seconds, too. */
+/** Throttles the link to the destination, so that loading a snapshot also takes a few seconds. */
 const SLOW = { bytesPerSecond: 24 * 1024 };
 
-/** What is under way with a snapshot when a fault begins. */
+/** The stage of a snapshot at which a fault begins. */
 export type SnapshotStep = 'received' | 'loaded';
 
-/** The same fault while the writer takes a snapshot, since it was away for too long. */
+/**
+ * Wraps a fault so that it begins while the active instance, after a long outage, is receiving or
+ * loading a snapshot.
+ */
 export function inSnapshot(fault: Fault, step: SnapshotStep): Fault {
   return {
     ...fault,
@@ -259,15 +262,16 @@ export function inSnapshot(fault: Fault, step: SnapshotStep): Fault {
       const found = (): LinkedReplica | undefined => rig.replicas.find(taking[step]);
       await until(() => found() !== undefined, `a snapshot to be ${step}`, CAUGHT_UP_MS);
       const taker = found();
-      if (taker === undefined) throw new Error(`no snapshot is ${step} any more`);
+      if (taker === undefined) throw new Error(`the snapshot is no longer being ${step}`);
       rig.writer = taker;
       const end = await fault.begin(rig);
       return async () => {
         await end();
         rig.heal();
-        // etcd sets no deadline for a snapshot (docs/gotchas.md): its kernel's keepalives find out, minutes later.
+        // etcd sets no deadline on a snapshot transfer (docs/gotchas.md). Only TCP keepalives would
+        // end it, minutes later.
         for (const { seat } of rig.replicas) seat.endHalfOpen();
-        // It may have been sent again meanwhile.
+        // The snapshot may have been sent again during the fault.
         rig.snapshotAtMs = performance.now();
       };
     },
@@ -296,14 +300,17 @@ async function writeBeyondLog({ source: { cluster, login } }: FaultRig): Promise
         await client.put(`churn/${number % CHURN_KEYS}`).value(String(number).padEnd(CHURN_BYTES));
         done += 1;
       } catch {
-        // A change of users meanwhile makes requests fail; enough others go through.
+        // Concurrent auth changes make some requests fail, but enough succeed.
       }
     },
   );
-  if (done < BEYOND_LOG / 2) throw new Error(`only ${done} of ${BEYOND_LOG} writes went through`);
+  if (done < BEYOND_LOG / 2) throw new Error(`only ${done} of ${BEYOND_LOG} writes succeeded`);
 }
 
-/** Its largest member's. Under load a member may take longer than etcdctl waits to let a user in. */
+/**
+ * The size of the source's largest database. Retried, because under load a login can outlast
+ * etcdctl's timeout.
+ */
 async function databaseBytes({ source: { cluster } }: FaultRig): Promise<number> {
   let bytes = 0;
   await until(async () => {
@@ -335,13 +342,13 @@ function straceFault(): string | undefined {
     execFileSync('strace', ['-qq', '-o', '/dev/null', '-e', 'trace=fsync', 'true']);
     return undefined;
   } catch {
-    return 'strace is not installed, or may not trace';
+    return 'strace is not installed, or lacks permission to trace';
   }
 }
 
 /**
- * All of them, and one in the middle of a snapshot. Without a fault, the first shows what the others are to be
- * compared with.
+ * All faults, including one during a snapshot. The first injects nothing and serves as the
+ * baseline.
  */
 export const FAULTS: readonly Fault[] = [
   { name: 'none', begin: async () => async () => undefined },
@@ -357,13 +364,16 @@ export const FAULTS: readonly Fault[] = [
   ),
 ];
 
-/** What goes wrong at the destination does so while a snapshot goes there, the rest while it comes. */
+/**
+ * Faults at the destination are injected while a snapshot is loaded, and the others while it is
+ * received.
+ */
 function stepsOf(name: string): readonly SnapshotStep[] {
   if (/destination|both|full/.test(name)) return ['loaded'];
   return name.startsWith('writer: ') ? ['received', 'loaded'] : ['received'];
 }
 
-/** All but what is for standbys. */
+/** Every fault that needs no passive instance, injected during a snapshot. */
 export const SNAPSHOT_FAULTS: readonly Fault[] = [
   ...processes,
   ...partitions,

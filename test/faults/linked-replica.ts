@@ -4,30 +4,30 @@ import { Syncer } from '../kit/syncer.ts';
 import { clockEnv } from './clock-jump.ts';
 import type { LinkedCluster } from './rig.ts';
 
-/** 256 of it are kept free when a snapshot comes. */
+/** Receiving a snapshot requires 256 MiB of this to stay free. */
 const DISK_MIB = 512;
 
-/** Whose connections a fault is for. */
+/** The cluster whose connections a fault affects. */
 export type Way = 'source' | 'destination' | 'both';
 
 export interface LinkedReplicaOptions {
   readonly source: LinkedCluster;
   readonly destination: LinkedCluster;
   readonly random: () => number;
-  /** Of one of several: its name, and the file with the token that they know each other by. */
+  /** Under --ha: the instance's name, and the file with the token that the instances share. */
   readonly ha?: { readonly name: string; readonly tokenFile: string };
 }
 
-/** A process of etcd-syncer with links of its own on all ways that it goes. */
+/** An etcd-syncer instance whose connections all pass through fault links. */
 export class LinkedReplica {
   readonly syncer: Syncer;
-  /** Where the source's members reach its peer port. */
+  /** The link through which the source's members reach its peer port. */
   readonly seat: FaultLink;
-  /** Its data directory is on it; undefined = it could not be made. */
+  /** The disk that holds its data directory, or undefined if none could be mounted. */
   readonly disk: SmallDisk | undefined;
   readonly #source: LinkedCluster;
   readonly #clients: Readonly<Record<Exclude<Way, 'both'>, readonly FaultLink[]>>;
-  /** Where the other replica reaches its HTTP port. */
+  /** The link through which the other instance reaches its HTTP port. */
   readonly #http: FaultLink;
   readonly #args: readonly string[];
 
@@ -47,7 +47,7 @@ export class LinkedReplica {
     this.#args = args;
   }
 
-  /** The links; the process is started by `run`. */
+  /** Creates the links. `run` starts the process. */
   static async create(options: LinkedReplicaOptions): Promise<LinkedReplica> {
     const { source, destination, random, ha } = options;
     const linksTo = ({ cluster }: LinkedCluster): Promise<FaultLink[]> =>
@@ -76,30 +76,31 @@ export class LinkedReplica {
     this.syncer.start(this.#args);
   }
 
-  /** Does this to the network between it and one side, or both. */
+  /** Applies faults to the network between this instance and one or both clusters. */
   async between(way: Way, faults: LinkFaults): Promise<void> {
     if (way !== 'destination') {
       const { source } = await this.syncer.status();
       for (const link of this.#clients.source) link.set(faults);
-      // The members' connections to each other go through the same links.
+      // The members use the same links to reach each other, so select only the learner's
+      // connections.
       for (const link of this.#source.peers) link.set(faults, [source.member_id]);
       this.seat.set(faults);
     }
     if (way !== 'source') for (const link of this.#clients.destination) link.set(faults);
   }
 
-  /** Does this to the network between it and the replica that follows it. */
+  /** Applies faults to the network between this instance and the passive one. */
   toFollower(faults: LinkFaults): void {
     this.#http.set(faults);
   }
 
-  /** Its connections are gone at the other side without a word. */
+  /** Drops its connections at the remote end without notifying it. */
   halfOpen(way: Exclude<Way, 'both'>): void {
     if (way === 'source') this.seat.halfOpen();
     for (const link of this.#clients[way]) link.halfOpen();
   }
 
-  /** All links are good again. */
+  /** Clears the faults on all links. */
   heal(): void {
     for (const link of this.#links) link.set({});
   }

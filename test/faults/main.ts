@@ -1,4 +1,4 @@
-// Faults under load, on real clusters: `npm run test:faults -- --help`.
+// Fault injection under load, on real clusters. See `npm run test:faults -- --help`.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { binariesFor } from '../kit/binaries.ts';
@@ -28,19 +28,19 @@ const HELP = `npm run test:faults -- [options]
 
 ${FAULTS.map(({ name }) => `  ${name}`).join('\n')}
 
-  --only <text>          faults whose name has it (default: all)
-  --part <i/n>           the i-th of n parts of them: what a report has of the others stays there
-  --source <version>     etcd of the source (3.5.30)
+  --only <text>          run the faults whose name contains this (default: all)
+  --part <i/n>           run the i-th of n parts; a report keeps its rows for the other parts
+  --source <version>     etcd version of the source (3.5.30)
   --destination <version>
   --size <n>             members of each cluster (3)
-  --replicas <n>         processes of etcd-syncer, of which one writes (1)
-  --in-snapshot          each fault in the middle of a snapshot: while it is received, or loaded
-  --rounds <n>           of each fault (1)
+  --replicas <n>         etcd-syncer instances, of which one is active (1)
+  --in-snapshot          inject each fault while a snapshot is received or loaded
+  --rounds <n>           rounds of each fault (1)
   --hold <seconds>       how long a fault lasts (5)
   --seed <n>
-  --report <file>        puts the table into this page, between its marks
+  --report <file>        write the table into this page, between its markers
 
-Exit 0 when everything holds, 1 when something does not.`;
+Exits with 0 if every round passes, and 1 otherwise.`;
 
 const CALM_MS = 1_500;
 
@@ -57,10 +57,10 @@ async function main(): Promise<number> {
     possible.filter(({ name }) => name.includes(values.only)),
     values.part,
   );
-  if (faults.length === 0) throw new Error(`there is no fault ${values.only}: see --help`);
+  if (faults.length === 0) throw new Error(`no fault matches ${values.only}: see --help`);
   const results = await runAll(faults, values);
   console.log(`\n${faultTable(results)}`);
-  for (const fault of faultsFound(results)) console.log(`\nDOES NOT HOLD: ${fault}`);
+  for (const fault of faultsFound(results)) console.log(`\nFAILED: ${fault}`);
   if (values.report !== '') {
     const names = possible.map(({ name }) => name);
     writeReport(values, was => `${headline(values)}\n\n${mergedTable(was, results, names)}`);
@@ -76,7 +76,7 @@ type Values = Record<
 function partOf(faults: readonly Fault[], part: string): readonly Fault[] {
   const [, index = '', parts = ''] = /^(\d+)\/(\d+)$/.exec(part) ?? [];
   const [i, n] = [count(index, 'part'), count(parts, 'part')];
-  if (i > n) throw new Error(`--part ${part}: there are ${n}`);
+  if (i > n) throw new Error(`--part ${part}: there are only ${n} parts`);
   const edge = (number: number): number => Math.round((number * faults.length) / n);
   return faults.slice(edge(i - 1), edge(i));
 }
@@ -101,7 +101,7 @@ async function runAll(faults: readonly Fault[], values: Values): Promise<RoundRe
       console.error(lineOf(result));
       if (result.failure !== undefined || result.differences.length > 0) {
         console.error(faultsFound([result]).join('\n'), ...outputs(rig));
-        // The next one would begin with what this one left.
+        // Stop, because the next round would inherit this one's broken state.
         return results;
       }
     }
@@ -117,9 +117,9 @@ function lineOf(result: RoundResult): string {
   if (result.missing !== undefined) return `not run: ${result.fault}: ${result.missing}`;
   const { answered, failed, reader, seconds, loadSeconds, takeoverSeconds } = result;
   const taken =
-    takeoverSeconds === undefined ? '' : `, taken over after ${takeoverSeconds.toFixed(2)} s`;
+    takeoverSeconds === undefined ? '' : `, takeover after ${takeoverSeconds.toFixed(2)} s`;
   const verdict = holds(result) ? 'holds' : 'FAILS';
-  return `${verdict}  ${result.fault}: ${answered} answered, ${failed} failed, ${reader?.states} states in ${reader?.reads} reads (${reader?.seeding} while seeding), equal after ${seconds.toFixed(1)} s (the load's end ${loadSeconds.toFixed(1)} s)${taken}`;
+  return `${verdict}  ${result.fault}: ${answered} succeeded, ${failed} failed, ${reader?.states} states in ${reader?.reads} reads (${reader?.seeding} while seeding), equal after ${seconds.toFixed(1)} s (plus ${loadSeconds.toFixed(1)} s to stop the load)${taken}`;
 }
 
 function headline({ source, destination, size, ...values }: Values): string {
@@ -129,7 +129,11 @@ function headline({ source, destination, size, ...values }: Values): string {
   return `\`${command}\`: etcd ${source} to etcd ${destination}, ${size} members each, ${process.version}.`;
 }
 
-/** Between the marks of its sort; everything else of the page stays. @param textOf makes it of what stands there */
+/**
+ * Replaces the text between the markers for this kind of run, and leaves the rest of the page
+ * alone.
+ * @param textOf builds the new text from the current one
+ */
 function writeReport(
   { report, replicas, ...values }: Values,
   textOf: (was: string) => string,
@@ -139,7 +143,7 @@ function writeReport(
   const [first, last] = [`<!-- ${mark}: begin -->`, `<!-- ${mark}: end -->`];
   const page = readFileSync(report, 'utf8');
   const [begin, end] = [page.indexOf(first), page.indexOf(last)];
-  if (begin < 0 || end < begin) throw new Error(`${report} lacks the marks ${first} and ${last}`);
+  if (begin < 0 || end < begin) throw new Error(`${report} lacks the markers ${first} and ${last}`);
   const start = begin + first.length;
   const text = textOf(page.slice(start, end));
   writeFileSync(report, `${page.slice(0, start)}\n${text}\n${page.slice(end)}`);
@@ -147,7 +151,7 @@ function writeReport(
 
 function count(text: string, name: string): number {
   const value = Number(text);
-  if (!Number.isInteger(value) || value < 1) throw new Error(`--${name} is not a count: ${text}`);
+  if (!Number.isInteger(value) || value < 1) throw new Error(`--${name} must be a positive integer, not ${text}`);
   return value;
 }
 

@@ -5,18 +5,18 @@ import { Load } from '../kit/load.ts';
 import { within } from '../kit/within.ts';
 import type { Login } from './source-history.ts';
 
-/** Of several calls, with what the client tries again. */
+/** Timeout for an operation of several calls, including the client's retries. */
 const OPERATION_MS = 20_000;
 const EXPIRING_MS = 700;
-/** Seconds; servers raise what is shorter. */
+/** In seconds. Servers raise shorter TTLs. */
 const EXPIRING_TTL = 3;
 const AUTH_MS = 1_500;
 const GROUPS = 8;
 const GROUP_KEYS = 5;
 
 /**
- * The mixed load of the kit, and beside it what only a few clients do: registrations that nobody keeps alive,
- * users and roles that change, and transactions that write one count to several keys far from each other.
+ * The kit's mixed load, plus rarer patterns: leases that are left to expire, changes to users and
+ * roles, and transactions that write one counter to several widely separated keys.
  */
 export class MixedLoad {
   readonly #load: Load;
@@ -61,7 +61,7 @@ export class MixedLoad {
         await within(OPERATION_MS, work());
         this.#done += 1;
       } catch {
-        // Under faults requests fail; they may have been applied all the same.
+        // Requests fail under faults, and may still have been applied.
         this.#failed += 1;
       }
       await sleep(pauseMs);

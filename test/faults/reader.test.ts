@@ -6,7 +6,7 @@ function kv(key: string, value: string, lease = '0'): Pick<IKeyValue, 'key' | 'v
   return { key: Buffer.from(key), value: Buffer.from(value), lease };
 }
 
-test('a state is told from every other: by key, value, lease and number of keys, not by their order', () => {
+test('the state hash depends on keys, values and leases, but not on their order', () => {
   const states = [
     [],
     [kv('a', '1')],

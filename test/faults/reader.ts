@@ -5,38 +5,38 @@ import { isOurs, type Login, type SourceHistory, StateHash } from './source-hist
 
 const PAUSE_MS = 40;
 const CALL_MS = 2_000;
-/** With what the client tries again. */
+/** Timeout for one read, including the client's retries. */
 const READ_MS = 5_000;
 const ALL = { key: Buffer.from([0]), range_end: Buffer.from([0]) };
 
-/** What a reader of the destination got in one answer. */
+/** The destination's state in one response. */
 interface Seen {
   readonly revision: number;
   readonly state: string;
 }
 
-/** A checkpoint that was new when it was read. */
+/** A checkpoint, with the time at which it was first read. */
 interface SeenCheckpoint {
   readonly index: number;
   readonly writer: string;
   readonly atMs: number;
 }
 
-/** What is to be said of all that was seen. */
+/** The result of validating everything that a reader saw. */
 export interface ReaderVerdict {
   readonly reads: number;
   readonly failed: number;
-  /** States that differ from the one seen before. */
+  /** Reads whose state differed from the previous one. */
   readonly states: number;
-  /** Not judged: the destination was being brought to a snapshot, and said so. */
+  /** Reads that were skipped because the checkpoint marked the destination as partially written. */
   readonly seeding: number;
   /** States that the source never had. */
   readonly neverWere: readonly string[];
-  /** States that the source had before one that was seen earlier. */
+  /** States that the source had only before a state that was already seen. */
   readonly wentBack: readonly string[];
 }
 
-/** Reads the whole destination again and again, as any client could. */
+/** Repeatedly reads the whole destination, as an ordinary client would. */
 export class Reader {
   readonly #open: () => Etcd3;
   #client: Etcd3;
@@ -65,12 +65,12 @@ export class Reader {
     this.#client.close();
   }
 
-  /** Holds what was seen against what the source was. */
+  /** Validates the observed states against the source's history. */
   judge(history: SourceHistory): ReaderVerdict {
     const neverWere: string[] = [];
     const wentBack: string[] = [];
     let last = 1;
-    // Two answers may overtake each other; the destination's own order counts.
+    // Responses can arrive out of order, so sort them by destination revision.
     for (const { revision, state } of this.#seen.toSorted((a, b) => a.revision - b.revision)) {
       const at = history.revisionOf(state, last);
       if (at !== undefined) last = at;
@@ -87,11 +87,11 @@ export class Reader {
     };
   }
 
-  /** Seconds until something came from another process than wrote at that time; undefined = nothing did. */
+  /** Seconds from `atMs` until another instance wrote its first batch, or undefined if none did. */
   takenOverAfter(atMs: number): number | undefined {
     const old = this.#checkpoints.findLast(seen => seen.atMs <= atMs)?.writer;
     const others = this.#checkpoints.filter(seen => seen.atMs > atMs && seen.writer !== old);
-    // The claim of a new writer brings no new index; its first batch does.
+    // A new active instance's claim does not advance the index, but its first batch does.
     const claimed = others[0]?.index ?? Number.POSITIVE_INFINITY;
     const first = others.find(({ index }) => index > claimed);
     return first === undefined ? undefined : (first.atMs - atMs) / 1_000;
@@ -119,7 +119,7 @@ export class Reader {
   #note(revision: number, state: string): void {
     if (this.#seen.at(-1)?.state !== state) this.#seen.push({ revision, state });
   }
-  /** Beside it: who leads, and the seat of the replicas. */
+  /** Ignores the HA records that are stored next to the checkpoint. */
   #noteCheckpoint({
     index,
     writer,

@@ -15,12 +15,18 @@ const HEAD = [
   'Seconds until equal',
 ];
 
-/** The results as a table for a page, a row for each fault, and those that were not run below it. */
+/**
+ * Formats the results as a Markdown table with one row per fault. Faults that were not run are
+ * listed below it.
+ */
 export function faultTable(results: readonly RoundResult[]): string {
   return tableOf(linesOf(results));
 }
 
-/** The same with what an older text has of other faults, in the order of `names`; faults that are no more go. */
+/**
+ * Like `faultTable`, but keeps the rows that `older` has for other faults. Rows follow the order of
+ * `names`, and those of unknown faults are dropped.
+ */
 export function mergedTable(
   older: string,
   results: readonly RoundResult[],
@@ -37,7 +43,7 @@ export function mergedTable(
 
 const NOT_RUN = 'Not run: ';
 
-/** Of each fault its row, or why it was not run. */
+/** Each fault's row, or the reason that it was not run. */
 function linesOf(results: readonly RoundResult[]): (readonly [string, string])[] {
   const names = [...new Set(results.map(({ fault }) => fault))];
   return names.map(name => {
@@ -70,7 +76,7 @@ function rowOf(name: string, rounds: readonly RoundResult[]): string[] {
   const taken = rounds.flatMap(({ takeoverSeconds: s }) => (s === undefined ? [] : [s]));
   return [
     name,
-    rounds.every(holds) ? String(rounds.length) : `${rounds.length}, NOT all hold`,
+    rounds.every(holds) ? String(rounds.length) : `${rounds.length}, some FAILED`,
     sum(({ answered }) => answered),
     sum(({ failed }) => failed),
     sum(({ reader }) => reader?.reads ?? 0),
@@ -84,7 +90,7 @@ function rowOf(name: string, rounds: readonly RoundResult[]): string[] {
   ];
 }
 
-/** What does not hold, in full. */
+/** Describes each failed round in detail. */
 export function faultsFound(results: readonly RoundResult[]): string[] {
   return results
     .filter(result => result.missing === undefined && !holds(result))
@@ -93,9 +99,9 @@ export function faultsFound(results: readonly RoundResult[]): string[] {
         list.length === 0 ? '' : `\n  ${what}: ${list.slice(0, 5).join('; ')}`;
       return [
         fault,
-        failure === undefined ? '' : `\n  broke off: ${failure}`,
-        first('states that never were', reader?.neverWere),
-        first('states that came back', reader?.wentBack),
+        failure === undefined ? '' : `\n  aborted: ${failure}`,
+        first('states that the source never had', reader?.neverWere),
+        first('states that went back in time', reader?.wentBack),
         first('differences', differences),
         first('checkpoint', writerFaults),
       ].join('');

@@ -21,7 +21,7 @@ export interface RigOptions {
   readonly destination: EtcdBinaries;
   /** Members of each cluster. */
   readonly size: number;
-  /** Processes of etcd-syncer, of which one writes. */
+  /** Number of etcd-syncer instances, of which one is active. */
   readonly replicas: number;
   readonly random: () => number;
 }
@@ -29,12 +29,15 @@ export interface RigOptions {
 const SOURCE_LOGIN: Login = { username: 'root', password: 'source' };
 const DESTINATION_LOGIN: Login = { username: 'root', password: 'destination' };
 const USERS = ['--source-user=root:source', '--dest-user=root:destination'];
-/** Behind so many entries a source member sends a snapshot. */
+/** A source member sends a snapshot to a learner that is more than this many entries behind. */
 const KEPT_ENTRIES = 2_000;
 const SETTLE_MS = 180_000;
-/** So long without being equal is worth a word, each time. */
+/** Interval between progress messages while the clusters still differ. */
 const LONG_MS = 15_000;
-/** A client that was begun anew finds a member that answers; one that holds on to a dead one does not. */
+/**
+ * Abandons a read that is stuck on a dead member. The next attempt uses a new client, which finds a
+ * live one.
+ */
 const READ_MS = 5_000;
 
 /** A cluster, with a link in front of the peer port of each member. */
@@ -45,14 +48,14 @@ export interface LinkedCluster {
 }
 
 /**
- * Two clusters with auth, and between them one replicator, or several of which one writes, with links on all ways
- * that they go.
+ * Two clusters with auth enabled, and one or more etcd-syncer instances between them. All of the
+ * instances' connections pass through fault links.
  */
 export class FaultRig {
   readonly source: LinkedCluster;
   readonly destination: LinkedCluster;
   readonly replicas: readonly LinkedReplica[];
-  /** When the source may have sent a snapshot last, on the monotonic clock. */
+  /** The last time that the source may have sent a snapshot, on the monotonic clock. */
   snapshotAtMs = Number.NEGATIVE_INFINITY;
   readonly #dir: string;
   #writer: LinkedReplica;
@@ -69,7 +72,7 @@ export class FaultRig {
     this.#dir = dir;
   }
 
-  /** Starts all of it and waits until the destination has caught up. */
+  /** Starts everything and waits until the destination has caught up. */
   static async start(options: RigOptions): Promise<FaultRig> {
     const { size, random } = options;
     const kept = keepsFew(options.source);
@@ -84,18 +87,18 @@ export class FaultRig {
       replicas.push(await LinkedReplica.create({ source, destination, random, ...ha }));
     }
     const [first] = replicas;
-    if (first === undefined) throw new Error('no replica');
+    if (first === undefined) throw new Error('the rig needs at least one instance');
     const rig = new FaultRig({ source, destination, replicas }, first, dir);
     const hasSeat = async (): Promise<boolean> =>
       options.replicas > 1 || (await source.cluster.addLearner(first.seat.url)) > 0n;
-    // A young cluster refuses members for its first seconds ("unhealthy cluster").
-    await until(hasSeat, 'the seat');
+    // A new cluster rejects membership changes for its first few seconds ("unhealthy cluster").
+    await until(hasSeat, 'the learner to be added');
     rig.runAll();
     await rig.settled();
     return rig;
   }
 
-  /** Whoever wrote when all was last at rest, or as a fault has it. */
+  /** The instance that was active when the rig last settled, unless a fault has set another. */
   get writer(): LinkedReplica {
     return this.#writer;
   }
@@ -104,19 +107,19 @@ export class FaultRig {
     this.#writer = replica;
   }
 
-  /** Whoever followed it then; with one replica there is none. */
+  /** The passive instance. Throws if there is only one instance. */
   get standby(): LinkedReplica {
     const standby = this.replicas.find(replica => replica !== this.#writer);
-    if (standby === undefined) throw new Error('there is one replica');
+    if (standby === undefined) throw new Error('the rig has no passive instance');
     return standby;
   }
 
-  /** Starts every replica that does not run. */
+  /** Starts every instance that is not running. */
   runAll(): void {
     for (const replica of this.replicas) if (!replica.syncer.isRunning) replica.run();
   }
 
-  /** Waits until one of the replicas writes and has caught up, and the others follow it. */
+  /** Waits until one instance is active and caught up, and the others are warm. */
   async settled(): Promise<void> {
     await until(
       async () => {
@@ -124,15 +127,15 @@ export class FaultRig {
           this.replicas.map(({ syncer }) => syncer.status().catch(() => undefined)),
         );
         const isSettled = this.#isSettled(statuses);
-        if (!isSettled) throw new Error(`they say ${JSON.stringify(statuses)}`);
+        if (!isSettled) throw new Error(`statuses: ${JSON.stringify(statuses)}`);
         return true;
       },
-      'one replica to write and the others to follow',
+      'one instance to be active and the others to be warm',
       SETTLE_MS,
     );
   }
 
-  /** Notes who writes, when so. */
+  /** Also records the active instance once the rig has settled. */
   #isSettled(statuses: readonly (Status | undefined)[]): boolean {
     const writes = statuses.findIndex(
       status => status?.phase === 'replicating' && status.lag.entries === 0,
@@ -146,7 +149,7 @@ export class FaultRig {
     return true;
   }
 
-  /** Parts a cluster's leader from its followers. */
+  /** Partitions a cluster's leader from its followers. */
   async isolateLeader({ cluster, peers }: LinkedCluster): Promise<void> {
     const leader = await cluster.leader();
     const ids = await memberIds(cluster);
@@ -159,13 +162,16 @@ export class FaultRig {
     }
   }
 
-  /** All links are good again. */
+  /** Clears the faults on all links. */
   heal(): void {
     for (const link of [...this.source.peers, ...this.destination.peers]) link.set({});
     for (const replica of this.replicas) replica.heal();
   }
 
-  /** With the load at rest: waits until both sides are equal; then what differs, users and roles included. */
+  /**
+   * Waits for the clusters to become equal, and returns any remaining differences, including users
+   * and roles. The load must be stopped.
+   */
   async settledDifferences(): Promise<string[]> {
     const { source, destination } = this;
     await source.cluster.ready();
@@ -176,7 +182,7 @@ export class FaultRig {
     let found = ['not compared'];
     while (found.length > 0 && Date.now() < deadline) {
       try {
-        // Leases end at the source meanwhile.
+        // Leases keep expiring at the source, so read it again each time.
         const wanted = await within(READ_MS, contentsOf(source));
         await sleep(200);
         const there = await within(READ_MS, contentsOf(destination));
@@ -199,7 +205,9 @@ export class FaultRig {
     return code === 0 ? found : [...found, `check: exit ${code}, ${stdout}${stderr}`];
   }
 
-  /** Where the history of the checkpoint shows two writers, or a step back. */
+  /**
+   * Lists the points where the checkpoint's history shows two active instances or goes backwards.
+   */
   async writerFaults(): Promise<string[]> {
     const { cluster, login } = this.destination;
     await using watch = await CheckpointWatch.start(cluster.endpoints, login);
@@ -250,12 +258,12 @@ async function linked(
   await cluster.etcdctl(['user', 'add', `root:${login.password}`]);
   await cluster.etcdctl(['user', 'grant-role', 'root', 'root']);
   await cluster.etcdctl(['auth', 'enable']);
-  // Under load a member may take more than etcdctl's 5 s to let a user in.
+  // Under load, a login can take longer than etcdctl's default timeout of 5 s.
   cluster.ctlFlags = [`--user=root:${login.password}`, '--command-timeout=20s'];
   return { cluster, peers, login };
 }
 
-/** Name to ID in hex, as peers name themselves. */
+/** Maps member names to hex IDs, the form in which peers identify themselves. */
 async function memberIds(cluster: EtcdCluster): Promise<ReadonlyMap<string, string>> {
   const lines = (await cluster.etcdctl(['member', 'list'])).trim().split('\n');
   return new Map(

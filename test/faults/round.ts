@@ -5,23 +5,23 @@ import { Reader, type ReaderVerdict } from './reader.ts';
 import type { FaultRig } from './rig.ts';
 import type { SourceHistory } from './source-history.ts';
 
-/** What came of one fault. */
+/** The outcome of one fault. */
 export interface RoundResult {
   readonly fault: string;
   /** Why it was not run. */
   readonly missing?: string;
-  /** What broke the round off. */
+  /** The error that aborted the round. */
   readonly failure?: string;
   readonly answered: number;
   readonly failed: number;
   readonly reader?: ReaderVerdict;
   readonly differences: readonly string[];
   readonly writerFaults: readonly string[];
-  /** From the fault to the first batch of another replica; undefined = none took over. */
+  /** Time from the fault to another instance's first batch. Undefined if there was no takeover. */
   readonly takeoverSeconds?: number;
-  /** From the fault's end to equality, without what the load's own clients waited for. */
+  /** Time from the end of the fault until the clusters are equal, excluding `loadSeconds`. */
   readonly seconds: number;
-  /** That: from the load's stop to its last answer. */
+  /** Time from stopping the load to its last response. */
   readonly loadSeconds: number;
 }
 
@@ -33,14 +33,14 @@ export function holds({ failure, reader, differences, writerFaults }: RoundResul
 export interface RoundOptions {
   /** How long the fault lasts. */
   readonly holdMs: number;
-  /** Load before and after it. */
+  /** How long the load runs before and after the fault. */
   readonly calmMs: number;
   readonly seed: number;
 }
 
 /**
- * One fault under load, from before it until both sides are equal again, with a reader at the destination all the
- * time.
+ * Injects one fault under load and waits until the clusters are equal again. A reader checks the
+ * destination throughout.
  */
 export async function runRound(
   rig: FaultRig,

@@ -11,7 +11,7 @@ export interface Login {
   readonly password: string;
 }
 
-/** Everything that a cluster holds at one revision as one number, whatever the order in which it is added up. */
+/** An order-independent hash of a cluster's contents at one revision. */
 export class StateHash {
   #sum = 0n;
 
@@ -19,7 +19,7 @@ export class StateHash {
     return this.#sum.toString(16);
   }
 
-  /** Adds a key that was not in it, or takes away one that was: it is the same. */
+  /** Adds a key, or removes one that was added. With XOR, both are the same operation. */
   toggle(key: Buffer, value: Buffer, lease: string): void {
     const hash = createHash('sha256').update(`${key.length} ${lease} `).update(key).update(value);
     this.#sum ^= BigInt(`0x${hash.digest('hex').slice(0, 2 * DIGEST_BYTES)}`);
@@ -34,7 +34,7 @@ export class StateHash {
   }
 }
 
-/** Keys that the replicator keeps for itself. */
+/** Whether this is one of etcd-syncer's own keys. */
 export function isOurs(key: Buffer): boolean {
   return key.toString('latin1').startsWith(CHECKPOINTS);
 }
@@ -46,8 +46,8 @@ interface Held {
 }
 
 /**
- * What a source held after each of its revisions, told by a watch from the first one on: which revisions
- * a state that was seen elsewhere can be. Needs a source that is not compacted.
+ * The source's state after every revision, rebuilt by watching from the first one. It maps a state
+ * seen at the destination to source revisions. The source must not be compacted.
  */
 export class SourceHistory {
   readonly #revisions = new Map<string, number[]>();
@@ -59,7 +59,10 @@ export class SourceHistory {
     this.#revisions.set(this.#hash.value, [1]);
   }
 
-  /** Reads on to where the source stands. @param through its newest revision */
+  /**
+   * Extends the history.
+   * @param through the source's latest revision
+   */
   async extend(
     endpoints: readonly string[],
     auth: Login | undefined,
@@ -90,12 +93,15 @@ export class SourceHistory {
     return this.#last;
   }
 
-  /** The first revision from `least` on at which the source held this; undefined = at none. */
+  /**
+   * The first revision at or after `least` at which the source had this state, or undefined if
+   * there is none.
+   */
   revisionOf(state: string, least: number): number | undefined {
     return this.#revisions.get(state)?.find(revision => revision >= least);
   }
 
-  /** Whether it ever held this. */
+  /** Whether the source ever had this state. */
   knows(state: string): boolean {
     return this.#revisions.has(state);
   }
@@ -111,7 +117,7 @@ export class SourceHistory {
         this.#hash.toggle(kv.key, kv.value, kv.lease);
       }
       const revision = Number(kv.mod_revision);
-      // All events of a revision come together, deletions under the revision that made them.
+      // All events of a revision arrive together, and a delete carries the revision that made it.
       if (Number(events[i + 1]?.kv.mod_revision) !== revision) this.#note(revision);
     }
   }

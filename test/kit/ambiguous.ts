@@ -2,7 +2,10 @@ import type { ByteString } from '../../src/base/model/bytes.ts';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
 import type { Entry } from '../../src/etcd/wire/types.ts';
 
-/** A put beside a range at a revision to come: up to 3.6 the member that proposed it refuses it, the others put. */
+/**
+ * A transaction with a put and a range at a future revision. Up to 3.6, the member that proposed it
+ * rejects it, while the other members apply the put.
+ */
 export function ambiguousPut(key: ByteString, index: number): Entry {
   const put = new Writer().byteStringField(1, key).bytesField(2, Buffer.from('v')).finish();
   const range = new Writer().byteStringField(1, key).int64Field(4, 1_000n).finish();

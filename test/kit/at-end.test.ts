@@ -3,7 +3,10 @@ import { expect, test } from 'vitest';
 
 const AT_END = new URL('./at-end.ts', import.meta.url).href;
 
-/** A second signal comes amid the clean-up, as from a runner that loses its patience. */
+/**
+ * A script that receives a second signal during clean-up, as it would from a test runner that times
+ * out.
+ */
 const STOPPED_TWICE = `
   const { writeSync } = await import('node:fs');
   const { doAtEnd } = await import('${AT_END}');
@@ -15,7 +18,7 @@ const STOPPED_TWICE = `
   process.kill(process.pid, 'SIGTERM');
 `;
 
-test('a second SIGTERM does not end the clean-up half way', () => {
+test('a second SIGTERM does not interrupt the clean-up', () => {
   const args = ['--import=tsx', '--input-type=module', `--eval=${STOPPED_TWICE}`];
   const { stdout, stderr, signal } = spawnSync(process.execPath, args, { encoding: 'utf8' });
   expect(stdout, stderr).toBe('cleaned up');

@@ -12,24 +12,25 @@ function clear(): void {
 }
 
 process.on('exit', clear);
-// So Vitest ends its workers, and no 'exit' comes then. Not `once`: a second signal would end us amid the clean-up.
+// Vitest stops its workers with SIGTERM, which emits no 'exit' event. Not `once`, because a second
+// signal would then kill the process during clean-up.
 process.on('SIGTERM', () => {
   clear();
   process.kill(process.pid, 'SIGKILL');
 });
 
-/** The child does not outlive this process, also when a test is given up. */
+/** Kills the child when this process exits, even if its test was aborted. */
 export function endWithUs(child: ChildProcess): void {
   children.add(child);
   child.once('exit', () => children.delete(child));
 }
 
-/** The file is removed when this process ends. */
+/** Removes the file when this process exits. */
 export function removeAtEnd(file: string): void {
   files.add(file);
 }
 
-/** For what is no child of this process and no file. Returns what takes it back. */
+/** Runs any other clean-up when this process exits. Returns a function that unregisters it. */
 export function doAtEnd(action: () => void): () => void {
   actions.add(action);
   return () => actions.delete(action);

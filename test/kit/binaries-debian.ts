@@ -10,7 +10,7 @@ const ARCHIVE_KEYRINGS = [
   '/usr/share/keyrings/debian-archive-keyring.gpg',
   '/usr/share/keyrings/debian-archive-keyring.pgp',
 ];
-/** A source entry with one of these suites is an archive that carries whole Debian releases. */
+/** An apt source with one of these suites is an archive of complete Debian releases. */
 const RELEASE_SUITES = new Set([
   'bullseye',
   'bookworm',
@@ -26,7 +26,7 @@ const RELEASE_SUITES = new Set([
 const PACKAGES = ['etcd-server', 'etcd-client'] as const;
 const EXECUTABLES = ['etcd', 'etcdctl', 'etcdutl'];
 
-/** A release that one suite of the Debian archive carries. */
+/** The etcd release in one suite of the Debian archive. */
 interface Candidate {
   readonly suite: string;
   readonly version: string;
@@ -34,10 +34,10 @@ interface Candidate {
 }
 
 /**
- * Unpacks etcd's executables from Debian packages into `target`, without installing anything and
- * without touching the machine's package lists: apt runs with a configuration, lists and cache of
- * its own. The archive is the one that the machine's own sources name. Takes the wanted version,
- * or, with `anyPatch`, what the suites have of its line.
+ * Unpacks etcd's executables from Debian packages into `target`. Nothing is installed and the
+ * machine's package lists are untouched, because apt runs with its own configuration, lists and
+ * cache. Uses the archive named in the machine's apt sources. Requires the exact version or, with
+ * `anyPatch`, any patch release of the same minor version.
  *
  * Returns the version and a description of its origin, or throws with the reason.
  */
@@ -46,9 +46,9 @@ export async function fetchFromDebian(
   target: string,
   anyPatch: boolean,
 ): Promise<{ version: string; origin: string }> {
-  if (wanted.debianSuites.length === 0) throw new Error('no Debian suite carries this line');
+  if (wanted.debianSuites.length === 0) throw new Error('no Debian suite has this minor version');
   for (const tool of ['apt-get', 'apt-cache', 'dpkg-deb']) {
-    if (!existsSync(`/usr/bin/${tool}`)) throw new Error(`${tool} is not on this machine`);
+    if (!existsSync(`/usr/bin/${tool}`)) throw new Error(`${tool} is not installed`);
   }
   const seen: string[] = [];
   for (const suite of wanted.debianSuites) {
@@ -76,7 +76,7 @@ export async function fetchFromDebian(
   throw new Error(`Debian packages: ${seen.join('; ')}`);
 }
 
-/** apt with state, lists, cache and sources in a folder of its own. */
+/** Runs apt with its state, lists, cache and sources in a temporary directory. */
 class PrivateApt {
   readonly #folder: string;
   readonly #env: NodeJS.ProcessEnv;
@@ -99,7 +99,7 @@ class PrivateApt {
       await mkdir(join(folder, name), { recursive: true });
     }
     await writeFile(join(folder, 'status'), '');
-    // The machine's own settings (proxy, checks) stay in force; ours are read after them.
+    // The machine's settings (proxy, checks) stay in force. The private ones are read after them.
     const parts = existsSync(MACHINE_APT_PARTS) ? await readdir(MACHINE_APT_PARTS) : [];
     for (const part of parts) {
       await symlink(join(MACHINE_APT_PARTS, part), join(folder, 'conf.d', part));
@@ -153,7 +153,8 @@ class PrivateApt {
   async #configure(sources: 'machine' | 'own'): Promise<void> {
     const folder = this.#folder;
     const lines = [
-      // Hooks of the machine tidy up or tell others about the machine's own lists.
+      // Disable the machine's hooks, which clean up or send notifications about its own package
+      // lists.
       '#clear APT::Update::Pre-Invoke;',
       '#clear APT::Update::Post-Invoke;',
       '#clear APT::Update::Post-Invoke-Success;',
@@ -177,7 +178,7 @@ class PrivateApt {
     await writeFile(join(folder, 'conf.d', 'zz-private'), `${lines.join('\n')}\n`);
   }
 
-  /** Base addresses of the Debian archives among the machine's sources. */
+  /** The base URLs of the Debian archives in the machine's sources. */
   async #machineArchives(): Promise<string[]> {
     const uris = await runCommand('apt-get', ['update', '--print-uris'], { env: this.#env });
     const found = new Set<string>();
@@ -204,13 +205,13 @@ class PrivateApt {
     const packageVersions = new Map<string, string>();
     for (const line of listed.split('\n')) {
       const [name, version] = line.split('|').map(field => field.trim());
-      // Of several versions madison lists the newest first.
+      // madison lists the newest version first.
       if (name && version && !packageVersions.has(name)) packageVersions.set(name, version);
     }
     const server = packageVersions.get('etcd-server');
     if (server === undefined || !packageVersions.has('etcd-client')) return undefined;
     const upstream = /^(?:\d+:)?(\d+\.\d+\.\d+)/.exec(server)?.[1];
-    if (upstream === undefined) throw new Error(`can't read the package version ${server}`);
+    if (upstream === undefined) throw new Error(`cannot parse the package version ${server}`);
     return { suite, version: upstream, packageVersions };
   }
 }

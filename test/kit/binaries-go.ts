@@ -6,7 +6,7 @@ import { runCommand } from './run-command.ts';
 
 const PROGRESS_EVERY_MS = 30_000;
 
-/** Executable name to the import path of its main package. */
+/** Each executable's name and the import path of its main package. */
 const MAIN_PACKAGES = [
   ['etcd', 'go.etcd.io/etcd/server/v3'],
   ['etcdctl', 'go.etcd.io/etcd/etcdctl/v3'],
@@ -14,17 +14,17 @@ const MAIN_PACKAGES = [
 ] as const;
 
 /**
- * Builds etcd's executables from the Go module into `target`, in a module of its own so that the
- * dependencies are those that the release asks for. Throws with the reason when it can't.
+ * Builds etcd's executables from its Go module into `target`. The build runs in an empty module, so
+ * it uses the dependency versions that the release requires. Throws with the reason on failure.
  */
 export async function buildWithGo(wanted: WantedRelease, target: string): Promise<string> {
-  if (!wanted.goModule) throw new Error('this line is not a Go module that can be built by path');
+  if (!wanted.goModule) throw new Error('this minor version cannot be built by Go import path');
   const env: NodeJS.ProcessEnv = { ...process.env, GOWORK: 'off' };
   let goVersion: string;
   try {
     goVersion = (await runCommand('go', ['env', 'GOVERSION'], { env })).trim();
   } catch (error) {
-    throw new Error(`Go is not there: ${error instanceof Error ? error.message : String(error)}`);
+    throw new Error(`Go is not available: ${error instanceof Error ? error.message : String(error)}`);
   }
   const folder = await mkdtemp(join(tmpdir(), 'etcd-syncer-go-'));
   const started = performance.now();

@@ -1,22 +1,22 @@
 /** The executables of one etcd release. */
 export interface EtcdBinaries {
-  /** Release line, for example `3.5`. */
+  /** The minor version, for example `3.5`. */
   readonly line: string;
-  /** What `etcd --version` says, for example `3.5.30`. */
+  /** The version that `etcd --version` reports, for example `3.5.30`. */
   readonly version: string;
   readonly etcd: string;
   readonly etcdctl: string;
-  /** Absent on 3.4, where etcdctl does its work. */
+  /** Absent on 3.4, where etcdctl has the same commands. */
   readonly etcdutl?: string;
-  /** Where they came from, for people. */
+  /** A human-readable description of where the binaries came from. */
   readonly origin: string;
 }
 
-/** A release that the suites want, and the ways there are to get it. */
+/** A release that the tests need, and the ways to obtain it. */
 export interface WantedRelease {
   readonly line: string;
   readonly version: string;
-  /** Debian suites that carry it or a later patch of its line, best first. */
+  /** Debian suites that have it or a later patch of its minor version, in order of preference. */
   readonly debianSuites: readonly string[];
   /** Whether it can be built by import path from the Go module. */
   readonly goModule: boolean;
@@ -36,12 +36,12 @@ export const WANTED_RELEASES: readonly WantedRelease[] = [
   { line: '3.7', version: '3.7.1', debianSuites: [], goModule: true },
 ];
 
-/** The release line of a version: `3.5` of `3.5.30`. */
+/** Returns `3.5` for `3.5.30`. */
 export function lineOf(version: string): string {
   return version.split('.').slice(0, 2).join('.');
 }
 
-/** Compares two versions by number; negative when the first is older. */
+/** Compares two versions numerically. Negative if the first is older. */
 export function compareVersions(a: string, b: string): number {
   const left = a.split('.').map(Number);
   const right = b.split('.').map(Number);
@@ -52,7 +52,7 @@ export function compareVersions(a: string, b: string): number {
   return 0;
 }
 
-/** Says on standard error what is being fetched or built. */
+/** Reports download and build progress on standard error. */
 export function progress(message: string): void {
   process.stderr.write(`etcd binaries: ${message}\n`);
 }

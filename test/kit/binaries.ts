@@ -14,15 +14,15 @@ import {
 import { withBuildLock } from './build-lock.ts';
 import { runCommand } from './run-command.ts';
 
-/** What became of one wanted release: its binaries, or the reason why there are none. */
+/** The binaries of a wanted release, or the reason why they are unavailable. */
 export type ReleaseResult =
   | { readonly wanted: WantedRelease; readonly binaries: EtcdBinaries }
   | { readonly wanted: WantedRelease; readonly reason: string };
 
-/** Binaries found on the machine, before it is known which release they stand for. */
+/** Binaries found on the machine that are not yet matched to a release. */
 type Found = readonly EtcdBinaries[];
 
-/** Where binaries that we fetched or built are kept, one folder for a version. */
+/** The cache of downloaded and built binaries, with one directory per version. */
 export function cacheFolder(): string {
   const base = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
   return join(base, 'etcd-syncer', 'etcd');
@@ -31,8 +31,8 @@ export function cacheFolder(): string {
 let everything: Promise<readonly ReleaseResult[]> | undefined;
 
 /**
- * Gets every wanted release: from `ETCD_BIN_DIR`, the `PATH`, the cache, Debian packages, or the Go
- * module. A release that can't be had is in the result with the reason. Done once per process.
+ * Obtains every wanted release from `ETCD_BIN_DIR`, the `PATH`, the cache, Debian packages or the
+ * Go module. An unavailable release is returned with the reason. Runs once per process.
  */
 export function ensureAllBinaries(): Promise<readonly ReleaseResult[]> {
   everything ??= ensureEach();
@@ -40,9 +40,8 @@ export function ensureAllBinaries(): Promise<readonly ReleaseResult[]> {
 }
 
 /**
- * The binaries for a version (`3.5.30`) or a line (`3.5`, its latest). A wanted version whose
- * place another patch has taken is answered with that one. Throws, with the reason, when there is
- * none.
+ * Returns the binaries for a version (`3.5.30`), or for the latest wanted patch of a minor version
+ * (`3.5`). Another patch release may be substituted. Throws with the reason if none is available.
  */
 export async function binariesFor(versionOrLine: string): Promise<EtcdBinaries> {
   const matching = WANTED_RELEASES.filter(
@@ -56,8 +55,8 @@ export async function binariesFor(versionOrLine: string): Promise<EtcdBinaries> 
 }
 
 /**
- * The releases that are there, for a suite's table of versions: those whose binaries are known
- * without fetching anything, after {@link ensureAllBinaries} has run in this or another process.
+ * The available releases, for a suite's table of versions. Fetches nothing once {@link
+ * ensureAllBinaries} has run in this or another process.
  */
 export async function availableReleases(): Promise<readonly EtcdBinaries[]> {
   const results = await ensureAllBinaries();
@@ -85,7 +84,7 @@ async function findOrFetch(wanted: WantedRelease): Promise<ReleaseResult> {
   const here = pick(wanted, await onThisMachine()) ?? (await fromCache(wanted));
   if (here !== undefined) return { wanted, binaries: here };
   return withBuildLock(join(cacheFolder(), `${wanted.version}.lock`), async () => {
-    // Another process may have made it while we waited for the lock.
+    // Another process may have cached the release while this one waited for the lock.
     const made = await fromCache(wanted);
     if (made !== undefined) return { wanted, binaries: made };
     const reasons: string[] = [];
@@ -112,7 +111,10 @@ async function goBuild(
   return { version: wanted.version, origin: await buildWithGo(wanted, folder) };
 }
 
-/** Lets `make` fill a folder beside the cache's, checks what it made, and moves it into place. */
+/**
+ * Lets `make` fill a temporary directory in the cache, verifies the result, and renames it into
+ * place.
+ */
 async function intoCache(
   wanted: WantedRelease,
   make: (folder: string) => Promise<{ version: string; origin: string }>,
@@ -124,9 +126,9 @@ async function intoCache(
     await writeFile(join(folder, 'origin'), origin);
     await chmod(folder, 0o755);
     const made = await inspectFolder(folder, origin);
-    if (made === undefined) throw new Error(`${origin} holds no etcd with etcdctl`);
+    if (made === undefined) throw new Error(`${origin} does not contain both etcd and etcdctl`);
     if (made.version !== version) {
-      throw new Error(`${origin} should be ${version} and says that it is ${made.version}`);
+      throw new Error(`${origin} should be version ${version}, but reports ${made.version}`);
     }
     const target = join(cacheFolder(), version);
     if (!existsSync(target)) await rename(folder, target);
@@ -134,7 +136,7 @@ async function intoCache(
       await writeFile(join(cacheFolder(), `${wanted.version}.instead`), version);
     }
     const binaries = await inspectFolder(target, origin);
-    if (binaries === undefined) throw new Error(`${target} holds no etcd with etcdctl`);
+    if (binaries === undefined) throw new Error(`${target} does not contain both etcd and etcdctl`);
     return binaries;
   } finally {
     await rm(folder, { recursive: true, force: true });
@@ -157,7 +159,7 @@ async function originOf(folder: string): Promise<string> {
 
 let machine: Promise<Found> | undefined;
 
-/** The binaries of `ETCD_BIN_DIR` and the `PATH`, in this order. */
+/** The binaries in `ETCD_BIN_DIR` and on the `PATH`, in that order. */
 function onThisMachine(): Promise<Found> {
   machine ??= (async () => {
     const found: EtcdBinaries[] = [];
@@ -182,9 +184,9 @@ function onThisMachine(): Promise<Found> {
 }
 
 /**
- * Which of the machine's binaries stand for a wanted release: its very version, else another patch
- * of its line. A line of several wanted releases has its latest one stood for, so that one binary
- * doesn't pass for two releases.
+ * Picks local binaries for a wanted release: the exact version, or else another patch of the same
+ * minor version. If several patches of one minor version are wanted, only the latest accepts a
+ * substitute, so that one binary never counts as two releases.
  */
 function pick(wanted: WantedRelease, found: Found): EtcdBinaries | undefined {
   const exact = found.find(binaries => binaries.version === wanted.version);
@@ -196,14 +198,14 @@ function pick(wanted: WantedRelease, found: Found): EtcdBinaries | undefined {
   return found.find(binaries => binaries.line === wanted.line && !others.has(binaries.version));
 }
 
-/** The binaries of a folder, or undefined when it holds no etcd with an etcdctl beside it. */
+/** Returns the binaries in a directory, or undefined unless it contains both etcd and etcdctl. */
 async function inspectFolder(folder: string, origin: string): Promise<EtcdBinaries | undefined> {
   const etcd = join(folder, 'etcd');
   const etcdctl = join(folder, 'etcdctl');
   if (!existsSync(etcd) || !existsSync(etcdctl)) return undefined;
   const said = await runCommand(etcd, ['--version']);
   const version = /etcd Version: (\d+\.\d+\.\d+)/.exec(said)?.[1];
-  if (version === undefined) throw new Error(`${etcd} --version says: ${said.trim()}`);
+  if (version === undefined) throw new Error(`unexpected output from ${etcd} --version: ${said.trim()}`);
   const etcdutl = join(folder, 'etcdutl');
   return {
     line: lineOf(version),

@@ -8,12 +8,12 @@ import { findProgram } from './find-program.ts';
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome-stable', 'google-chrome'];
 
-/** Path of a Chromium: CHROMIUM_BIN, or the first on the PATH; undefined when there is none. */
+/** The path of Chromium, from CHROMIUM_BIN or the PATH. Undefined if it is not installed. */
 export function findChromium(): string | undefined {
   return findProgram('CHROMIUM_BIN', NAMES);
 }
 
-/** How long it may take to end when asked to. */
+/** How long the browser gets to exit before it is killed. */
 const CLOSE_MS = 10_000;
 
 interface Answer {
@@ -25,7 +25,7 @@ interface Answer {
   readonly sessionId?: string;
 }
 
-/** A headless Chromium with one page, spoken to by the DevTools protocol over a pipe. */
+/** A headless Chromium with one page, controlled through the DevTools protocol over a pipe. */
 export class Browser {
   readonly #child: ChildProcess;
   readonly #profile: string;
@@ -33,7 +33,7 @@ export class Browser {
   #next = 1;
   #rest = '';
   #session: string | undefined;
-  /** What the page wrote to its console, threw, or was refused by its policy. */
+  /** The page's console output, uncaught exceptions and policy violations. */
   readonly complaints: string[] = [];
 
   private constructor(child: ChildProcess, profile: string) {
@@ -47,9 +47,9 @@ export class Browser {
     const profile = mkdtempSync(join(tmpdir(), 'etcd-syncer-browser-'));
     const flags = [
       '--headless',
-      // Chromium has no sandbox for root, and does not start without this flag.
+      // Chromium has no sandbox for root, and refuses to start as root without this flag.
       ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
-      // It asks for nothing but the page.
+      // The browser must request nothing but the page.
       '--disable-background-networking',
       '--disable-component-update',
       '--disable-sync',
@@ -74,7 +74,7 @@ export class Browser {
     return browser;
   }
 
-  /** A command of the protocol. Rejects with what the browser says. */
+  /** Sends a DevTools command. Rejects with the browser's error message. */
   async send(
     method: string,
     params: Readonly<Record<string, unknown>> = {},
@@ -105,7 +105,7 @@ export class Browser {
     await this.send('Page.navigate', { url });
   }
 
-  /** What an expression of the page's own JavaScript is. */
+  /** Evaluates a JavaScript expression in the page. */
   async evaluate(expression: string): Promise<unknown> {
     const answer = await this.send('Runtime.evaluate', { expression, returnByValue: true });
     const { result, exceptionDetails } = answer as {
@@ -116,7 +116,7 @@ export class Browser {
     return result.value;
   }
 
-  /** PNG. */
+  /** Returns a PNG image. */
   async screenshot(): Promise<Buffer> {
     const { data } = await this.send('Page.captureScreenshot', { format: 'png' });
     return Buffer.from(String(data), 'base64');
@@ -146,7 +146,7 @@ export class Browser {
     const ended = once(this.#child, 'exit');
     this.#session = undefined;
     await Promise.race([this.send('Browser.close'), ended]);
-    // Its helpers write into the profile until it is gone.
+    // Helper processes write to the profile until the browser has exited.
     const timer = setTimeout(() => this.#child.kill('SIGKILL'), CLOSE_MS);
     await ended;
     clearTimeout(timer);

@@ -4,13 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { progress } from './binaries-types.ts';
 
 const POLL_MS = 250;
-/** A holder creates the file and writes its number into it: between the two it is empty. */
+/** The lock file is briefly empty between its creation and the write of the holder's PID. */
 const EMPTY_GRACE_POLLS = 20;
 
 /**
- * Runs `work` while no other process of this machine runs under the same lock file. The file holds
- * the number of the process; a lock whose process is gone is taken over. Losing that race costs
- * work, not correctness: what is made under the lock is moved into place by one rename.
+ * Runs `work` under a lock file that excludes other processes on this machine. The file holds the
+ * owner's PID, and the lock of a dead process is taken over. A race on takeover only wastes work,
+ * because the result is moved into place with a single rename.
  */
 export async function withBuildLock<T>(path: string, work: () => Promise<T>): Promise<T> {
   await mkdir(dirname(path), { recursive: true });

@@ -1,17 +1,17 @@
 import { Etcd3 } from 'etcd3';
 
-/** Requests under way at once. */
+/** Concurrent requests. */
 const WORKERS = 32;
 
 export interface BulkOptions {
   readonly endpoints: readonly string[];
-  /** Numbers of the keys, from inclusive, to exclusive. */
+  /** Key numbers: `from` is inclusive, `to` exclusive. */
   readonly from: number;
   readonly to: number;
   readonly auth?: { readonly username: string; readonly password: string };
 }
 
-/** Does something for each number, many at a time, with one client. */
+/** Runs `work` for each number, concurrently, over one client. */
 export async function forEachKey(
   { endpoints, from, to, auth }: BulkOptions,
   work: (client: Etcd3, number: number) => Promise<unknown>,
@@ -32,7 +32,7 @@ export async function forEachKey(
   }
 }
 
-/** Puts numbered keys in transactions of a hundred: fast, and one entry each. */
+/** Puts numbered keys quickly, in transactions of 100 keys. Each transaction is one log entry. */
 export async function fill(options: BulkOptions, value: (number: number) => string): Promise<void> {
   const { endpoints, from, to } = options;
   const pieces = { endpoints, from: Math.floor(from / 100), to: Math.ceil(to / 100) };

@@ -21,15 +21,15 @@ export interface CertificatePaths {
 export interface CertificateOptions {
   /** The common name. */
   readonly name: string;
-  /** Hosts and addresses that it is for; loopback unless given. */
+  /** Subject alternative names; defaults to loopback. */
   readonly hosts?: readonly string[];
-  /** Days from now at which it ends; negative for one that has expired. */
+  /** Days until the certificate expires; negative for one that has expired. */
   readonly days?: number;
-  /** What it may be shown for; both unless given. */
+  /** Extended key usages; defaults to both. */
   readonly uses?: readonly ('serverAuth' | 'clientAuth')[];
 }
 
-/** A certificate authority that lives in memory. */
+/** An in-memory certificate authority. */
 export class Authority {
   readonly name: string;
   readonly pem: string;
@@ -70,7 +70,7 @@ export class Authority {
     return new Authority(name, keys, certificate);
   }
 
-  /** A certificate for servers and clients, and its key, as PEM. */
+  /** Returns a new certificate and its key as PEM. */
   async issue(options: CertificateOptions): Promise<{ cert: string; key: string }> {
     const { name, hosts = ['127.0.0.1', 'localhost'], days = 60 } = options;
     const { uses = ['serverAuth', 'clientAuth'] } = options;
@@ -102,13 +102,13 @@ export class Authority {
   }
 }
 
-/** PEM files in a temporary folder; gone when disposed. */
+/** PEM files in a temporary directory, which is removed on disposal. */
 export class CertificateFolder {
   readonly #dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-certs-'));
-  /** Lines of all private keys ever written here, which must be shown nowhere. */
+  /** The lines of every private key issued here, so that tests can check that none is leaked. */
   readonly keyLines: string[] = [];
 
-  /** Writes a file whole: what watches it never reads a half. Returns its path. */
+  /** Writes a file atomically, so that a watcher never reads half of it. Returns its path. */
   write(file: string, pem: string): string {
     const path = join(this.#dir, file);
     writeFileSync(`${path}.new`, pem, { mode: 0o600 });
@@ -124,7 +124,7 @@ export class CertificateFolder {
   ): Promise<CertificatePaths> {
     const { cert, key } = await authority.issue(options);
     this.keyLines.push(...key.split('\n').filter(line => line !== '' && !line.startsWith('---')));
-    // The key first: a reader between the two sees a pair that does not fit, and comes back.
+    // The key is written first. A reader between the two writes sees a mismatched pair and retries.
     return { key: this.write(`${file}.key`, key), cert: this.write(`${file}.crt`, cert) };
   }
 

@@ -11,10 +11,10 @@ import { throwIfFallen, watchOver } from './fallen.ts';
 import { freePort } from './ports.ts';
 
 const run = promisify(execFile);
-/** A member with ten million keys builds its index for longer than half a minute. */
+/** A member with ten million keys takes more than half a minute to build its index. */
 const READY_MS = 120_000;
 
-/** Where the programs of one etcd release are. */
+/** The paths of one etcd release's executables. */
 export interface EtcdPrograms {
   readonly version: string;
   readonly etcd: string;
@@ -22,15 +22,15 @@ export interface EtcdPrograms {
 }
 
 /**
- * In tests, not where figures are taken: cheap hashes, and nothing waits for the disk. A process that is
- * killed loses nothing by it, since the page cache stays.
+ * Flags for tests, but not benchmarks: cheap password hashes and no fsync. A killed process still
+ * loses nothing, because the page cache survives it.
  */
 function flagsOfTests({ version }: EtcdPrograms): string[] {
   if (process.env.VITEST === undefined) return [];
   return ['--bcrypt-cost=4', ...(version.startsWith('3.4.') ? [] : ['--unsafe-no-fsync'])];
 }
 
-/** Rejects when nobody listens at the host and port of a URL. */
+/** Rejects if nothing listens on the URL's host and port. */
 async function listens(url: string): Promise<void> {
   const { hostname, port } = new URL(url);
   const socket = connect(Number(port), hostname);
@@ -41,7 +41,7 @@ async function listens(url: string): Promise<void> {
   }
 }
 
-/** The environment without etcd's own variables, which would change its servers. */
+/** The environment without the ETCD* variables, which would reconfigure the servers. */
 export function cleanEnvironment(): NodeJS.ProcessEnv {
   const kept = Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD'));
   return { ...Object.fromEntries(kept), ETCDCTL_API: '3' };
@@ -52,7 +52,7 @@ export class EtcdMember {
   readonly name: string;
   readonly clientUrl: string;
   readonly peerUrl: string;
-  /** Where others reach it: in front of `peerUrl` there may be a proxy. */
+  /** The URL that peers dial, which may be a proxy in front of `peerUrl`. */
   readonly advertisedPeerUrl: string;
   readonly #args: readonly string[];
   readonly #dir: string;
@@ -89,18 +89,18 @@ export class EtcdMember {
     );
   }
 
-  /** `running`, or how its process ended: an exit code or a signal. */
+  /** `running`, or the exit code or signal with which the process exited. */
   get condition(): string {
     if (this.isRunning) return 'running';
-    return `ended by ${this.#child?.signalCode ?? `exit code ${this.#child?.exitCode}`}`;
+    return `exited with ${this.#child?.signalCode ?? `exit code ${this.#child?.exitCode}`}`;
   }
 
-  /** Its next start is with this program: a step of an upgrade. */
+  /** Sets the etcd binary for the next start, as in a rolling upgrade. */
   runNext(program: string): void {
     this.#program = program;
   }
 
-  /** @param more flags of this run only */
+  /** @param extraArgs flags for this run only */
   start(more: readonly string[] = []): void {
     const log = openSync(join(this.#dir, `${this.name}.log`), 'a', 0o600);
     const child = spawn(
@@ -128,7 +128,7 @@ export class EtcdMember {
     );
   }
 
-  /** Ends the process and waits for it. */
+  /** Stops the process and waits for it to exit. */
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     this.#mayEnd();
     const child = this.#child;
@@ -139,28 +139,28 @@ export class EtcdMember {
     await gone;
   }
 
-  /** For signals that it outlives. */
+  /** Freezes or resumes the process. */
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
     this.#child?.kill(signal);
   }
 
-  /** Its data directory; its database and its log may be read when it has stopped. */
+  /** The database and WAL in it may be read once the member has stopped. */
   get dataDir(): string {
     return join(this.#dir, this.name);
   }
 
-  /** Everything it has logged, of all runs. */
+  /** The log output of all runs. */
   log(): string {
     return readFileSync(join(this.#dir, `${this.name}.log`), 'utf8');
   }
 
-  /** The end of what it has logged, for errors. */
+  /** The end of the log output, for error messages. */
   logTail(): string {
     return this.log().slice(-2_000);
   }
 }
 
-/** Which ports speak TLS, each with the server's flags for it. */
+/** The server's TLS flags for each port that uses TLS. */
 export interface ClusterTls {
   readonly client?: readonly string[];
   readonly peer?: readonly string[];
@@ -171,20 +171,23 @@ export interface ClusterOptions {
   readonly size?: number;
   readonly flags?: readonly string[];
   readonly tls?: ClusterTls;
-  /** Flags of every etcdctl call: certificates, a user. */
+  /** Flags for every etcdctl call, such as certificates or a user. */
   readonly ctlFlags?: readonly string[];
-  /** The URL under which a member's peer URL is to be known. */
+  /** Maps a member's peer URL to the URL that it advertises. */
   readonly advertisePeer?: (peerUrl: string) => Promise<string>;
-  /** Called before the members start for the first time: it may make their data directories. */
+  /** Called before the members first start, for example to create their data directories. */
   readonly prepare?: (members: readonly EtcdMember[]) => Promise<void>;
 }
 
-/** A cluster of real etcd servers in a temporary folder; gone when disposed. */
+/** A cluster of real etcd servers in a temporary directory, which is removed on disposal. */
 export class EtcdCluster {
   readonly members: readonly EtcdMember[];
   readonly programs: EtcdPrograms;
   readonly #dir: string;
-  /** Flags of every etcdctl call; a test changes them when it changes what the servers ask for. */
+  /**
+   * Flags for every etcdctl call. A test updates them when it changes the credentials that the
+   * servers require.
+   */
   ctlFlags: readonly string[];
 
   private constructor(
@@ -253,13 +256,13 @@ export class EtcdCluster {
     return this.members.map(member => member.clientUrl);
   }
 
-  /** Waits until a write through any running member goes through. */
+  /** Waits until every running member listens and the cluster serves a linearizable read. */
   async ready(): Promise<void> {
     const deadline = Date.now() + READY_MS;
     for (;;) {
       throwIfFallen();
       try {
-        // A client that comes before there is a port tries again after a second only.
+        // A client that connects before the port is open waits a full second to retry.
         await Promise.all(this.#running.map(url => listens(url)));
         await this.etcdctl(['get', 'ready', '--command-timeout=2s']);
         return;
@@ -276,8 +279,8 @@ export class EtcdCluster {
   }
 
   /**
-   * Runs this release's own etcdctl; returns what it printed. `endpoints`: those of all members that run, unless
-   * given.
+   * Runs this release's etcdctl and returns its output. `endpoints` defaults to all running
+   * members.
    */
   async etcdctl(
     args: readonly string[],
@@ -297,7 +300,9 @@ export class EtcdCluster {
     return this.members.filter(member => member.isRunning).map(member => member.clientUrl);
   }
 
-  /** The member that leads now; waits for an election, and for members under load. */
+  /**
+   * Returns the current leader. Waits out elections, and retries members that are slow under load.
+   */
   async leader(): Promise<EtcdMember> {
     const deadline = Date.now() + READY_MS;
     let reason: unknown;
@@ -335,7 +340,7 @@ export class EtcdCluster {
       `--peer-urls=${peerUrl}`,
     ]);
     const id = /Member\s+([0-9a-f]+) added/.exec(printed)?.[1];
-    if (id === undefined) throw new Error(`no ID in: ${printed}`);
+    if (id === undefined) throw new Error(`no member ID in etcdctl's output: ${printed}`);
     return BigInt(`0x${id}`);
   }
 

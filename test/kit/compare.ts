@@ -3,20 +3,23 @@ import { Etcd3, type IKeyValue } from 'etcd3';
 import type { EtcdCluster } from './cluster.ts';
 
 const FIRST_PAGE_KEYS = 16;
-/** A call without a deadline may wait for ever on a member that went away meanwhile. */
+/** Without a deadline, a call can hang forever on a member that has gone away. */
 const CALL_MS = 20_000;
 const PAGE_BYTES = 1024 * 1024;
 const CHECKPOINTS = '__etcd_syncer__/';
 
-/** Everything that a cluster holds for its clients, read by an independent client. */
+/** A cluster's client-visible data, as read by an independent client. */
 export interface Contents {
-  /** Key in hex to value in hex and lease. */
+  /** Maps each key in hex to its value in hex and its lease. */
   readonly keys: ReadonlyMap<string, string>;
   /** Lease IDs as etcd3 prints them (signed decimal). */
   readonly leases: ReadonlySet<string>;
 }
 
-/** Reads keys, values, bindings and leases with the etcd3 package: our own codecs must not prove our own output. */
+/**
+ * Reads keys, values, lease attachments and leases with the etcd3 package, so that etcd-syncer's
+ * codecs do not verify their own output.
+ */
 export async function readContents(
   endpoints: readonly string[],
   auth?: { readonly username: string; readonly password: string },
@@ -28,7 +31,7 @@ export async function readContents(
   });
   try {
     const keys = new Map<string, string>();
-    // The leader's: it is no more of the contents than its key.
+    // The lease of the HA leader key is excluded, like the key itself.
     const own = new Set<string>();
     for await (const { key, value, lease } of allKeys(client)) {
       if (key.toString('latin1').startsWith(CHECKPOINTS)) {
@@ -44,7 +47,7 @@ export async function readContents(
   }
 }
 
-/** All keys in pages, since the package takes answers of 4 MB at the most. */
+/** Reads all keys in pages, because etcd3 accepts responses of at most 4 MB. */
 async function* allKeys(client: Etcd3): AsyncGenerator<IKeyValue> {
   let limit = FIRST_PAGE_KEYS;
   for (let start = Buffer.from([0]); ; ) {
@@ -58,7 +61,7 @@ async function* allKeys(client: Etcd3): AsyncGenerator<IKeyValue> {
   }
 }
 
-/** What differs, one line each; empty when both hold the same. */
+/** Returns one line per difference; empty if the contents are equal. */
 export function differences(source: Contents, destination: Contents): string[] {
   const found: string[] = [];
   for (const [key, value] of source.keys) {
@@ -76,7 +79,10 @@ export function differences(source: Contents, destination: Contents): string[] {
   return found;
 }
 
-/** With the load at rest: waits until the destination has all of the source, then compares. */
+/**
+ * Waits until the destination equals the source or the timeout passes, and returns the remaining
+ * differences. The load must have stopped.
+ */
 export async function settledDifferences(
   source: EtcdCluster,
   destination: EtcdCluster,
@@ -92,7 +98,7 @@ export async function settledDifferences(
   }
 }
 
-/** Version of each key, as decimal text, by key. */
+/** Maps each key in hex to its version. */
 export async function readVersions(endpoints: readonly string[]): Promise<Map<string, number>> {
   const client = new Etcd3({ hosts: [...endpoints] });
   try {

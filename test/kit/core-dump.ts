@@ -14,27 +14,27 @@ import { type Place, TextSearch } from './text-search.ts';
 
 const PART_BYTES = 4 * 1024 * 1024;
 
-/** A folder in which processes leave their cores, begun by `launcher`. Linux only. */
+/** A directory for the core dumps of processes started through `launcher`. Linux only. */
 export class CoreFolder {
   readonly #dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-core-'));
 
-  /** Why no core can be had on this machine; undefined = it can. */
+  /** Why core dumps cannot be collected on this machine; undefined if they can. */
   static get obstacle(): string | undefined {
-    if (process.platform !== 'linux') return `no cores on ${process.platform}`;
+    if (process.platform !== 'linux') return `core dumps are not supported on ${process.platform}`;
     const pattern = readFileSync('/proc/sys/kernel/core_pattern', 'utf8').trim();
-    return /[|/]/.test(pattern) ? `cores go elsewhere: core_pattern is ${pattern}` : undefined;
+    return /[|/]/.test(pattern) ? `core dumps are written elsewhere: core_pattern is ${pattern}` : undefined;
   }
 
-  /** Runs the command behind it in the folder, with a core of any size. */
+  /** A command prefix that runs the command in this directory, with no limit on the core size. */
   get launcher(): readonly string[] {
     return ['sh', '-c', 'cd "$0" && ulimit -c unlimited && exec "$@"', this.#dir];
   }
 
-  /** Searches the one core that is there, and removes it. */
+  /** Searches the directory's only core dump for the texts, then removes it. */
   take(texts: readonly string[]): { readonly bytes: number; readonly places: readonly Place[] } {
     const [name, ...more] = readdirSync(this.#dir);
-    if (name === undefined) throw new Error('the process left no core');
-    if (more.length > 0) throw new Error(`more than one core: ${[name, ...more].join(', ')}`);
+    if (name === undefined) throw new Error('the process left no core dump');
+    if (more.length > 0) throw new Error(`more than one core dump: ${[name, ...more].join(', ')}`);
     const path = join(this.#dir, name);
     const bytes = statSync(path).size;
     const places = search(path, texts);

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 
-/** A command of a script, with the lines indented below it, and the output that it must give. */
+/** One command of a script, with its indented lines and its expected output. */
 interface Step {
   readonly line: number;
   readonly command: readonly string[];
@@ -11,7 +11,7 @@ interface Step {
 
 const DIVIDER = '----';
 
-/** A command line: its name, the words behind it, and those of them written `name=value`. */
+/** A parsed command line: its name, positional words and `name=value` options. */
 export interface Directive {
   readonly name: string;
   readonly words: readonly string[];
@@ -34,9 +34,10 @@ export function directive(line: string): Directive {
 }
 
 /**
- * Runs each script of a folder as a test, in the manner of cockroachdb/datadriven, as raft's own tests do. A script
- * is blocks apart by blank lines: comments (#), a command and its indented lines, `----`, the output. `REWRITE=1`
- * writes the outputs anew, for review with git diff.
+ * Runs each script in a directory as a test, in the style of cockroachdb/datadriven, which raft's
+ * own tests use. A script consists of blocks separated by blank lines. Each block has comments (#),
+ * a command with its indented lines, `----`, and the expected output. `REWRITE=1` regenerates the
+ * outputs, for review with git diff.
  */
 export function runScripts(
   folder: string,

@@ -15,13 +15,13 @@ import { readFrames, readMessage, type SeenMessage } from './raftpb.ts';
 
 type StreamKind = 'msgapp' | 'message';
 
-/** A seat as the fake's /members lists it, and as it is dialed. */
+/** The learner that the fake lists in /members and dials. */
 export interface FakeSeat {
   readonly id: bigint;
   readonly url: string;
 }
 
-/** A request that came to the fake. */
+/** A request that the fake received. */
 export interface SeenRequest {
   readonly method: string;
   readonly path: string;
@@ -29,7 +29,7 @@ export interface SeenRequest {
   readonly body: Buffer;
 }
 
-/** An answer that the fake got. `bytes` grows as long as a stream is open. */
+/** A response that the fake received. `bytes` grows while a stream is open. */
 export interface SeenAnswer {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
@@ -45,22 +45,22 @@ export interface FakePeerOptions {
 const LINK_HEARTBEAT_MS = 1_667;
 
 /**
- * A member of etcd that is none: it serves the peer port, dials streams, and sends whatever it is told
- * to; everything that comes is kept. It can be the leader of a cluster of its own, or a stranger to a
- * real one (then only `dial` and `post` are of use).
+ * A fake etcd member. It serves the peer port, dials streams, sends whatever the test asks for, and
+ * records everything that it receives. It can act as the leader of its own cluster, or as an
+ * outsider to a real one (then only `dial` and `post` are useful).
  */
 export class FakePeer {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly requests: SeenRequest[] = [];
-  /** Status and headers of every answer to a request of ours. */
+  /** The responses to all of the fake's requests. */
   readonly answers: SeenAnswer[] = [];
-  /** Raft messages that came, by stream or POST, in the order of their coming; no link heartbeats. */
+  /** Raft messages received by stream or POST, in order of arrival. Excludes link heartbeats. */
   readonly messages: SeenMessage[] = [];
-  /** What came on the newest msgapp stream that we dialed. */
+  /** The bytes received on the msgapp stream that the fake dialed most recently. */
   msgappBytes: Buffer = Buffer.alloc(0);
   seat: FakeSeat | undefined;
-  /** What it says that it runs. */
+  /** The etcd version that the fake reports. */
   version: string;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -92,18 +92,18 @@ export class FakePeer {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** The seat has dialed both streams. */
+  /** Whether the learner has dialed both streams. */
   get isDialed(): boolean {
     return this.#served.msgapp !== undefined && this.#served.message !== undefined;
   }
 
-  /** Dials both streams of the seat, as a member does. */
+  /** Dials both of the learner's streams, as a real member does. */
   async dialSeat(): Promise<void> {
     await this.dial('msgapp');
     await this.dial('message');
   }
 
-  /** Dials one stream; resolves with the answer, whose bytes go on growing. */
+  /** Dials one stream. Resolves with the response, whose `bytes` keep growing. */
   async dial(
     kind: StreamKind,
     headers: Record<string, string> = {},
@@ -118,7 +118,7 @@ export class FakePeer {
     });
   }
 
-  /** POST /raft of a message or of any bytes. */
+  /** Sends a message, or arbitrary bytes, with POST /raft. */
   async post(
     body: Message | Uint8Array,
     headers: Record<string, string> = {},
@@ -129,8 +129,8 @@ export class FakePeer {
   }
 
   /**
-   * Any request to the seat's peer port with the headers of a member. Resolves when the answer has
-   * ended, for streams when it has begun. Errors: those of the connection.
+   * Sends any request to the learner's peer port, with a member's headers. Resolves when the
+   * response is complete or, for a stream, when it starts. Rejects on connection errors.
    */
   send(
     method: string,
@@ -175,24 +175,24 @@ export class FakePeer {
     });
   }
 
-  /** Sends a message on the message stream that the seat dialed. */
+  /** Sends a message on the message stream that the learner dialed. */
   sendMessage(message: Message): void {
     this.sendBytes('message', encodeMessageFrame(message));
   }
 
-  /** Sends a MsgApp as a whole frame (type 2) on the msgapp stream that the seat dialed. */
+  /** Sends a MsgApp as a full frame (type 2) on the msgapp stream that the learner dialed. */
   sendAppend(message: Message): void {
     this.sendBytes('msgapp', Buffer.concat([Uint8Array.of(2), encodeMessageFrame(message)]));
   }
 
-  /** Sends any bytes on a stream that the seat dialed. */
+  /** Sends arbitrary bytes on a stream that the learner dialed. */
   sendBytes(kind: StreamKind, bytes: Uint8Array): void {
     const stream = this.#served[kind];
-    if (stream === undefined) throw new Error(`the seat has not dialed the ${kind} stream`);
+    if (stream === undefined) throw new Error(`the learner has not dialed the ${kind} stream`);
     stream.write(bytes);
   }
 
-  /** Breaks the streams that the seat dialed. */
+  /** Destroys the streams that the learner dialed. */
   dropStreams(): void {
     for (const kind of ['msgapp', 'message'] as const) {
       this.#served[kind]?.destroy();
@@ -200,7 +200,7 @@ export class FakePeer {
     }
   }
 
-  /** Messages of one name, in order. */
+  /** The received messages with this type name, in order. */
   named(name: string): SeenMessage[] {
     return this.messages.filter(message => message.name === name);
   }
@@ -213,7 +213,7 @@ export class FakePeer {
   }
 
   #seat(): FakeSeat {
-    if (this.seat === undefined) throw new Error('the fake peer was not told of a seat');
+    if (this.seat === undefined) throw new Error('the fake peer has no learner configured');
     return this.seat;
   }
 
@@ -261,10 +261,10 @@ export class FakePeer {
   }
 }
 
-/** The bytes in which every version knows a link heartbeat: a MsgHeartbeat from 0 to 0. */
+/** The link heartbeat that every version recognises: a MsgHeartbeat from 0 to 0. */
 const LINK_HEARTBEAT = Buffer.from([0, 0, 0, 0, 0, 0, 0, 2, 0x08, 0x08]);
 
-/** Hands out the messages of a growing message stream, each once. */
+/** Reports each message of a growing message stream exactly once. */
 class FrameCounter {
   readonly #onMessage: (message: SeenMessage) => void;
   #seen = 0;

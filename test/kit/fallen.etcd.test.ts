@@ -4,9 +4,9 @@ import { EtcdCluster } from './cluster.ts';
 import { until } from './until.ts';
 
 const programs = (await availableReleases()).at(-1);
-if (programs === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (programs === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 
-test('whoever waits for a server that has ended unasked is told at once, with its last words', async () => {
+test('a wait fails immediately, with the end of the log, when a server exits unexpectedly', async () => {
   await using cluster = await EtcdCluster.start({ programs });
   const [member] = cluster.members;
   if (member === undefined) throw new Error('no member');
@@ -14,7 +14,7 @@ test('whoever waits for a server that has ended unasked is told at once, with it
   process.kill(member.pid, 'SIGKILL');
   await expect(never).rejects.toThrow(/^etcd m0 has ended \(SIGKILL\):\n.*"caller"/s);
   await expect(cluster.ready()).rejects.toThrow('etcd m0 has ended');
-  // Told to, it may end; and it may come back.
+  // After `stop`, the exit no longer counts as a crash, and the member can be restarted.
   await member.stop();
   await expect(until(() => false, 'nothing', 1)).rejects.toThrow('waited 1 ms for nothing');
   member.start();

@@ -1,15 +1,18 @@
-/** Says that a process has ended, and how; undefined while it runs. */
+/** Describes how a process exited, or returns undefined while it is running. */
 export type Fall = () => string | undefined;
 
 const watched = new Set<Fall>();
 
-/** From now on whoever waits is told when this has fallen. @returns what ends that: before it is made to end */
+/**
+ * Makes waits fail if the process exits. Returns a function that stops the monitoring; call it
+ * before stopping the process on purpose.
+ */
 export function watchOver(fall: Fall): () => void {
   watched.add(fall);
   return () => watched.delete(fall);
 }
 
-/** Nothing comes any more of a server that has ended unasked: a wait for it is over. */
+/** Throws if a monitored process has exited, since waiting for it is then pointless. */
 export function throwIfFallen(): void {
   for (const fall of watched) {
     const text = fall();

@@ -2,54 +2,62 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Uplink } from './uplink.ts';
 
-/** What waits in a direction at most before its sender is held back. */
+/** The most bytes buffered per direction before the sender is paused. */
 const MAX_WAITING_BYTES = 4 * 1024 * 1024;
-/** Bytes that wait before a shared link: more would be taken from their sender at the speed of loopback. */
+/**
+ * The most bytes queued for a shared uplink. Without a limit, the sender would be drained at
+ * loopback speed.
+ */
 const MAX_QUEUED_BYTES = 256 * 1024;
 const HEAD_BYTES = 8 * 1024;
 
-/** What a network does to connections; nothing unless named. */
+/** Network faults to inject. Each is off unless set. */
 export interface LinkFaults {
   /**
-   * Nothing passes this way, and nobody is told. What was sent meanwhile arrives when it is over, late, as TCP
-   * would send it again.
+   * Silently blocks this direction. Data sent in the meantime arrives late, when the fault is
+   * cleared, as it would with TCP retransmission.
    */
   readonly holds?: 'requests' | 'answers' | 'both';
-  /** Milliseconds that each way takes. */
+  /** One-way delay in milliseconds. */
   readonly delayMs?: number;
-  /** Share of the pieces passed on with which their connection is reset instead, 0 to 1. */
+  /**
+   * The probability, from 0 to 1, that a chunk resets its connection instead of being forwarded.
+   */
   readonly resets?: number;
-  /** Of each direction of each connection. */
+  /** A bandwidth limit for each direction of each connection. */
   readonly bytesPerSecond?: number;
-  /** What goes this way shares a bandwidth with all others that use it. */
+  /** Bandwidth that a direction shares with all other users of the same uplink. */
   readonly uplinks?: Partial<Readonly<Record<Direction, Uplink>>>;
-  /** A connection ends when more bytes than this have been sent to the server on it. */
+  /** Closes a connection once its client has sent more than this many bytes. */
   readonly cutsAfterBytes?: number;
 }
 
-/** What went over one connection, by direction. */
+/** The traffic of one connection, by direction. */
 export interface RecordedConnection {
-  /** Bytes of the side that connected. */
+  /** From the client. */
   readonly sent: Buffer[];
-  /** Bytes of the side that was connected to. */
+  /** From the server. */
   readonly answered: Buffer[];
 }
 
 export interface LinkOptions {
-  /** 0 to 1, for `resets`; Math.random unless given. */
+  /** Returns numbers from 0 to 1, for `resets`. Defaults to Math.random. */
   readonly random?: () => number;
-  /** Every byte that comes is kept in `recorded`. */
+  /** Keeps all traffic in `recorded`. */
   readonly records?: boolean;
 }
 
-/** Whose connections are meant: all, or those that say by X-Server-From that they are of these members. */
+/**
+ * Limits faults to connections whose X-Server-From is one of these member IDs; undefined = all
+ * connections.
+ */
 export type LinkUsers = readonly string[] | undefined;
 
-/** A TCP proxy on loopback in front of one server's port, which does to connections what bad networks do. */
+/** A TCP proxy on loopback that injects network faults in front of one server port. */
 export class FaultLink {
-  /** Every connection since the start, when it records. */
+  /** Every connection since the start, if `records` is set. */
   readonly recorded: RecordedConnection[] = [];
-  /** URL of the server; a link may be there before the server's port is known. */
+  /** The server's URL. Mutable, because a link may be started before the server's port is known. */
   target: string;
   readonly #server: Server;
   readonly #connections = new Set<Connection>();
@@ -86,39 +94,42 @@ export class FaultLink {
     return `http://127.0.0.1:${address.port}`;
   }
 
-  /** From now on, in place of what was before. `{}` = a good network again. */
+  /** Replaces the current faults. `{}` restores a healthy network. */
   set(faults: LinkFaults, users?: LinkUsers): void {
     this.#faults = faults;
     this.#users = users;
     this.#wakeAll();
   }
 
-  /** Whether any side that connected has sent this text so far; only what is recorded is known. */
+  /** Whether any client has sent this text so far. Requires `records`. */
   hasSent(text: string): boolean {
     return this.recorded.some(({ sent }) => sent.some(chunk => chunk.includes(text)));
   }
 
-  /** Connections that `cutsAfterBytes` has ended. */
+  /** The number of connections that `cutsAfterBytes` has closed. */
   get cuts(): number {
     return this.#cuts;
   }
 
-  /** What the server answers on the connections of now is lost, and nobody is told. New ones pass. */
+  /** Silently drops the server's responses on existing connections. New connections work. */
   mute(): void {
     for (const connection of this.#connections) connection.mute();
   }
 
-  /** The server's side of the connections of now is gone, and the client never learns it. New ones pass. */
+  /**
+   * Closes the server side of existing connections without notifying the client. New connections
+   * work.
+   */
   halfOpen(): void {
     for (const connection of this.#connections) connection.forget();
   }
 
-  /** Clients of connections that are half open learn it, as from a keepalive that is answered by a reset. */
+  /** Resets the half-open connections, as when a TCP keepalive is answered with a reset. */
   endHalfOpen(): void {
     for (const connection of this.#connections) if (connection.isForgotten) connection.reset();
   }
 
-  /** Resets the connections of now. */
+  /** Resets all existing connections. */
   reset(): void {
     for (const connection of this.#connections) connection.reset();
   }
@@ -156,7 +167,7 @@ export class FaultLink {
     this.#connections.add(connection);
   }
 
-  /** @param from the member that dialed; undefined = it has not said yet, '' = it does not say */
+  /** @param from the ID of the member that dialed; '' if unknown */
   #faultsOf(from: string): LinkFaults {
     return this.#users === undefined || this.#users.includes(from) ? this.#faults : {};
   }
@@ -164,7 +175,7 @@ export class FaultLink {
 
 interface ConnectionOptions {
   readonly faultsOf: (from: string) => LinkFaults;
-  /** Resolves when the faults are others. */
+  /** Resolves when the faults change. */
   readonly change: () => Promise<void>;
   readonly random: () => number;
   readonly recorded: RecordedConnection | undefined;
@@ -178,7 +189,7 @@ class Connection {
   readonly #client: Socket;
   readonly #server: Socket;
   readonly #options: ConnectionOptions;
-  /** The member that dialed, in hex; '' until it has said so. */
+  /** The ID of the member that dialed, in hex; '' until it has identified itself. */
   #from = '';
   #head = '';
   #isForgotten = false;
@@ -237,7 +248,7 @@ class Connection {
     this.destroy();
   }
 
-  /** More has been sent than `cutsAfterBytes` lets by; ends the connection the first time. */
+  /** Closes the connection and returns true when the client first exceeds `cutsAfterBytes`. */
   #isCut(): boolean {
     const { cutsAfterBytes = Number.POSITIVE_INFINITY } = this.#faults;
     if (this.#sentBytes <= cutsAfterBytes || this.#client.destroyed) return false;
@@ -246,11 +257,12 @@ class Connection {
     return true;
   }
 
-  /** Peers say who they are in their first request; what they dial for stays the same after it. */
+  /** A peer identifies itself in its first request, which then applies to the whole connection. */
   #readHead(chunk: Buffer): void {
     if (this.#from !== '' || this.#head.length > HEAD_BYTES) return;
     this.#head += chunk.toString('latin1');
-    // A question about a seat has its name, wherever it is asked: only who opens the stream is that member.
+    // A stream request without X-Raft-To only probes a learner's membership. It carries that
+    // learner's ID but can come from any process, so it is not attributed to the member.
     const isQuestion = /^GET \/raft\/stream\/.*(?:\r\n(?!X-Raft-To:).+)*\r\n\r\n/im.test(
       this.#head,
     );
@@ -258,7 +270,7 @@ class Connection {
     this.#from = isQuestion ? '' : from;
   }
 
-  /** One direction: what is read waits for its time, in order, and is written. */
+  /** Forwards one direction, in order, applying the faults to each chunk. */
   #pump(from: Socket, to: Socket, direction: Direction): void {
     const waiting: { readonly chunk: Buffer | undefined; readonly atMs: number }[] = [];
     let bytes = 0;

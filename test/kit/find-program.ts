@@ -1,7 +1,10 @@
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
-/** Path of a program that the suite does without: the one that `variable` names, or the first on the PATH; undefined when there is none. */
+/**
+ * Finds an optional program: the path in the environment variable `variable`, or the first match on
+ * the PATH. Undefined if there is none.
+ */
 export function findProgram(variable: string, names: readonly string[]): string | undefined {
   const given = process.env[variable];
   if (given !== undefined && given !== '') return given;

@@ -8,20 +8,20 @@ import { freePort } from './ports.ts';
 import { until } from './until.ts';
 
 export interface GrpcProxyOptions {
-  /** Whose `etcd grpc-proxy` it is; that of another release than the members' is allowed. */
+  /** The release that runs the proxy, which may differ from the members' release. */
   readonly programs: EtcdPrograms;
   /** Client URLs of the members behind it. */
   readonly endpoints: readonly string[];
   readonly flags?: readonly string[];
 }
 
-/** A real `etcd grpc-proxy` on loopback in front of a cluster; gone when disposed. */
+/** A real `etcd grpc-proxy` on loopback in front of a cluster. Stopped on disposal. */
 export class GrpcProxy {
   readonly url: string;
   readonly #options: GrpcProxyOptions;
   #child: ChildProcess | undefined;
   #mayEnd: () => void = () => undefined;
-  /** Everything it has logged, of all runs. */
+  /** The log output of all runs. */
   output = '';
 
   private constructor(port: number, options: GrpcProxyOptions) {
@@ -39,7 +39,7 @@ export class GrpcProxy {
     return this.#child?.pid ?? 0;
   }
 
-  /** Resolves when it takes connections. Its port stays the same over restarts. */
+  /** Resolves when the proxy accepts connections. Its port stays the same across restarts. */
   async start(): Promise<void> {
     const { programs, endpoints, flags = [] } = this.#options;
     const { host } = new URL(this.url);
@@ -48,7 +48,8 @@ export class GrpcProxy {
       'start',
       `--endpoints=${endpoints.join(',')}`,
       `--listen-addr=${host}`,
-      // Without it the proxy looks for itself at its default port, and ends when nobody is there.
+      // Without this flag the proxy dials itself on the default port, and exits if nothing listens
+      // there.
       `--advertise-client-url=${host}`,
       ...flags,
     ];
@@ -66,12 +67,12 @@ export class GrpcProxy {
     this.#mayEnd = watchOver(() =>
       child.exitCode === null && child.signalCode === null
         ? undefined
-        : `the grpc-proxy has ended (${child.exitCode ?? child.signalCode}):\n${this.output.slice(-2_000)}`,
+        : `the grpc-proxy has exited (${child.exitCode ?? child.signalCode}):\n${this.output.slice(-2_000)}`,
     );
-    await until(() => isListening(this.url), 'the grpc-proxy');
+    await until(() => isListening(this.url), 'the grpc-proxy to listen');
   }
 
-  /** Ends the process and waits for it. */
+  /** Kills the process and waits for it to exit. */
   async stop(): Promise<void> {
     this.#mayEnd();
     const child = this.#child;

@@ -1,30 +1,31 @@
-/** One HTTP/1.1 message as its bytes say, without an HTTP library between. */
+/** One HTTP/1.1 message, parsed from raw bytes without an HTTP library. */
 export interface RawMessage {
   /** `GET /path HTTP/1.1` or `HTTP/1.1 200 OK`. */
   readonly start: string;
-  /** Names in lower case, in their order, none joined. */
+  /** In wire order, with lower-case names. Repeated headers are not merged. */
   readonly headers: readonly (readonly [name: string, value: string])[];
-  /** Without the framing of chunks; what came of it so far. */
+  /** The body received so far, without chunk framing. */
   readonly body: Buffer;
 }
 
-/** A request and its answer. */
+/** A request and its response. */
 export interface Exchange {
   readonly method: string;
   readonly path: string;
   readonly request: RawMessage;
-  /** undefined when none came. */
+  /** Undefined if no response was received. */
   readonly answer: RawMessage | undefined;
-  /** 0 when no answer came. */
+  /** 0 if no response was received. */
   readonly status: number;
 }
 
-/** The value of a header, undefined when there is none. */
 export function header(message: RawMessage | undefined, name: string): string | undefined {
   return message?.headers.find(([key]) => key === name)?.[1];
 }
 
-/** Pairs the requests of one connection with their answers. Throws when the bytes are not HTTP/1.1. */
+/**
+ * Pairs the requests of one connection with their responses. Throws if the bytes are not HTTP/1.1.
+ */
 export function readExchanges(sent: Buffer, answered: Buffer): Exchange[] {
   const requests = readMessages(sent);
   const methods = requests.map(({ start }) => start.split(' ')[0] ?? '');
@@ -36,7 +37,7 @@ export function readExchanges(sent: Buffer, answered: Buffer): Exchange[] {
   });
 }
 
-/** The messages that one side of a connection sent. Throws when the bytes are not HTTP/1.1. */
+/** Parses the messages that one side of a connection sent. Throws if the bytes are not HTTP/1.1. */
 export function readMessages(
   bytes: Buffer,
   mayHaveBody: (index: number) => boolean = () => true,
@@ -47,7 +48,7 @@ export function readMessages(
     if (end < 0) break;
     const [start = '', ...lines] = bytes.toString('latin1', at, end).split('\r\n');
     if (!/^HTTP\/1\.1 \d{3}|^[A-Z]+ \S+ HTTP\/1\.1$/.test(start)) {
-      throw new Error(`neither request nor answer: ${start}`);
+      throw new Error(`not an HTTP/1.1 request or status line: ${start}`);
     }
     const headers = lines.map(line => {
       const colon = line.indexOf(':');
@@ -86,7 +87,7 @@ function readChunks(bytes: Buffer, from: number): { body: Buffer; next: number }
     const end = bytes.indexOf('\r\n', at);
     if (end < 0) return { body: Buffer.concat(parts), next: bytes.length };
     const size = Number.parseInt(bytes.toString('latin1', at, end), 16);
-    if (Number.isNaN(size)) throw new Error(`no chunk at ${at}`);
+    if (Number.isNaN(size)) throw new Error(`invalid chunk size at offset ${at}`);
     parts.push(bytes.subarray(end + 2, end + 2 + size));
     at = end + 2 + size + 2;
     if (size === 0) return { body: Buffer.concat(parts), next: at };

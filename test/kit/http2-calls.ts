@@ -1,11 +1,14 @@
 import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node:http2';
 
-/** Compressed-flag and length, in front of a gRPC message. */
+/** The compressed flag and length that precede a gRPC message. */
 const PREFIX_BYTES = 5;
-/** Node.js closes streams above it, and a member that answers late has many open. */
+/**
+ * Node.js closes streams above this session memory limit, and a slow member leaves many streams
+ * open.
+ */
 const SESSION_MB = 256;
 
-/** A call that has failed; `details` is the server's text, as in the errors of gRPC's library. */
+/** A failed call. `details` is the server's message, as in the gRPC library's errors. */
 class CallError extends Error {
   readonly details: string;
 
@@ -15,7 +18,10 @@ class CallError extends Error {
   }
 }
 
-/** Unary gRPC calls by HTTP/2 alone, in less than half of the CPU that gRPC's library takes for one: for high rates. */
+/**
+ * Makes unary gRPC calls over plain HTTP/2, for high request rates. A call takes less than half the
+ * CPU time of one through the gRPC library.
+ */
 export class Http2Calls {
   readonly #url: string;
   #session: ClientHttp2Session | undefined;
@@ -28,7 +34,10 @@ export class Http2Calls {
     this.#session?.destroy();
   }
 
-  /** Resolves with the answer's message. Errors: CallError, also when the connection is lost or `timeoutMs` has passed. */
+  /**
+   * Resolves with the response message. Throws CallError if the call fails, the connection is lost
+   * or `timeoutMs` passes.
+   */
   call(path: string, request: Uint8Array, token?: string, timeoutMs?: number): Promise<Buffer> {
     const frame = Buffer.alloc(PREFIX_BYTES + request.length);
     frame.writeUInt32BE(request.length, 1);
@@ -44,7 +53,7 @@ export class Http2Calls {
       const chunks: Buffer[] = [];
       let ending: IncomingHttpHeaders = {};
       let failure = 'the connection was lost';
-      // A refusal has its status in the headers, and no trailers.
+      // A rejected call has its status in the headers, and no trailers.
       const note = (headers: IncomingHttpHeaders): void => {
         ending = headers;
       };
@@ -72,7 +81,7 @@ export class Http2Calls {
   #connected(): ClientHttp2Session {
     if (this.#session === undefined || this.#session.closed || this.#session.destroyed) {
       this.#session = connect(this.#url, { maxSessionMemory: SESSION_MB });
-      // Each call that is under way fails with the session's error.
+      // Every call in flight already fails with the session's error.
       this.#session.on('error', () => undefined);
     }
     return this.#session;

@@ -3,14 +3,17 @@ import { freemem } from 'node:os';
 import { join } from 'node:path';
 
 const MEMORY = '/dev/shm';
-/** Each member of etcd lays out 128 MB for its log, and some twenty run at a time. */
+/** Each etcd member preallocates 128 MB for its WAL, and about twenty run at a time. */
 const NEEDED_BYTES = 8 * 1024 ** 3;
 
-/** Temporary folders of the tests lie in memory, where an fsync costs nothing: unless TMPDIR says where, or there is little. */
+/**
+ * Puts the tests' temporary directories in memory, where fsync is free, unless TMPDIR is set or
+ * memory is short.
+ */
 export default function useMemory(): (() => void) | undefined {
   if (process.env.TMPDIR !== undefined || !hasRoom()) return undefined;
   const folder = mkdtempSync(join(MEMORY, 'etcd-syncer-'));
-  // Some programs run without privileges.
+  // Some programs run as an unprivileged user.
   chmodSync(folder, 0o755);
   process.env.TMPDIR = folder;
   return () => {

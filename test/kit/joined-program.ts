@@ -5,20 +5,21 @@ import { build } from 'esbuild';
 
 const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const DIST = join(ROOT, 'dist');
-/** Below node_modules/, so that the packages are found which stay outside. */
+/** Inside node_modules/, so that the packages left out of the bundle can be resolved. */
 const CACHE = join(ROOT, 'node_modules', '.cache');
 
 /**
- * Joins the compiled program and its packages into a few files for this run. Most of what a start of the program costs is
- * the finding and reading of 700 modules: joined it takes half of the processor time, and tests start it some hundred times.
- * `mirror/ha/graceful-takeover.etcd.test.ts` and `deploy/package.test.ts` run the files that users get.
+ * Bundles the compiled program and its dependencies into a few files for this test run. Start-up
+ * time is dominated by resolving and reading 700 modules. Bundling halves its CPU time, and the
+ * tests start the program hundreds of times. `mirror/ha/graceful-takeover.etcd.test.ts` and
+ * `deploy/package.test.ts` run the unbundled files that users get.
  */
 export default async function joinProgram(): Promise<() => void> {
   mkdirSync(CACHE, { recursive: true });
   const folder = mkdtempSync(join(CACHE, 'etcd-syncer-'));
-  // Some tests start it without privileges.
+  // Some tests run the program as an unprivileged user.
   chmodSync(folder, 0o755);
-  // The page is looked up at ../page.
+  // The program loads the status page from ../page.
   const program = join(folder, 'cli');
   await build({
     entryPoints: [

@@ -11,7 +11,10 @@ import { until } from './until.ts';
 
 const run = promisify(execFile);
 
-/** A Kubernetes API server on loopback, without nodes: it takes or refuses what is given to it, and nothing runs. */
+/**
+ * A Kubernetes API server on loopback. It accepts or rejects objects, but has no nodes to run them
+ * on.
+ */
 export class KubeApi implements AsyncDisposable {
   readonly #kubectl: string;
   readonly #kubeconfig: string;
@@ -25,7 +28,7 @@ export class KubeApi implements AsyncDisposable {
     this.#child = child;
   }
 
-  /** Starts the program kube-apiserver on an etcd. */
+  /** Starts kube-apiserver, backed by the given etcd endpoints. */
   static async start(kubectl: string, program: string, etcd: readonly string[]): Promise<KubeApi> {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-kube-'));
     const file = (name: string, text: string): string => {
@@ -80,7 +83,7 @@ export class KubeApi implements AsyncDisposable {
     try {
       await until(
         async () => (await api.kubectl(['get', '--raw=/readyz'])) === 'ok',
-        'the API server is ready',
+        'the API server to be ready',
       );
       return api;
     } catch (error) {
@@ -94,7 +97,10 @@ export class KubeApi implements AsyncDisposable {
     return this.run(this.#kubectl, args);
   }
 
-  /** What a client of Kubernetes prints; throws with what it says against it. */
+  /**
+   * Runs a Kubernetes client against this server and returns its output. Throws with its error
+   * output on failure.
+   */
   async run(program: string, args: readonly string[]): Promise<string> {
     const env = { ...process.env, KUBECONFIG: this.#kubeconfig };
     return (await run(program, args, { env, maxBuffer: 1 << 24 })).stdout;

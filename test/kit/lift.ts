@@ -6,18 +6,18 @@ import { cleanEnvironment, type EtcdCluster } from './cluster.ts';
 import { MAIN } from './main-file.ts';
 import { runCommand } from './run-command.ts';
 
-/** What `lift --json` prints. */
+/** The output of `lift --json`. */
 interface Printed {
   readonly state: string;
   readonly commands: { readonly save: readonly string[]; readonly restore: readonly string[] };
 }
 
 /**
- * Raises a standby's revision as docs/procedures.md has it, with the commands that `etcd-syncer lift` prints. No etcd-syncer
- * runs meanwhile.
+ * Raises a standby's revision as described in docs/procedures.md, using the commands that
+ * `etcd-syncer lift` prints. etcd-syncer must be stopped.
  *
- * @param args options of the pair
- * @param password of the user in them, for etcdctl
+ * @param args the pair's options
+ * @param password for etcdctl: the password of the user named in `args`
  */
 export async function lift(
   standby: EtcdCluster,
@@ -46,11 +46,14 @@ export async function lift(
   }
 }
 
-/** The standby's own tools are found first. 3.4 has no `etcdutl`: the next line's does it. */
+/**
+ * A PATH that starts with the standby's own tools. 3.4 has no `etcdutl`, so that of the next minor
+ * version is used.
+ */
 async function pathTo({ programs }: EtcdCluster): Promise<string> {
   const all = await availableReleases();
   const own = all.find(({ version }) => version === programs.version)?.etcdutl;
   const etcdutl = own ?? all.find(release => release.etcdutl !== undefined)?.etcdutl;
-  if (etcdutl === undefined) throw new Error('no etcdutl could be had: see `npm run etcd`');
+  if (etcdutl === undefined) throw new Error('no etcdutl binary is available: see `npm run etcd`');
   return [dirname(programs.etcdctl), dirname(etcdutl), process.env.PATH].join(delimiter);
 }

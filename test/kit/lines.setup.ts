@@ -2,7 +2,9 @@ import { findZooKeeper, NEWEST_ZOOKEEPER } from '../sources/zookeeper/kit/jars.t
 import { ensureAllBinaries } from './binaries.ts';
 import { RUNS_ALL_LINES, releasesForLongSuites } from './releases.ts';
 
-/** Says which lines of etcd and which ZooKeeper the tests run on, and which not, before the first test. */
+/**
+ * Before the first test, prints which etcd and ZooKeeper versions are tested and which are skipped.
+ */
 export default async function sayLines(): Promise<void> {
   const results = await ensureAllBinaries();
   const had: string[] = [];
@@ -10,7 +12,7 @@ export default async function sayLines(): Promise<void> {
     if ('binaries' in result) had.push(result.binaries.version);
     else {
       const reason = result.reason.split('\n')[0] ?? '';
-      console.log(`etcd ${result.wanted.version}: NOT RUN, could not be had: ${reason}`);
+      console.log(`etcd ${result.wanted.version}: NOT RUN, unavailable: ${reason}`);
     }
   }
   console.log(`etcd ${had.join(', ')}: run`);
@@ -18,11 +20,11 @@ export default async function sayLines(): Promise<void> {
   const outcome =
     missing === undefined
       ? 'run'
-      : `NOT RUN but for recorded streams, could not be had: ${missing}`;
+      : `NOT RUN except on recorded streams, unavailable: ${missing}`;
   console.log(`ZooKeeper ${NEWEST_ZOOKEEPER}: ${outcome}`);
   if (RUNS_ALL_LINES) return;
   const few = (await releasesForLongSuites(3)).map(({ version }) => version);
   console.log(
-    `long suites: ${few.join(' or ')} only, and what is skipped: npm run test:all runs all`,
+    `long suites run on ${few.join(' or ')} only, and some tests are skipped: npm run test:all runs everything`,
   );
 }

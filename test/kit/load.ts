@@ -2,10 +2,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CompareResult, CompareTarget, Etcd3, type ICompare, type IRequestOp } from 'etcd3';
 import { within } from './within.ts';
 
-/** Of several calls, with what the client tries again. */
+/** The timeout of one operation, which may take several calls and client retries. */
 const OPERATION_MS = 20_000;
 
-/** mulberry32: a small seeded generator, so that a load can be run again. */
+/** mulberry32: a small seeded generator, which makes a load reproducible. */
 export function seededRandom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -19,19 +19,21 @@ export function seededRandom(seed: number): () => number {
 export interface LoadOptions {
   readonly endpoints: readonly string[];
   readonly seed: number;
-  /** Requests under way at once. */
+  /** Concurrent requests. */
   readonly workers?: number;
   readonly auth?: { readonly username: string; readonly password: string } | undefined;
-  /** What each worker waits after a request; nothing unless given. */
+  /** How long each worker waits after a request; defaults to 0. */
   readonly pauseMs?: number;
-  /** Least length of the values of puts and updates; a few bytes unless given. */
+  /** The minimum length of the values of puts and updates; defaults to a few bytes. */
   readonly valueBytes?: number;
 }
 
-/** For a load that is there to be there: some hundred requests a second, and processors left for others. */
+/**
+ * The pause for a background load: a few hundred requests per second, which leaves CPU for other
+ * tests.
+ */
 export const PAUSE_MS = 10;
 
-/** What the load consists of. */
 export type LoadKind =
   | 'put'
   | 'update on mod revision'
@@ -41,27 +43,30 @@ export type LoadKind =
   | 'transaction'
   | 'nested transaction';
 
-/** Above it a registration gives way to a revoke, so that a long load holds no more than this. */
+/**
+ * At this many leases, a revoke replaces each registration, which bounds the leases of a long run.
+ */
 const MAX_LEASES = 500;
 
 /**
- * A mixed load through the etcd3 package until stopped: registrations with leases, Kubernetes-shaped
- * transactions on mod revisions, deletes by prefix, transactions of several writes, transactions in
- * transactions. Requests that fail while a member is down are counted; they may or may not have been applied.
+ * Generates a mixed load through the etcd3 package until stopped: registrations with leases,
+ * Kubernetes-style transactions on mod revisions, deletes by prefix, multi-write transactions and
+ * nested transactions. Requests that fail while a member is down are counted; they may or may not
+ * have been applied.
  */
 export class Load implements AsyncDisposable {
   readonly #client: Etcd3;
   readonly #random: () => number;
   readonly #valueBytes: number;
   readonly #pauseMs: number;
-  /** IDs of leases that are there, as etcd3 has them. */
+  /** The IDs of live leases, in etcd3's format. */
   readonly #leases: string[] = [];
   readonly #workers: Promise<void>[] = [];
   readonly #doneByKind = new Map<LoadKind, number>();
   #stopped = false;
   done = 0;
   failed = 0;
-  /** Why the last one failed. */
+  /** The error message of the most recent failure. */
   lastFailure = '';
 
   constructor(options: LoadOptions) {
@@ -77,19 +82,19 @@ export class Load implements AsyncDisposable {
     for (let i = 0; i < workers; i += 1) this.#workers.push(this.#work());
   }
 
-  /** Requests that were answered, by kind. */
+  /** Successful requests, by kind. */
   get doneByKind(): ReadonlyMap<LoadKind, number> {
     return this.#doneByKind;
   }
 
-  /** Ends the load and waits for what is under way. */
+  /** Stops the load and waits for requests in flight. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#workers);
     this.#client.close();
   }
 
-  /** A test that fails leaves no load behind. */
+  /** Stops the load even if the test fails. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
   }
@@ -165,8 +170,8 @@ export class Load implements AsyncDisposable {
   }
 
   /**
-   * Three levels deep, with conditions on what the transaction itself has changed: the builder of etcd3
-   * knows no nesting, its message does.
+   * A transaction three levels deep, with conditions on keys that it changes itself. Built as a raw
+   * message, because etcd3's builder does not support nesting.
    */
   async #nestedTransaction(): Promise<LoadKind> {
     const [outer, inner, leaf] = [this.#key('nest-a'), this.#key('nest-b'), this.#key('nest-c')];
@@ -179,7 +184,7 @@ export class Load implements AsyncDisposable {
           success: [
             removePrefix(inner),
             nested({
-              // Conditions are judged before anything is written: inner is there still.
+              // Conditions are evaluated before any write, so `inner` still exists.
               compare: [exists(inner), exists(leaf)],
               success: [remove(leaf)],
               failure: [put(leaf, `leaf ${this.#random()}`)],
@@ -190,7 +195,7 @@ export class Load implements AsyncDisposable {
       ],
       failure: [nested({ success: [put(outer, 'first'), remove(leaf)] })],
     });
-    // The field is not there at all when the operation was another one.
+    // The field is absent from the responses of other operations.
     if (!responses.some(({ response_txn }) => response_txn?.succeeded !== undefined)) {
       throw new Error('the server ran no nested transaction');
     }
@@ -225,7 +230,7 @@ function remove(key: string): IRequestOp {
   return { request_delete_range: { key: Buffer.from(key) } };
 }
 
-/** All keys that begin with `prefix`. */
+/** Deletes all keys that start with `prefix`. */
 function removePrefix(prefix: string): IRequestOp {
   const end = Buffer.from(prefix);
   end[end.length - 1] = (end.at(-1) ?? 0) + 1;

@@ -3,7 +3,10 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
-/** The file that starts the program: what joined-program.ts has made for this run, else what was compiled. */
+/**
+ * The program's entry point: this run's bundle from joined-program.ts if there is one, or else the
+ * compiled file.
+ */
 export function mainFile(): string {
   return process.env.JOINED_PROGRAM ?? join(ROOT, 'dist', 'cli', 'main.js');
 }

@@ -5,7 +5,7 @@ import { type ClusterOptions, EtcdCluster, type EtcdMember } from './cluster.ts'
 import { Program } from './program.ts';
 import { runCommand } from './run-command.ts';
 
-/** What `bootstrap --standby-out --json` prints. */
+/** The output of `bootstrap --standby-out --json`. */
 export interface Made {
   readonly file: string;
   readonly index: number;
@@ -16,18 +16,21 @@ export interface Made {
   readonly commands: { readonly restore: readonly string[]; readonly run: string };
 }
 
-/** Makes the file of a new standby. */
+/** Runs `bootstrap` to write the database file for a new standby. */
 export async function makeStandby(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<Made> {
   await using program = new Program(['bootstrap', '--json', ...args], env);
   const code = await program.exited();
-  if (code !== 0) throw new Error(`bootstrap ended with ${code}:\n${program.stderr}`);
+  if (code !== 0) throw new Error(`bootstrap exited with ${code}:\n${program.stderr}`);
   return JSON.parse(program.stdout) as Made;
 }
 
-/** Runs the printed command of each member, with the release's tool and the member's directory in it. */
+/**
+ * Runs the printed restore command for each member, substituting the release's tool and the
+ * member's data directory.
+ */
 export async function restoreAll(
   programs: EtcdBinaries,
   { restore }: Made['commands'],
@@ -47,14 +50,15 @@ export async function restoreAll(
 export interface BornStandby {
   readonly standby: EtcdCluster;
   readonly made: Made;
-  /** That the file took. */
+  /** How long it took to write the file. */
   readonly seconds: number;
 }
 
 /**
- * A standby of which all members are made of one file, by the commands that are printed for it.
+ * Starts a standby whose members are all restored from one file, using the commands that
+ * `bootstrap` prints.
  *
- * @param args of `bootstrap`, beside those for the standby
+ * @param args flags for `bootstrap`, in addition to those that describe the standby
  */
 export async function bornStandby(
   options: ClusterOptions & { readonly programs: EtcdBinaries },
@@ -77,6 +81,6 @@ export async function bornStandby(
       await options.prepare?.(members);
     },
   });
-  if (made === undefined) throw new Error('no standby was made');
+  if (made === undefined) throw new Error('bootstrap was not run for the standby');
   return { standby, made, seconds };
 }

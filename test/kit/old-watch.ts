@@ -4,8 +4,9 @@ import type { Etcd3 } from 'etcd3';
 const TOLD_MS = 30_000;
 
 /**
- * Watches everything from a revision of another cluster, as a client does that was moved. It has to be told that its revision is
- * gone, and must not be fed with other events or wait for ever: returns what happens instead, or ''.
+ * Watches all keys from another cluster's revision, as a client does after a failover. The server
+ * must report that revision as compacted, instead of sending unrelated events or nothing at all.
+ * Returns '' if it does, and otherwise a description of what happened.
  */
 export async function watchFromOld(client: Etcd3, revision: number): Promise<string> {
   const stream = await client.watchClient.watch();
@@ -13,7 +14,7 @@ export async function watchFromOld(client: Etcd3, revision: number): Promise<str
     stream.on('error', error => resolve(String(error)));
     stream.on('data', ({ created, events, compact_revision }) => {
       if (Number(compact_revision) > revision) resolve('');
-      else if (!created) resolve(`it was sent ${events.length} events`);
+      else if (!created) resolve(`the watch received ${events.length} events`);
     });
   });
   const everything = Buffer.from('\0');
@@ -21,7 +22,7 @@ export async function watchFromOld(client: Etcd3, revision: number): Promise<str
     create_request: { key: everything, range_end: everything, start_revision: String(revision) },
   });
   try {
-    return await Promise.race([told, sleep(TOLD_MS).then(() => 'it was told nothing')]);
+    return await Promise.race([told, sleep(TOLD_MS).then(() => 'the watch received no compaction notice')]);
   } finally {
     stream.cancel();
   }

@@ -13,17 +13,20 @@ export interface PairOptions {
   readonly destinationFlags?: readonly string[];
   readonly syncerArgs?: readonly string[];
   readonly syncerOptions?: SyncerOptions;
-  /** The URL under which a source's member's peer URL is to be known. */
+  /** Maps a source member's peer URL to the URL that it advertises. */
   readonly advertiseSourcePeer?: (peerUrl: string) => Promise<string>;
   readonly sourceTls?: ClusterTls;
   readonly destinationTls?: ClusterTls;
-  /** The source is watched. */
+  /** Uses --source=watch. */
   readonly isWatched?: boolean;
-  /** Flags of every etcdctl call to the source and to the destination. */
+  /** Flags for every etcdctl call to the source and the destination. */
   readonly ctlFlags?: readonly string[];
 }
 
-/** A source, a destination and a syncer between them, with its seat unless it watches. */
+/**
+ * A source, a destination and etcd-syncer between them. The source has a learner for it, unless it
+ * is watched.
+ */
 export class Pair {
   readonly source: EtcdCluster;
   readonly destination: EtcdCluster;
@@ -35,7 +38,7 @@ export class Pair {
     this.syncer = syncer;
   }
 
-  /** Starts the clusters and adds the seat; the syncer is started by the test. */
+  /** Starts the clusters and adds the learner. The test starts etcd-syncer itself. */
   static async start(options: PairOptions): Promise<Pair> {
     const { sourceSize = 1, sourceFlags = [], destinationFlags = [], syncerArgs = [] } = options;
     const { sourceTls = {}, destinationTls = {}, ctlFlags = [], advertiseSourcePeer } = options;
@@ -75,7 +78,9 @@ export class Pair {
     }
   }
 
-  /** A young cluster refuses members for its first seconds ("unhealthy cluster"). */
+  /**
+   * Retries, because a new cluster rejects members for its first few seconds ("unhealthy cluster").
+   */
   async addSeat(): Promise<bigint> {
     for (let attempt = 0; ; attempt += 1) {
       try {
@@ -87,7 +92,10 @@ export class Pair {
     }
   }
 
-  /** With the load at rest: waits until the destination has it all, then compares. */
+  /**
+   * Waits for the destination to catch up, and returns the remaining differences. The load must
+   * have stopped.
+   */
   settledDifferences(timeoutMs?: number): Promise<string[]> {
     return settledDifferences(this.source, this.destination, timeoutMs);
   }

@@ -5,16 +5,19 @@ import { join } from 'node:path';
 import { removeAtEnd } from './at-end.ts';
 
 /**
- * Below the range from which the system takes ports for outgoing connections: a port from there could be
- * taken by any client while a server of a test is being restarted.
+ * Below the system's ephemeral port range. Any client could take an ephemeral port while a test
+ * server restarts.
  */
 const FIRST = 12_000;
 const COUNT = 18_000;
 
-/** Test processes at the same time begin far apart. */
+/** Start at a random offset, so that concurrent test processes rarely collide. */
 let next = Math.floor(Math.random() * COUNT);
 
-/** A port of the loopback interface on which nobody listens; not given twice by this process for long. */
+/**
+ * Returns an unused loopback port. This process does not return it again until it has cycled
+ * through the range.
+ */
 export async function freePort(): Promise<number> {
   for (let tried = 0; tried < COUNT; tried += 1) {
     const port = FIRST + (next % COUNT);
@@ -25,7 +28,8 @@ export async function freePort(): Promise<number> {
 }
 
 /**
- * A file for each port that was given, with the process that has it: seconds can pass before a server listens there.
+ * Holds one file per allocated port, with the owner's PID, because seconds can pass before a server
+ * listens on the port.
  */
 const CLAIMS = join(tmpdir(), 'etcd-syncer-ports');
 
@@ -43,7 +47,7 @@ function claim(port: number): boolean {
   return true;
 }
 
-/** For whoever comes next: a process that was killed leaves its claims. */
+/** A killed process leaves its claims behind. Removing one frees the port for later callers. */
 function dropOfDead(file: string): void {
   try {
     process.kill(Number(readFileSync(file, 'utf8')), 0);

@@ -4,8 +4,9 @@ import { type Place, TextSearch } from './text-search.ts';
 const PART_BYTES = 4 * 1024 * 1024;
 
 /**
- * Looks for texts in all memory of a process that a core dump of it would hold: what is readable and no file's, and the
- * parts of its libraries that it writes to. Linux only; the process has to be a child of ours.
+ * Searches for texts in the memory that a core dump of the process would contain: readable
+ * anonymous mappings and writable private file mappings. Linux only; the process must be a child of
+ * this one.
  */
 export function memoryHolding(pid: number, texts: readonly string[]): Place[] {
   const search = new TextSearch(texts);
@@ -38,7 +39,7 @@ function dumpedRegions(pid: number): [number, number][] {
   return regions;
 }
 
-/** Bytes read; none of a region that has gone since. */
+/** Returns the number of bytes read, or 0 if the region has since been unmapped. */
 function readPart(memory: number, buffer: Buffer, length: number, at: number): number {
   try {
     return readSync(memory, buffer, 0, length, at);

@@ -3,15 +3,17 @@ import { once } from 'node:events';
 import { endWithUs } from './at-end.ts';
 import { MAIN } from './main-file.ts';
 
-/** One run of the compiled program with any sub-command, not of `run` alone: see Syncer for that. */
+/**
+ * One invocation of the compiled program, with any subcommand. For a restartable `run`, see Syncer.
+ */
 export class Program {
   readonly #child: ChildProcess;
   readonly #exit: Promise<number | null>;
   stdout = '';
-  /** The log, and what is said at the end. */
+  /** The log and the final message. */
   stderr = '';
 
-  /** @param env beside the environment of the test */
+  /** @param env added to the test's environment */
   constructor(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
     const child = spawn(process.execPath, [MAIN, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -36,13 +38,13 @@ export class Program {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** From now on nobody reads what it prints. */
+  /** Closes the reading end of the program's stdout and stderr. */
   closeOutput(): void {
     this.#child.stdout?.destroy();
     this.#child.stderr?.destroy();
   }
 
-  /** Resolves with the exit code when all output is there; null after a signal. */
+  /** Resolves with the exit code once all output has been read; null if killed by a signal. */
   exited(): Promise<number | null> {
     return this.#exit;
   }

@@ -10,7 +10,7 @@ export interface Promoted {
   readonly status: PromotionStatus;
 }
 
-/** A pair whose syncer knows operators, and `promote` for it. */
+/** A Pair whose etcd-syncer has an admin token, with helpers that run `promote` against it. */
 export class PromotePair {
   readonly pair: Pair;
   readonly #dir: string;
@@ -30,7 +30,7 @@ export class PromotePair {
     return new PromotePair(await Pair.start({ ...options, syncerArgs }), dir, token);
   }
 
-  /** `promote --json` to its end. */
+  /** Runs `promote --json` to completion. */
   async promote(args: readonly string[] = []): Promise<Promoted> {
     const program = this.begin(args);
     const code = await program.exited();
@@ -58,7 +58,7 @@ export class PromotePair {
   }
 }
 
-/** What `promote --json` has printed. */
+/** Parses the output of `promote --json`. */
 export function reportOf({ stdout, stderr }: Program, code: number | null): PromotionStatus {
   if (stdout.trim() === '') throw new Error(`exit ${code}: ${stderr.slice(-3_000)}`);
   return JSON.parse(stdout) as PromotionStatus;

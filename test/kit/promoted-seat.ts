@@ -8,9 +8,12 @@ interface Seated {
   readonly syncer: Syncer;
 }
 
-/** Kills a running syncer before it hears that its seat was promoted: the source has no leader without it. */
+/**
+ * Promotes the learner to a voter and kills etcd-syncer before it learns of that. The source is
+ * left without a quorum.
+ */
 export async function promoteStopped({ source, syncer }: Seated): Promise<void> {
-  // Only a learner that has nine entries of ten can be promoted.
+  // etcd only promotes a learner that has 90% of the leader's entries.
   await forEachKey({ endpoints: source.endpoints, from: 0, to: 300 }, client =>
     client.put('small').value('v').exec(),
   );
@@ -18,15 +21,15 @@ export async function promoteStopped({ source, syncer }: Seated): Promise<void> 
   syncer.signal('SIGSTOP');
   await source.etcdctl(['member', 'promote', await memberId({ source, syncer })]);
   await syncer.kill('SIGKILL');
-  await until(async () => !(await answers(source)), 'the source has no leader');
+  await until(async () => !(await answers(source)), 'the source to lose its leader');
 }
 
-/** Of the seat. */
+/** The learner's member ID, in hex. */
 export async function memberId({ source, syncer }: Seated): Promise<string> {
   const list = await source.etcdctl(['member', 'list']);
   const line = list.split('\n').find(row => row.includes(syncer.peerUrl));
   const id = line?.split(',')[0]?.trim();
-  if (id === undefined) throw new Error(`our seat is not in: ${list}`);
+  if (id === undefined) throw new Error(`the learner is not in the member list: ${list}`);
   return id;
 }
 

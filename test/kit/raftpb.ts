@@ -1,8 +1,8 @@
 import protobuf from 'protobufjs';
 
 /*
- * raftpb (raft/raftpb/raft.proto) by reflection: a codec that shares nothing with src/etcd/wire, so that
- * what we send is not judged by the code that wrote it.
+ * A reflection-based raftpb codec (raft/raftpb/raft.proto). It shares no code with src/etcd/wire,
+ * so etcd-syncer's messages are not verified by the code that encoded them.
  */
 const root = protobuf.parse(`syntax = "proto2"; package raftpb;
 message Entry { optional int32 Type = 1; optional uint64 Term = 2; optional uint64 Index = 3; optional bytes Data = 4; }
@@ -39,7 +39,7 @@ export const MESSAGE_NAMES: readonly string[] = [
   'MsgPreVoteResp',
 ];
 
-/** A message as read from the wire; IDs and numbers in decimal. */
+/** A message as decoded from the wire. */
 export interface SeenMessage {
   readonly name: string;
   readonly from: bigint;
@@ -51,11 +51,11 @@ export interface SeenMessage {
   readonly rejectHint: number;
   readonly entries: readonly { readonly type: number; readonly data: Buffer }[];
   readonly context: Buffer;
-  /** A link heartbeat (rafthttp linkHeartbeatMessage) is no raft message. */
+  /** A link heartbeat (rafthttp linkHeartbeatMessage) is not a raft message. */
   readonly isLinkHeartbeat: boolean;
 }
 
-/** Decodes a raftpb.Message. Throws when the bytes are none. */
+/** Decodes a raftpb.Message. Throws on invalid input. */
 export function readMessage(bytes: Uint8Array): SeenMessage {
   const object = plain(PbMessage, bytes);
   const entries = (object.entries ?? []) as Record<string, unknown>[];
@@ -80,7 +80,7 @@ export function readMessage(bytes: Uint8Array): SeenMessage {
   };
 }
 
-/** Decodes a raftpb.ConfChange. Throws when the bytes are none. */
+/** Decodes a raftpb.ConfChange. Throws on invalid input. */
 export function readConfChange(bytes: Uint8Array): { id: bigint; type: number; nodeId: bigint } {
   const object = plain(PbConfChange, bytes);
   return {
@@ -90,7 +90,7 @@ export function readConfChange(bytes: Uint8Array): { id: bigint; type: number; n
   };
 }
 
-/** Bytes of a MsgSnap, which our own encoder can't write. */
+/** Encodes a MsgSnap independently of etcd-syncer's own encoder. */
 export function snapshotMessage(fields: {
   readonly from: bigint;
   readonly to: bigint;
@@ -116,7 +116,10 @@ export function snapshotMessage(fields: {
   return PbMessage.encode(PbMessage.fromObject(object)).finish();
 }
 
-/** Frames of { u64 length, Message } from the start of `bytes`; what is not whole yet is left out. */
+/**
+ * Decodes frames of { u64 length, Message } from the start of `bytes`. An incomplete last frame is
+ * ignored.
+ */
 export function readFrames(bytes: Buffer): SeenMessage[] {
   const found: SeenMessage[] = [];
   for (let at = 0; at + 8 <= bytes.length; ) {
@@ -128,14 +131,17 @@ export function readFrames(bytes: Buffer): SeenMessage[] {
   return found;
 }
 
-/** The whole messages (frames of type 2) of a msgapp stream; frames of type 1 follow their terms. */
+/**
+ * Decodes the full messages (type 2 frames) of a msgapp stream. Type 1 frames, which reuse the
+ * previous term, are skipped.
+ */
 export function readMsgappFrames(bytes: Buffer): SeenMessage[] {
   const found: SeenMessage[] = [];
   for (let at = 0; at < bytes.length; ) {
     const type = bytes[at];
     at += 1;
     if (type === 0) continue;
-    if (type !== 1 && type !== 2) throw new Error(`a msgapp frame of type ${type}`);
+    if (type !== 1 && type !== 2) throw new Error(`unknown msgapp frame type ${type}`);
     if (at + 8 > bytes.length) break;
     const size = Number(bytes.readBigUInt64BE(at));
     at += 8;

@@ -1,6 +1,7 @@
 /**
- * The part of the reflect-metadata proposal that @peculiar/x509's container needs before it is loaded:
- * values by class and name, inherited along the prototypes. It brings no polyfill of its own.
+ * The subset of the reflect-metadata proposal that must exist before @peculiar/x509's container is
+ * loaded: values by class and name, inherited along the prototype chain. The package ships no
+ * polyfill.
  */
 const byTarget = new WeakMap<object, Map<unknown, unknown>>();
 

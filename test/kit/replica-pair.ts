@@ -9,26 +9,26 @@ import { until } from './until.ts';
 
 export interface ReplicaPairOptions {
   readonly programs: EtcdBinaries;
-  /** One that is there already, and stays; a new one unless given. */
+  /** An existing source, which outlives the pair. By default a new one is started. */
   readonly source?: EtcdCluster;
-  /** Of the standby; those of the source unless given. */
+  /** The standby's etcd release; defaults to the source's. */
   readonly standbyPrograms?: EtcdBinaries;
-  /** Real members of the standby. */
+  /** The number of real members in the standby. */
   readonly size?: number;
   readonly sourceSize?: number;
   readonly sourceFlags?: readonly string[];
   readonly standbyFlags?: readonly string[];
   readonly syncerArgs?: readonly string[];
   readonly syncerOptions?: SyncerOptions;
-  /** Of both clusters. */
+  /** TLS for both clusters. */
   readonly tls?: ClusterTls;
-  /** Of the standby's peer ports, in place of those of `tls`. */
+  /** TLS flags for the standby's peer ports; overrides `tls.peer`. */
   readonly standbyPeerTls?: readonly string[];
-  /** Flags of every etcdctl call. */
+  /** Flags for every etcdctl call. */
   readonly ctlFlags?: readonly string[];
 }
 
-/** What `endpoint hashkv` says of a member. */
+/** A member's `endpoint hashkv` result. */
 interface Hash {
   readonly hash: number;
   readonly revision: number;
@@ -37,12 +37,12 @@ interface Hash {
 
 type MakeMember = (name: string, url: string, replaced?: number) => Promise<EtcdMember>;
 
-/** A source, and a standby whose raft the syncer between them leads. */
+/** A source, a standby, and etcd-syncer in replica mode as the standby's raft leader. */
 export class ReplicaPair {
   readonly source: EtcdCluster;
   readonly members: readonly EtcdMember[];
   readonly syncer: Syncer;
-  /** Clusters that end with the pair. */
+  /** The source, if this pair started it and must stop it. */
   readonly #own: EtcdCluster | undefined;
   readonly #dir: string;
   readonly #args: readonly string[];
@@ -67,7 +67,7 @@ export class ReplicaPair {
     this.#make = make;
   }
 
-  /** Starts all but the syncer, as docs/replica-mode.md says. */
+  /** Starts everything except etcd-syncer, as described in docs/replica-mode.md. */
   static async start(options: ReplicaPairOptions): Promise<ReplicaPair> {
     const { programs, standbyPrograms = programs, size = 1, syncerArgs = [] } = options;
     const { sourceSize = 1, sourceFlags = [], standbyFlags = [] } = options;
@@ -89,7 +89,7 @@ export class ReplicaPair {
     const initial = urls.map((url, i) => `${i < size ? `s${i}` : `syncer${i - size}`}=${url}`);
     const args = [
       `--initial-cluster-token=${dir}`,
-      // Not where figures are taken.
+      // Benchmarks keep fsync.
       ...(process.env.VITEST === undefined ? [] : ['--unsafe-no-fsync']),
       ...standbyFlags,
       ...(tls.client ?? []),
@@ -123,7 +123,7 @@ export class ReplicaPair {
     return new ReplicaPair(source, own, members, syncer, dir, replicaArgs, make);
   }
 
-  /** One that takes the place of the last member of the standby; it is not started yet. */
+  /** Creates a replacement for the standby's last member, without starting it. */
   async newMember(name: string): Promise<EtcdMember> {
     const { protocol } = new URL(this.members[0]?.peerUrl ?? '');
     const url = `${protocol}//127.0.0.1:${await freePort()}`;
@@ -132,7 +132,7 @@ export class ReplicaPair {
     return member;
   }
 
-  /** Runs etcdctl at one real member of the standby. */
+  /** Runs etcdctl against one real member of the standby. */
   async ctl(args: readonly string[], member = this.members[0]): Promise<string> {
     return await this.source.etcdctl(args, undefined, [member?.clientUrl ?? '']);
   }
@@ -144,12 +144,12 @@ export class ReplicaPair {
     return { hash, revision: header.revision, compacted: compact_revision };
   }
 
-  /** How `run` and `preflight` are told of both sides. */
+  /** The flags that describe both sides to `run` and `preflight`. */
   get pairArgs(): readonly string[] {
     return this.#args;
   }
 
-  /** What `etcd-syncer promote` needs to ask the syncer. */
+  /** The flags that `etcd-syncer promote` needs to call the admin API. */
   get operatorArgs(): readonly string[] {
     return [
       `--http-url=${this.syncer.httpAddress}`,
@@ -157,33 +157,35 @@ export class ReplicaPair {
     ];
   }
 
-  /** A file that holds a password. */
+  /** Writes a password to a file and returns its path. */
   secretFile(password: string): string {
     const path = join(this.#dir, 'password');
     writeFileSync(path, password, { mode: 0o600 });
     return path;
   }
 
-  /** One more syncer for this pair, with a seat and a data directory of its own. */
+  /** Creates another etcd-syncer for this pair, with its own learner and data directory. */
   async another(args: readonly string[] = []): Promise<Syncer> {
     return await Syncer.create([...this.#args, ...args]);
   }
 
-  /** Stops a member of the standby, and deletes what it had. */
+  /** Kills a standby member and deletes its data directory. */
   async loseDisk(member: EtcdMember): Promise<void> {
     await member.stop('SIGKILL');
     rmSync(member.dataDir, { recursive: true, force: true });
   }
 
-  /** Waits until all members of the standby have the revision and the hash of a source that nobody writes to. */
+  /**
+   * Waits until every standby member has the source's revision and hash. The source must be idle.
+   */
   async equal(): Promise<void> {
     const expected = await this.hashOf(this.source.endpoints[0] ?? '');
     for (const { clientUrl, name } of this.members) {
       await until(async () => {
         const hash = JSON.stringify(await this.hashOf(clientUrl));
         if (hash === JSON.stringify(expected)) return true;
-        throw new Error(`${hash}, and the source ${JSON.stringify(expected)}`);
-      }, `${name} to be as the source`);
+        throw new Error(`the member has ${hash}, but the source has ${JSON.stringify(expected)}`);
+      }, `${name} to match the source`);
     }
   }
 

@@ -14,14 +14,14 @@ export interface ReplicasOptions {
   readonly destination: EtcdBinaries;
   readonly sourceSize?: number;
   readonly sourceFlags?: readonly string[];
-  /** 2 unless given. */
+  /** The number of instances; defaults to 2. */
   readonly count?: number;
   readonly syncerArgs?: readonly string[];
-  /** All replicas have the same peer URL. */
+  /** Gives all instances the same peer URL. */
   readonly sharesUrl?: boolean;
 }
 
-/** A source, a destination, and replicas between them of which one writes. */
+/** A source, a destination, and several etcd-syncer instances with --ha, of which one is active. */
 export class Replicas {
   readonly source: EtcdCluster;
   readonly destination: EtcdCluster;
@@ -40,7 +40,7 @@ export class Replicas {
     this.syncers = syncers;
   }
 
-  /** Starts the clusters; the replicas are started by the test. */
+  /** Starts the clusters. The test starts the instances itself. */
   static async start(options: ReplicasOptions): Promise<Replicas> {
     const { sourceSize = 1, sourceFlags = [], count = 2, syncerArgs = [] } = options;
     const shared = options.sharesUrl === true ? `http://127.0.0.1:${await freePort()}` : undefined;
@@ -74,7 +74,7 @@ export class Replicas {
     return new Replicas(source, destination, syncers, dir);
   }
 
-  /** Starts one and waits until it writes and has caught up. */
+  /** Starts an instance and waits until it is active and caught up. */
   async startWriter(at = 0): Promise<Syncer> {
     const syncer = this.at(at);
     syncer.start();
@@ -82,18 +82,18 @@ export class Replicas {
     return syncer;
   }
 
-  /** What operators show. */
+  /** The file with the admin token. */
   get tokenFile(): string {
     return join(this.#dir, 'token');
   }
 
   at(index: number): Syncer {
     const syncer = this.syncers[index];
-    if (syncer === undefined) throw new Error(`there is no replica ${index}`);
+    if (syncer === undefined) throw new Error(`there is no instance ${index}`);
     return syncer;
   }
 
-  /** Learners of the source: ID and peer URL of each. */
+  /** The ID and peer URL of each of the source's learners. */
   async seats(): Promise<readonly { readonly id: string; readonly url: string }[]> {
     const text = await this.source.etcdctl(['member', 'list']);
     return text
@@ -104,7 +104,10 @@ export class Replicas {
       .map(([id = '', , , url = '']) => ({ id, url }));
   }
 
-  /** With the load at rest: waits until the destination has it all, then compares. */
+  /**
+   * Waits for the destination to catch up, and returns the remaining differences. The load must
+   * have stopped.
+   */
   settledDifferences(timeoutMs?: number): Promise<string[]> {
     return settledDifferences(this.source, this.destination, timeoutMs);
   }
@@ -117,12 +120,12 @@ export class Replicas {
   }
 }
 
-/** Whether a replica writes and has caught up. */
+/** Whether the instance is active and replicating. */
 export function isWriting(status: Status): boolean {
   return status.ha?.role === 'writer' && status.phase === 'replicating';
 }
 
-/** Whether a replica stands by and lacks nothing of what the writer has. */
+/** Whether the instance is passive and fully caught up with the active one. */
 export function isWarm(status: Status): boolean {
   return status.ha?.standby?.warm === true && status.ha.standby.lag_entries === 0;
 }

@@ -12,7 +12,7 @@ export interface RunOptions {
   readonly timeoutMs?: number;
 }
 
-/** A command that could not be started or ended with an exit code other than zero. */
+/** A command failed to start, or did not exit with code 0. */
 export class CommandError extends Error {
   readonly stderr: string;
   readonly exitCode: number | undefined;
@@ -54,12 +54,13 @@ export function runCommandBytes(
     child.on('close', (code, signal) => {
       if (code === 0) resolve(Buffer.concat(chunks));
       else {
-        const how = code === null ? `ended by ${signal}` : `exit code ${code}`;
+        const how = code === null ? `killed by ${signal}` : `exit code ${code}`;
         const message = `${shown}: ${how}\n${stderr.trim()}`;
         reject(new CommandError(message, stderr, code ?? undefined));
       }
     });
-    // A child that ends without reading its input is judged by its exit code, not by the broken pipe.
+    // If the child exits without reading its input, its exit code decides the result, not the
+    // broken pipe.
     child.stdin.on('error', error => {
       stderr += `\n(standard input: ${error.message})`;
     });

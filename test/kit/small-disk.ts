@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** A file system in memory with a size. */
+/** A size-limited tmpfs, for tests of a full disk. */
 export class SmallDisk {
   readonly #path: string;
 
@@ -15,7 +15,7 @@ export class SmallDisk {
     return join(this.#path, 'data');
   }
 
-  /** Why there can be none; undefined when there can. */
+  /** Why a tmpfs cannot be mounted here; undefined if it can. */
   static fault(): string | undefined {
     try {
       SmallDisk.mount(1)[Symbol.dispose]();

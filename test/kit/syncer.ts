@@ -10,29 +10,35 @@ import { mainFile } from './main-file.ts';
 import { freePort } from './ports.ts';
 import { pollMs } from './until.ts';
 
-/** The program's file, for scripts that run other commands beside a Syncer. */
+/** The program's entry point, for scripts that run other commands alongside a Syncer. */
 export const MAIN = mainFile();
 
 export interface SyncerOptions {
-  /** The peer port speaks this; http unless given. */
+  /** The peer port's scheme; defaults to http. */
   readonly scheme?: 'http' | 'https';
-  /** Beside the environment of the test. */
+  /** Added to the test's environment. */
   readonly env?: Readonly<Record<string, string>>;
-  /** In place of one with a free port: replicas may share one, since only the one that writes listens. */
+  /**
+   * Defaults to a URL with a free port. HA instances may share one, since only the active instance
+   * listens.
+   */
   readonly peerUrl?: string;
-  /** host:port of the HTTP port, instead of a free port. */
+  /** host:port of the HTTP server; defaults to a free port. */
   readonly httpAddress?: string;
-  /** In place of a temporary one; removed at the end all the same. */
+  /** Defaults to a temporary directory. Removed on disposal in either case. */
   readonly dataDir?: string;
-  /** What starts the program: a command and its arguments before those of Node.js. */
+  /** A command and arguments that precede the Node.js command line. */
   readonly launcher?: readonly string[];
-  /** The Node.js to start; unless given, the one that runs the test. */
+  /** The Node.js binary; defaults to the one that runs the test. */
   readonly node?: string;
-  /** The program's main file; unless given, that of this checkout. */
+  /** The program's entry point; defaults to this checkout's. */
   readonly main?: string;
 }
 
-/** A seat for the compiled program: its ports and data directory stay the same over restarts. */
+/**
+ * A restartable `etcd-syncer run` process. Its ports and data directory stay the same across
+ * restarts.
+ */
 export class Syncer {
   readonly peerUrl: string;
   readonly dataDir: string;
@@ -41,7 +47,7 @@ export class Syncer {
   readonly #options: SyncerOptions;
   #child: ChildProcess | undefined;
   #exit: Promise<number | null> = Promise.resolve(null);
-  /** Everything it has logged, of all runs. */
+  /** The log output of all runs. */
   output = '';
 
   private constructor(
@@ -58,7 +64,7 @@ export class Syncer {
     this.#options = options;
   }
 
-  /** @param args flags beside those for ports and data directory */
+  /** @param args flags other than those for the ports and the data directory */
   static async create(args: readonly string[], options: SyncerOptions = {}): Promise<Syncer> {
     const peerUrl =
       options.peerUrl ?? `${options.scheme ?? 'http'}://127.0.0.1:${await freePort()}`;
@@ -67,7 +73,7 @@ export class Syncer {
     return new Syncer(peerUrl, http, dataDir, args, options);
   }
 
-  /** @param extraArgs flags of this run only, in place of those of the same name */
+  /** @param extraArgs flags for this run only, which override flags of the same name */
   start(extraArgs: readonly string[] = []): void {
     const replaced = new Set(extraArgs.map(flagName));
     const { launcher = [], env = {}, node = process.execPath, main = mainFile() } = this.#options;
@@ -96,7 +102,7 @@ export class Syncer {
     this.#exit = once(child, 'exit').then(([code]) => code as number | null);
   }
 
-  /** host:port of its health, metrics and status. */
+  /** host:port of the health, metrics and status endpoints. */
   get httpAddress(): string {
     return this.#http;
   }
@@ -111,7 +117,7 @@ export class Syncer {
     );
   }
 
-  /** Resolves with the exit code; null after a signal. */
+  /** Resolves with the exit code; null if killed by a signal. */
   exited(): Promise<number | null> {
     return this.#exit;
   }
@@ -129,14 +135,16 @@ export class Syncer {
     return await (await this.#fetch(path)).text();
   }
 
-  /** The HTTP status of a path. */
+  /** Returns the HTTP status code for a path. */
   async code(path: string): Promise<number> {
     const response = await this.#fetch(path);
     await response.text();
     return response.status;
   }
 
-  /** On a connection of its own: one that was kept may be that of a process which has been killed since. */
+  /**
+   * Uses a new connection, because a pooled one may belong to a process that has since been killed.
+   */
   #fetch(path: string): Promise<Response> {
     return fetch(`http://${this.#http}${path}`, { headers: { connection: 'close' } });
   }
@@ -145,7 +153,9 @@ export class Syncer {
     return JSON.parse(await this.get('/status')) as Status;
   }
 
-  /** Waits until it says that it has caught up, or until its process has ended. */
+  /**
+   * Waits until /status reports that replication has caught up. Throws if the process exits first.
+   */
   async caughtUp(timeoutMs = 60_000): Promise<void> {
     await this.until(
       status => status.phase === 'replicating' && status.lag.entries === 0,
@@ -153,7 +163,9 @@ export class Syncer {
     );
   }
 
-  /** The same for any status. */
+  /**
+   * Waits until /status satisfies the condition. Throws on timeout, or if the process exits first.
+   */
   async until(condition: (status: Status) => boolean, timeoutMs = 60_000): Promise<void> {
     const started = Date.now();
     const deadline = started + timeoutMs;
@@ -164,8 +176,8 @@ export class Syncer {
       if (status !== undefined) last = JSON.stringify(status);
       await sleep(pollMs(started));
     }
-    const ending = this.#hasEnded ? `the process ended (${this.#child?.exitCode}), ` : '';
-    throw new Error(`it did not come to pass: ${ending}${last}\n${this.output.slice(-3_000)}`);
+    const ending = this.#hasEnded ? `the process exited (${this.#child?.exitCode}), ` : '';
+    throw new Error(`the expected status was not reached: ${ending}${last}\n${this.output.slice(-3_000)}`);
   }
 
   get #hasEnded(): boolean {

@@ -1,4 +1,4 @@
-/** Where a text was found: itself, and some bytes around it, for people. */
+/** A text that was found, with the surrounding bytes for error messages. */
 export interface Place {
   readonly text: string;
   readonly around: string;
@@ -6,10 +6,12 @@ export interface Place {
 
 const AROUND_BYTES = 48;
 
-/** Looks for texts in bytes, as one byte a character and as two. */
+/** Searches bytes for texts, encoded as UTF-8 and as UTF-16. */
 export class TextSearch {
   readonly #forms: readonly { readonly text: string; readonly bytes: Buffer }[];
-  /** What one part has to repeat of the one before it, so that nothing on their border is missed. */
+  /**
+   * How many bytes consecutive chunks must overlap, so that no match across a boundary is missed.
+   */
   readonly overlap: number;
 
   constructor(texts: readonly string[]) {

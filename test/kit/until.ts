@@ -1,17 +1,20 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { throwIfFallen } from './fallen.ts';
 
-/** A look costs the program and the test some milliseconds of the processors that all tests share. */
+/** Each poll costs the program and the test a few milliseconds of the CPU that all tests share. */
 const POLL_MS = { first: 20, last: 100 };
 
-/** Until the next look, for a wait that began then: what is soon there is soon found. */
+/**
+ * The delay before the next poll. It grows with the time already waited, so short waits finish
+ * promptly.
+ */
 export function pollMs(startedMs: number): number {
   return Math.min(POLL_MS.last, POLL_MS.first + (Date.now() - startedMs) / 20);
 }
 
 /**
- * Waits until `condition` holds; an attempt that throws counts as one that does not hold. Over when an etcd has ended
- * unasked.
+ * Waits until `condition` holds. An attempt that throws counts as false. Fails immediately if a
+ * monitored process, such as etcd, has crashed.
  */
 export async function until(
   condition: () => boolean | Promise<boolean>,
@@ -20,7 +23,7 @@ export async function until(
 ): Promise<void> {
   const started = Date.now();
   const deadline = started + timeoutMs;
-  let reason = 'it never held';
+  let reason = 'the condition never held';
   while (Date.now() < deadline) {
     throwIfFallen();
     try {

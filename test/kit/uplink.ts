@@ -1,26 +1,29 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** What passes in one turn, so that a short message does not wait for a whole buffer of another connection. */
+/**
+ * The most bytes sent per turn, so that a short message does not wait behind another connection's
+ * whole buffer.
+ */
 const TURN_BYTES = 16 * 1024;
 
 /**
- * One way of a link: all connections that use it share its bandwidth, in turns. Several proxies may have one in common, as the
- * connections of a host have.
+ * One direction of a link, whose bandwidth all its connections share in turns. Several proxies can
+ * use the same uplink, like the connections of one host.
  */
 export class Uplink {
   readonly #bytesPerSecond: number;
   #last: Promise<void> = Promise.resolve();
   #waiting = 0;
-  /** When what was sent last has left. */
+  /** When the most recent send finishes. */
   #freeMs = 0;
-  /** Everything that was sent. */
+  /** Total bytes sent. */
   bytes = 0;
 
   constructor(bytesPerSecond: number) {
     this.#bytesPerSecond = bytesPerSecond;
   }
 
-  /** Resolves when so many bytes have left. */
+  /** Resolves when the bytes have been sent. */
   async send(bytes: number): Promise<void> {
     for (let rest = bytes; rest > 0; rest -= TURN_BYTES) {
       await this.#turn(Math.min(rest, TURN_BYTES));
@@ -28,7 +31,8 @@ export class Uplink {
   }
 
   #turn(bytes: number): Promise<void> {
-    // Timers are late: while somebody waits, the next turn begins when the last one should have ended.
+    // Timers fire late. While sends are queued, each turn therefore starts at the scheduled end of
+    // the previous one.
     if (this.#waiting === 0) this.#freeMs = Math.max(this.#freeMs, performance.now());
     this.#waiting += 1;
     this.#last = this.#last.then(async () => {

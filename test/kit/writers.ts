@@ -1,6 +1,6 @@
 import { Etcd3 } from 'etcd3';
 
-/** Clients that write one key after the other, and what was acknowledged to them. */
+/** Clients that each write keys sequentially, and record which writes were acknowledged. */
 export class Writers implements AsyncDisposable {
   readonly acknowledged: string[] = [];
   longestPauseMs = 0;
@@ -18,7 +18,7 @@ export class Writers implements AsyncDisposable {
     await Promise.all(this.#running);
   }
 
-  /** Writes that were acknowledged, and are not there. */
+  /** Returns the keys that were acknowledged but do not exist. */
   async lost(): Promise<readonly string[]> {
     const kept = new Set(await this.#client.getAll().prefix('w/').keys());
     return this.acknowledged.filter(key => !kept.has(key));
@@ -37,7 +37,7 @@ export class Writers implements AsyncDisposable {
         await this.#client.put(key).value('x');
         this.acknowledged.push(key);
       } catch {
-        // It may have been written or not: nobody was told.
+        // The write may or may not have been applied, but it was not acknowledged.
       }
       this.longestPauseMs = Math.max(this.longestPauseMs, performance.now() - startedMs);
     }

@@ -2,13 +2,16 @@ import { type MemberClient, refusalOf } from './client.ts';
 import { PASSWORDS } from './generate-auth.ts';
 
 /**
- * Tokens of the users. A token is kept until a server refuses it, so that some are older than what auth
- * has become since.
+ * Caches each user's token until a server rejects it, so that some requests carry tokens from an
+ * older auth revision.
  */
 export class Callers {
   readonly #tokens = new Map<string, string>();
 
-  /** The user's token; undefined when it can't be had (auth is off, the user is gone, it has no password). */
+  /**
+   * Returns the user's token, or undefined if auth is off, or the user does not exist or has no
+   * password.
+   */
   async token(user: string | undefined, member: MemberClient): Promise<string | undefined> {
     if (user === undefined) return undefined;
     const held = this.#tokens.get(user);
@@ -25,7 +28,7 @@ export class Callers {
     return undefined;
   }
 
-  /** A server has refused the user's token. */
+  /** Drops a token that a server has rejected. */
   forget(user: string): void {
     this.#tokens.delete(user);
   }

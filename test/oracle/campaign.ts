@@ -3,7 +3,7 @@ import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { MemberDied, type RunOptions, type RunResult } from './run.ts';
 import { Tally } from './tally.ts';
 
-/** What a campaign has shown of one release. */
+/** A campaign's totals for one release. */
 interface Sum {
   runs: number;
   operations: number;
@@ -13,29 +13,30 @@ interface Sum {
   walEntries: number;
   restarts: number;
   moves: number;
-  /** Entries that are ambiguous to an outsider, counted at one member. */
+  /** Entries whose effect cannot be determined from the log alone, counted at one member. */
   ambiguous: number;
   differences: number;
-  /** Runs that ended with a crash of etcd itself; not counted otherwise. */
+  /** Runs in which etcd itself crashed. They count towards no other total. */
   died: number;
   seconds: number;
-  /** By kind of request: what the members did with its entries. */
+  /** The outcomes of entries, by kind of request. */
   readonly outcomes: Tally;
 }
 
 export interface CampaignOptions {
   readonly releases: readonly EtcdBinaries[];
-  /** Requests in all. */
+  /** Total number of requests. */
   readonly operations: number;
   readonly perRun: number;
   readonly seed: number;
   readonly run: (options: RunOptions) => Promise<RunResult>;
-  /** Where the figures are kept after each run; '' = nowhere. */
+  /** File to which the totals are written after each run, or '' for none. */
   readonly json: string;
 }
 
 /**
- * Single members and three, at rest and with restarts and moves of the leader. Odd seeds have tokens of another kind.
+ * Clusters of one and three members, with and without restarts and leader transfers. Odd seeds use
+ * JWT tokens.
  */
 const SHAPES = [
   { members: 1, disturbed: false },
@@ -46,7 +47,10 @@ const SHAPES = [
 
 const COMPARISONS_IN_A_RUN = 4;
 
-/** Many runs, each with a seed and a cluster of its own, in turns over all releases and shapes of clusters. */
+/**
+ * Performs many runs, each with its own seed and cluster, cycling through all releases and cluster
+ * shapes. Returns the number of differences.
+ */
 export async function runCampaign(options: CampaignOptions): Promise<number> {
   const { releases, operations, perRun, seed, run, json } = options;
   const sums = new Map(releases.map(({ version }) => [version, newSum()]));
@@ -79,7 +83,7 @@ export async function runCampaign(options: CampaignOptions): Promise<number> {
   return differences;
 }
 
-/** undefined when a member died of a fault of its own, which is printed. */
+/** Returns undefined, and prints the error, if an etcd member crashed. */
 async function survived(run: () => Promise<RunResult>): Promise<RunResult | undefined> {
   try {
     return await run();
@@ -137,7 +141,7 @@ const FIGURES = [
   'died',
 ] as const;
 
-/** A column for each release: the figures, then the entries of each kind as applied / refused / nothing. */
+/** One column per release: the totals, then the entries of each kind as applied/refused/none. */
 function table(sums: ReadonlyMap<string, Sum>): string {
   const all = [...sums.values()];
   const kinds = new Set(all.flatMap(({ outcomes }) => outcomes.kinds));

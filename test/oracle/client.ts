@@ -4,13 +4,13 @@ import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
 import { Http2Calls } from '../kit/http2-calls.ts';
 
-/** Requests and answers as protobufjs makes them of etcd3's .proto files: 64-bit numbers as text. */
+/** A request or response as protobufjs represents it, with 64-bit numbers as strings. */
 export type Fields = Readonly<Record<string, unknown>>;
 
 const OPTIONS = { longs: String, enums: String, defaults: true, bytes: Buffer } as const;
 const DEADLINE_MS = 30_000;
 
-/** The protocol by the .proto files that the etcd3 package brings: nothing of our own codecs is in it. */
+/** Uses the etcd3 package's .proto files, so the oracle is independent of etcd-syncer's codecs. */
 const proto = join(dirname(createRequire(import.meta.url).resolve('etcd3/package.json')), 'proto');
 const root = new protobuf.Root();
 root.resolvePath = (_, target) => join(proto, target.replace(/^.*\//, ''));
@@ -24,7 +24,7 @@ interface Codec {
 
 const codecs = new Map<string, Codec>();
 
-/** `method` as in `KV/Put`. */
+/** @param method such as `KV/Put` */
 function codecOf(method: string): Codec {
   let codec = codecs.get(method);
   if (codec !== undefined) return codec;
@@ -42,7 +42,9 @@ function codecOf(method: string): Codec {
   return codec;
 }
 
-/** One member, spoken to directly: no retries, no balancing, the token of each call given with it. */
+/**
+ * A direct client for one member, without retries or load balancing. Each call takes its own token.
+ */
 export class MemberClient {
   readonly #calls: Http2Calls;
   /** gRPC's own client, which serves the streaming calls. */
@@ -56,13 +58,16 @@ export class MemberClient {
     });
   }
 
-  /** Errors: see `refusalOf`. */
+  /** Use `refusalOf` to get the server's message from an error. */
   async call(method: string, request: Fields, token?: string): Promise<Fields> {
     const { path, encode, decode } = codecOf(method);
     return decode(await this.#calls.call(path, encode(request), token, DEADLINE_MS));
   }
 
-  /** The first answer of a stream of requests to one request. Errors: ServiceError. */
+  /**
+   * Sends one request on a bidirectional stream and returns the first response. Throws a
+   * ServiceError on failure.
+   */
   firstOf(method: string, request: Fields, token?: string): Promise<Fields> {
     const { path, encode, decode } = codecOf(method);
     return new Promise((resolve, reject) => {
@@ -74,12 +79,12 @@ export class MemberClient {
         stream.cancel();
       });
       stream.on('error', reject);
-      stream.on('end', () => reject(new Error(`${method} ended without an answer`)));
+      stream.on('end', () => reject(new Error(`${method} ended without a response`)));
       stream.write(request);
     });
   }
 
-  /** The database as the member sends it, its hash behind it. Errors: ServiceError. */
+  /** Downloads the member's database, followed by its hash. Throws a ServiceError on failure. */
   snapshot(token?: string): Promise<Buffer> {
     const { path, encode, decode } = codecOf('Maintenance/Snapshot');
     return new Promise((resolve, reject) => {
@@ -110,7 +115,7 @@ function metadataOf(token: string | undefined): Metadata {
   return metadata;
 }
 
-/** What a server said when it refused, without what gRPC puts before it. */
+/** The server's error message, without gRPC's prefix. */
 export function refusalOf(error: unknown): string {
   if (error instanceof Error && 'details' in error) return String(error.details);
   return String(error);

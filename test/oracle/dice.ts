@@ -1,6 +1,6 @@
 import { seededRandom } from '../kit/load.ts';
 
-/** Seeded choices. */
+/** Seeded random choices. */
 export class Dice {
   readonly #random: () => number;
 
@@ -8,12 +8,12 @@ export class Dice {
     this.#random = seededRandom(seed);
   }
 
-  /** True in this share of cases. */
+  /** Returns true with probability `share`. */
   chance(share: number): boolean {
     return this.#random() < share;
   }
 
-  /** 0 to `sides` - 1. */
+  /** Returns an integer from 0 to `sides` - 1. */
   roll(sides: number): number {
     return Math.floor(this.#random() * sides);
   }
@@ -24,7 +24,7 @@ export class Dice {
     return item;
   }
 
-  /** One of the items by its weight. */
+  /** Picks an item with a probability proportional to its weight. */
   weighted<T>(items: readonly (readonly [weight: number, item: T])[]): T {
     let rest = this.#random() * items.reduce((sum, [weight]) => sum + weight, 0);
     for (const [weight, item] of items) {

@@ -1,4 +1,4 @@
-/** What two values differ in, a line for each place, both sides shown; at most `limit` of them. */
+/** Compares two values deeply. Returns up to `limit` lines, each with a path and both values. */
 export function differences(etcd: unknown, ours: unknown, limit = 40): string[] {
   const found: string[] = [];
   compare('', etcd, ours, found, limit);
@@ -10,7 +10,7 @@ function compare(path: string, etcd: unknown, ours: unknown, found: string[], li
   const [a, b] = [entriesOf(etcd), entriesOf(ours)];
   if (a === undefined || b === undefined) {
     if (shown(etcd) !== shown(ours)) {
-      found.push(`${path || 'all'}: etcd has ${shown(etcd)}, we have ${shown(ours)}`);
+      found.push(`${path || 'all'}: etcd has ${shown(etcd)}, etcd-syncer has ${shown(ours)}`);
     }
     return;
   }
@@ -19,7 +19,7 @@ function compare(path: string, etcd: unknown, ours: unknown, found: string[], li
   }
 }
 
-/** The parts of a composite value by name; undefined for a simple one. */
+/** The parts of a composite value by name, or undefined for a scalar. */
 function entriesOf(value: unknown): Map<string, unknown> | undefined {
   if (value instanceof Uint8Array || typeof value !== 'object' || value === null) return undefined;
   if (value instanceof Map) {

@@ -3,7 +3,7 @@ import { refusalOf } from './client.ts';
 import type { Dice } from './dice.ts';
 import type { OracleLoad } from './load.ts';
 
-/** Who leads, by the member's own word, and the last entry that the member has applied. */
+/** Returns the leader according to this member, and the last entry that it has applied. */
 export async function leaderOf(
   load: OracleLoad,
   member: number,
@@ -12,7 +12,7 @@ export async function leaderOf(
   return { leader: BigInt(String(status.leader)), applied: Number(status.raftIndex) };
 }
 
-/** Makes another voter lead; false when the cluster was not able to just now. */
+/** Transfers leadership to another voter. Returns false if the cluster cannot do so right now. */
 export async function moveLeader(
   load: OracleLoad,
   ids: readonly bigint[],
@@ -31,7 +31,7 @@ export async function moveLeader(
   }
 }
 
-/** Waits until a member that was started answers, and knows of a leader. */
+/** Waits until a restarted member responds and knows a leader. */
 export async function startAgain(load: OracleLoad, member: number): Promise<void> {
   await until(async () => {
     try {
@@ -40,5 +40,5 @@ export async function startAgain(load: OracleLoad, member: number): Promise<void
       if (/unavailable|connect|refused|dropped|leader|ECONN/i.test(refusalOf(error))) return false;
       throw error;
     }
-  }, 'the restarted member answers');
+  }, 'the restarted member to respond');
 }

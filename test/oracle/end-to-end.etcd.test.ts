@@ -19,10 +19,10 @@ const pairs = await releasePairs(
 );
 
 test.each(pairs)(
-  'what clients see of both is the same after a random load, %s',
+  'clients see the same data in both clusters after a random load, %s',
   async (_, source, destination) => {
     let result: Awaited<ReturnType<typeof runEndToEnd>>;
-    // A load that takes root's password away leaves nobody who could compare.
+    // A load that removes root's password makes the comparison impossible, so try another seed.
     for (let seed = SEED; result === undefined && seed < SEED + TRIES; seed += 1) {
       result = await runEndToEnd({ source, destination, operations: 600, seed, kills: 1 });
     }

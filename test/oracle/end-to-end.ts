@@ -17,28 +17,28 @@ export interface EndToEndOptions {
   readonly destination: EtcdBinaries;
   readonly operations: number;
   readonly seed: number;
-  /** SIGKILLs of the replicator on the way. */
+  /** Number of times that etcd-syncer is killed during the load. */
   readonly kills: number;
 }
 
 export interface EndToEndResult {
   readonly requests: number;
   readonly things: number;
-  /** Of the things seen: whether the rights of users could be compared. */
+  /** Whether auth was enabled, so that the users' permissions could be compared. */
   readonly isAuthOn: boolean;
-  /** What the replicator said that it could not carry over. */
+  /** Auth changes that etcd-syncer reported it could not replicate. */
   readonly held: readonly string[];
   readonly differences: readonly string[];
 }
 
 /**
- * The random load through the program itself, between real clusters: what clients can see of both is the
- * same in the end. Undefined when the load has locked everybody out of the source.
+ * Replicates a random load between real clusters with etcd-syncer, and compares what clients can
+ * see in both. Returns undefined if the load has locked every administrator out of the source.
  */
 export async function runEndToEnd(options: EndToEndOptions): Promise<EndToEndResult | undefined> {
   const { source, destination, operations, seed, kills } = options;
   await using pair = await startPair(source, destination);
-  // Root's password changes on the way: the seat is found at the peer port, which asks for none.
+  // The load changes root's password, so connect through the peer port, which needs none.
   const peers = pair.source.members.map(({ peerUrl }) => peerUrl);
   const args = ['--source-endpoints=', `--source-peers=${peers.join(',')}`];
   pair.syncer.start(args);
@@ -81,7 +81,7 @@ async function startPair(source: EtcdBinaries, destination: EtcdBinaries): Promi
   return pair;
 }
 
-/** Under an alarm nobody is asked for rights, or everything is refused. */
+/** While an alarm is active, etcd either skips permission checks or rejects everything. */
 async function clearAlarms(load: OracleLoad, memberIds: readonly string[]): Promise<void> {
   for (const memberID of [...memberIds, '77']) {
     for (const alarm of ['Nospace', 'Corrupt']) {
@@ -95,8 +95,9 @@ async function clearAlarms(load: OracleLoad, memberIds: readonly string[]): Prom
 }
 
 /**
- * Leases may end while both are read, and we hear of it later than the source's own clients: both are read again
- * until they agree, or, when time is up, until they differ in the same things twice with the source at rest.
+ * Leases can expire during the comparison, and the destination follows with a delay. So both
+ * clusters are read repeatedly until they agree or, after the deadline, show the same differences
+ * twice while the source is unchanged.
  */
 async function compare(pair: Pair, requests: number): Promise<EndToEndResult | undefined> {
   const source: Side = {
@@ -118,7 +119,7 @@ async function compare(pair: Pair, requests: number): Promise<EndToEndResult | u
       SETTLE_MS,
     );
     const [there, after] = [await readVisible(destination), await readVisible(source)];
-    if (there === undefined) throw new Error('the replicator is locked out of the destination');
+    if (there === undefined) throw new Error('etcd-syncer is locked out of the destination');
     const { auth_held: held } = await pair.syncer.status();
     const subjects = held.map(({ subject }) => subject);
     const found = differentThings(before, there, exceptions(subjects));
@@ -140,7 +141,10 @@ async function compare(pair: Pair, requests: number): Promise<EndToEndResult | u
 
 const isOn = (seen: Visible): boolean => seen.get('auth') === 'on';
 
-/** What is held is said to differ: a user's password and so its rights, a role, the switch. */
+/**
+ * Lists what may differ because a change is held: a user's password and permissions, a role, or
+ * whether auth is enabled.
+ */
 function exceptions(held: readonly string[]): string[] {
   return held.flatMap(subject => {
     if (subject === 'auth') return ['auth', 'password', 'may read', 'may write'];

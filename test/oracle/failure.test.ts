@@ -20,7 +20,7 @@ const OPTIONS = {
   disturbed: true,
 } as unknown as RunOptions;
 
-/** What a run of these requests has shown. */
+/** A fake result for a run of these requests. */
 function resultOf(sent: readonly Operation[], failures: readonly string[]): RunResult {
   const last = { entries: [], expected: { about: `${sent.length} requests` } };
   const load = {
@@ -34,7 +34,10 @@ function resultOf(sent: readonly Operation[], failures: readonly string[]): RunR
   return { load, models: [], failures, last } as unknown as RunResult;
 }
 
-/** A run differs when it holds all these requests, and breaks off without the first one. */
+/**
+ * Fake runs show a difference if they contain every request in `needed`, and abort if request 0 is
+ * missing.
+ */
 function toolsFor(needed: readonly number[], said: string[]): FailureTools {
   return {
     run: async ({ script = [], members, disturbed }) => {
@@ -49,7 +52,7 @@ function toolsFor(needed: readonly number[], said: string[]): FailureTools {
   };
 }
 
-test('a difference is printed with its seed, shortened and kept, past lists whose runs break off', async () => {
+test('a difference is printed with its seed, shrunk and stored, even if some shrinking runs abort', async () => {
   const said: string[] = [];
   const result = resultOf(OPERATIONS, ['/keys/k: etcd has 3, we have 2']);
   await reportFailure(OPTIONS, result, toolsFor([0, 7, 31], said));
@@ -65,7 +68,7 @@ test('a difference is printed with its seed, shortened and kept, past lists whos
   expect(said.some(line => line.includes('broke off'))).toBe(true);
 });
 
-test('one that does not come again is kept as it was', async () => {
+test('a difference that does not reproduce is stored without shrinking', async () => {
   const said: string[] = [];
   const result = resultOf(OPERATIONS, ['/keys/k: etcd has 3, we have 2']);
   await reportFailure(OPTIONS, result, toolsFor([99], said));

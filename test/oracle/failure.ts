@@ -3,7 +3,7 @@ import { recentLines } from './report.ts';
 import type { RunOptions, RunResult } from './run.ts';
 import { shrink } from './shrink.ts';
 
-/** Runs of a shrinking list; each starts a cluster of its own. */
+/** The most runs to spend on shrinking. Each starts its own cluster. */
 const SHRINKING_RUNS = 60;
 
 export interface FailureTools {
@@ -13,8 +13,9 @@ export interface FailureTools {
 }
 
 /**
- * Prints the differences with their seed, keeps the run under testdata/oracle, and looks for a short list of requests
- * that shows a difference as well when sent one by one; that one is kept, too.
+ * Prints the differences with their seed, and stores the run under testdata/oracle. Then searches
+ * for a short list of requests that also shows a difference when sent sequentially, and stores that
+ * too.
  */
 export async function reportFailure(
   options: RunOptions,
@@ -50,8 +51,9 @@ export async function reportFailure(
 }
 
 /**
- * The run of these requests, one after the other; undefined when it shows no difference. One that breaks off shows
- * none: with requests left out, auth may be on and nobody root, so that nothing can be compared.
+ * Runs the requests sequentially, and returns undefined if they show no difference. An aborted run
+ * counts as showing none: dropping requests can leave auth enabled without a root user, so that
+ * nothing can be compared.
  */
 async function runScript(
   options: RunOptions,

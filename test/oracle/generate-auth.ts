@@ -3,9 +3,9 @@ import type { Dice } from './dice.ts';
 
 export const USERS = ['root', 'ann', 'bob', 'eve', 'zoë'];
 const ROLES = ['root', 'r1', 'r2', 'r3'];
-/** Whatever is done to a user, one of these is its password, unless it has none. */
+/** Every user that has a password has one of these. */
 export const PASSWORDS = ['one', 'two'];
-/** Few keys and ends, so that lists get long, with the same keys again and again. */
+/** Few keys and range ends, so that permission lists grow long and repeat the same keys. */
 const KEYS = ['a', 'b', 'k', 'k0', 'm/', '\0'];
 const ENDS = ['', '', 'b', 'c', 'k1', 'l', 'm0', 'z', '\0', '\xff', 'a'];
 
@@ -14,7 +14,7 @@ const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 /** Kind, method and request of an operation on users and roles. */
 export type AuthOperation = readonly [kind: string, method: string, request: Fields];
 
-/** What makes a cluster in which everybody may do something, with auth on. */
+/** Sets up users and roles so that every user has some permission, and enables auth. */
 export function firstAuthOperations(): AuthOperation[] {
   const [password] = PASSWORDS;
   return [
@@ -37,7 +37,7 @@ function grant(name: string, permType: string, key: string, end: string): AuthOp
 }
 
 export function authOperation(dice: Dice): AuthOperation {
-  // Root is spared often enough that auth can be switched on most of the time.
+  // Root is rarely picked, so that auth can usually be enabled.
   const user = (): string => dice.pick(dice.chance(0.1) ? USERS : USERS.slice(1));
   const role = (): string => dice.pick(dice.chance(0.1) ? ROLES : ROLES.slice(1));
   const key = (): string => (dice.chance(0.02) ? '' : dice.pick(KEYS));
@@ -78,7 +78,7 @@ export function authOperation(dice: Dice): AuthOperation {
     ],
     [2.5, () => ['auth-enable', 'Auth/AuthEnable', {}]],
     [0.7, () => ['auth-disable', 'Auth/AuthDisable', {}]],
-    // Root comes back if it was deleted while auth was off.
+    // Recreate root in case it was deleted while auth was off.
     [1, () => ['user-add', 'Auth/UserAdd', { name: 'root', password }]],
     [1, () => ['user-grant-role', 'Auth/UserGrantRole', { user: 'root', role: 'root' }]],
   ];

@@ -3,7 +3,7 @@ import type { Fields } from './client.ts';
 import { Dice } from './dice.ts';
 import { KvGenerator } from './generate-kv.ts';
 
-/** The operations of a transaction, with those of transactions in it. */
+/** The operations of a transaction, including those of nested transactions. */
 function operationsOf(txn: Fields): Fields[] {
   const ops = [...(txn.success as Fields[]), ...(txn.failure as Fields[])];
   return ops.flatMap(op =>
@@ -11,7 +11,7 @@ function operationsOf(txn: Fields): Fields[] {
   );
 }
 
-test('no transaction that would crash every member: a delete from a key on, and a put that ignores something', () => {
+test('no transaction combines an open-ended delete with a put that ignores its value or lease, which would crash etcd', () => {
   const generator = new KvGenerator(new Dice(11), '3.5');
   const seen = { deletes: 0, ignoring: 0, both: 0 };
   for (let i = 0; i < 10_000; i += 1) {

@@ -4,7 +4,10 @@ import { Symbolic } from './operations.ts';
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 
-/** Few, so that they are written again and again; neighbours, prefixes of each other, bytes that are no text. */
+/**
+ * Few keys, so that each is written often. They include adjacent keys, prefixes of each other, and
+ * non-text bytes.
+ */
 export const KEYS = [
   'a',
   'b',
@@ -31,22 +34,22 @@ export const KEYS = [
   'é',
 ];
 const VALUES = ['', 'v', 'v1', 'v2', 'v\0', '\xff\xfe', 'w'.repeat(300)];
-/** Positive, negative, beyond what a double holds. */
+/** Lease IDs: positive, negative, and beyond the precision of a double. */
 export const LEASES = ['1', '2', '3', '4', '7', '1000003', '4611686018427387904', '-1', '-2', '-9'];
 const UNKNOWN_LEASE = '424242';
 const FROM_KEY = '\0';
-/** Keys that one transaction of a flood puts; servers take up to 128. */
+/** Puts in one transaction of a flood. Servers accept up to 128. */
 const FLOOD_KEYS = 100;
-/** Revisions; more than requests that are sent at once. */
+/** A revision offset larger than the number of requests that can be in flight. */
 const BEYOND_ALL_UNDER_WAY = 200;
 
-/** Requests of the services KV and Lease. */
+/** Generates requests for the KV and Lease services. */
 export class KvGenerator {
   readonly #dice: Dice;
   readonly #compactsAnywhere: boolean;
   #floodKeys = 0;
 
-  /** `line` as in 3.5. */
+  /** @param line the minor version, such as 3.5 */
   constructor(dice: Dice, line: string) {
     this.#dice = dice;
     this.#compactsAnywhere = line === '3.4';
@@ -79,8 +82,9 @@ export class KvGenerator {
   }
 
   /**
-   * From 3.4.34, 3.5.16 and 3.6 on, members lose a key, and end when it is read, if they are compacted at the very
-   * revision in which a transaction deleted and put it. So those are compacted at revisions of single puts.
+   * From 3.4.34, 3.5.16 and 3.6 on, compacting at the exact revision in which a transaction deleted
+   * and put a key loses that key, and reading it crashes the member. Those versions are therefore
+   * compacted only at revisions of single puts.
    */
   compaction(): Fields {
     const dice = this.#dice;
@@ -127,7 +131,7 @@ export class KvGenerator {
     return new TxnGenerator(this.#dice, this).txn(0);
   }
 
-  /** Puts keys that never were there. */
+  /** A transaction that puts many new keys. */
   flood(): Fields {
     const success = Array.from({ length: FLOOD_KEYS }, () => {
       this.#floodKeys += 1;
@@ -147,7 +151,7 @@ export class KvGenerator {
     const range = dice.chance(0.25) ? this.#range(0.2) : { key: bytes(key) };
     const result = dice.pick(['Equal', 'Greater', 'Less', 'NotEqual']);
     const target = dice.pick(['Version', 'Create', 'Mod', 'Value', 'Lease']);
-    // Once in a while the operand is that of another target, or there is none.
+    // Occasionally the operand belongs to another target, or is missing.
     const operand = dice.chance(0.05) ? dice.pick(['Version', 'Value', 'None']) : target;
     return { ...range, result, target, ...this.#operand(operand, key) };
   }
@@ -190,7 +194,10 @@ export class KvGenerator {
     return { ...this.#range(0.1), revision, limit: dice.chance(0.2) ? '2' : '0' };
   }
 
-  /** A single key, a range, a prefix, an empty or an inverted one; from a key on in a share of cases. */
+  /**
+   * A single key, a range, a prefix, or an empty or inverted range. It is open-ended with
+   * probability `fromKey`.
+   */
   #range(fromKey: number): Fields {
     const dice = this.#dice;
     const key = this.key();
@@ -205,7 +212,10 @@ export class KvGenerator {
     return { key: bytes(inverted ? high : low), range_end: bytes(inverted ? low : high) };
   }
 
-  /** One that ends: an inverted range, or that of a key to itself, may happen to be one from a key on. */
+  /**
+   * A range that is never open-ended. An inverted or empty range can be so by accident, when its
+   * end is the key "\0".
+   */
   boundedRange(): Fields {
     const range = this.#range(0);
     const isFromKey = range.range_end instanceof Buffer && range.range_end.equals(bytes(FROM_KEY));
@@ -222,9 +232,10 @@ export class KvGenerator {
 }
 
 /**
- * One transaction. The server refuses two puts of a key, or a put beside a delete that covers it, so keys
- * to put and keys to delete are mostly kept apart; deletes from a key on are taken with any put. Such a
- * delete and then a put that ignores something would crash every member: never both in one transaction.
+ * Generates one transaction. The server rejects two puts of the same key, and a put together with a
+ * delete that covers it, so puts and deletes mostly use different keys. An open-ended delete is
+ * accepted with any put, but following it with a put that ignores its value or lease would crash
+ * every member, so the two are never combined.
  */
 class TxnGenerator {
   readonly #dice: Dice;
@@ -289,7 +300,10 @@ class TxnGenerator {
     return { key: bytes(dice.pick(this.#deletes)) };
   }
 
-  /** The one order in which the server takes a put and a delete of the same key: in neighbours. */
+  /**
+   * The only way that the server accepts a put and a delete of the same key: in this order, in
+   * sibling nested transactions.
+   */
   #putAndDelete(): Fields[] {
     return this.#put().flatMap(put => [
       { request_txn: { compare: [], success: [{ request_put: put }], failure: [] } },

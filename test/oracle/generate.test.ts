@@ -6,7 +6,7 @@ const SEED = { seed: 7, line: '3.5', memberIds: ['1'] };
 const isFlood = ({ request }: Operation): boolean =>
   JSON.stringify(request).includes(JSON.stringify(Buffer.from('m/f')).slice(0, -2));
 
-test('thousands of keys come in a row, go at once, and leave what the seed makes as it is', () => {
+test('a flood puts thousands of keys in consecutive transactions, and then deletes them at once', () => {
   const generator = new Generator(SEED);
   const requests = Array.from({ length: generator.preparations + 1_031 }, () => generator.next());
   const flood = requests.slice(-31);

@@ -7,27 +7,27 @@ import type { Operation } from './operations.ts';
 export interface GeneratorOptions {
   readonly seed: number;
   readonly line: string;
-  /** IDs of the members, as text. */
+  /** The members' IDs as decimal strings. */
   readonly memberIds: readonly string[];
 }
 
 const ADMIN = 'root';
 /**
- * Behind so many random requests there is a flood: so many that put thousands of new keys, and one that deletes them
- * all.
+ * A flood follows every `FLOOD_EVERY` random requests: `FLOOD_LENGTH` transactions that put
+ * thousands of new keys, and one request that deletes them all.
  */
 const FLOOD_EVERY = 1_000;
 const FLOOD_LENGTH = 30;
 
-/** An endless list of requests, the same for the same seed. */
+/** Generates an endless sequence of requests that is determined by the seed. */
 export class Generator {
   readonly #dice: Dice;
   readonly #kv: KvGenerator;
   readonly #options: GeneratorOptions;
   readonly #first: Operation[];
-  /** Alarms to be cleared, by the operation at which they are. */
+  /** Alarms to clear, each with the request count at which it is due. */
   readonly #toClear: { readonly at: number; readonly request: Fields }[] = [];
-  /** Random requests so far. A flood is none: what a seed makes is the same with and without. */
+  /** Random requests so far. Floods do not count, so they do not change what a seed generates. */
   #count = 0;
   #nextFlood = FLOOD_EVERY;
   #flooded = 0;
@@ -41,7 +41,7 @@ export class Generator {
       .reverse();
   }
 
-  /** How many of the first requests prepare the rest: they are to be sent one after the other. */
+  /** The number of setup requests still to come, which must be sent sequentially. */
   get preparations(): number {
     return this.#first.length;
   }

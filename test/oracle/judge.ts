@@ -11,27 +11,33 @@ import type { OracleLoad } from './load.ts';
 import type { MemberModel, Row } from './member-model.ts';
 import type { Tally } from './tally.ts';
 
-/** What can be known of a member: its state, and what each entry wrote as far as no compaction has taken it. */
+/** A member's state, and the writes of each entry that compaction has not removed. */
 export interface Contents {
   readonly state: PlainState;
-  /** Rows of the bucket `key` behind the compacted revision, in their order. */
+  /** Rows of the `key` bucket after the compacted revision, in order. */
   readonly rows: readonly unknown[];
 }
 
-/** What the model says that the member holds. */
+/** The contents that the model predicts for the member. */
 export function contentsOfModel(model: MemberModel, version: string): Contents {
   const state = asFarAsStored(version, stateOfLog(model.state));
   return { state, rows: model.liveRows().map(plain) };
 }
 
-/** What the member's database holds, with the unknown where the log can't tell it. */
+/**
+ * The contents of the member's database, with values that the log cannot determine marked as
+ * unknown.
+ */
 export function contentsOfFile(file: Everything, ours: Contents, version: string): Contents {
   const state = withUnknownHashes(asFarAsStored(version, stateOfFile(file)), ours.state);
   const rows = file.rows.filter(({ revision }) => revision > state.compactRevision);
   return { state, rows: rows.map(plain) };
 }
 
-/** What a member's database and its model differ in, field by field and row by row, both sides shown. */
+/**
+ * Compares a member's database with its model, field by field and row by row, and returns the
+ * differences.
+ */
 export function judge(model: MemberModel, file: Everything, version: string): string[] {
   const ours = contentsOfModel(model, version);
   const etcd = contentsOfFile(file, ours, version);
@@ -40,13 +46,13 @@ export function judge(model: MemberModel, file: Everything, version: string): st
   return [...found, ...rowDifferences(etcd.rows, ours.rows)];
 }
 
-/** Without what a release keeps out of its buckets. */
+/** Removes whatever this release does not store in its buckets. */
 function asFarAsStored(version: string, state: PlainState): PlainState {
-  // This patch keeps published members in its old store only.
+  // This patch release keeps published member attributes only in its v2 store.
   return version === '3.5.16' ? withoutClientUrls(state) : state;
 }
 
-/** Where the log does not tell a hash, the member must have one all the same: that of some password. */
+/** Where the log does not determine a password hash, any hash of bcrypt's length is accepted. */
 function withUnknownHashes(etcd: PlainState, ours: PlainState): PlainState {
   const users = [...etcd.auth.users].map(([name, user]) => {
     const isUnknown = ours.auth.users.get(name)?.password === 'unknown';
@@ -58,7 +64,7 @@ function withUnknownHashes(etcd: PlainState, ours: PlainState): PlainState {
 
 const BCRYPT_BYTES = 60;
 
-/** The first row that differs, with its place; the ones behind it would all be shifted. */
+/** Reports only the first row that differs, since all later rows may be shifted. */
 function rowDifferences(etcd: readonly unknown[], ours: readonly unknown[]): string[] {
   const length = Math.max(etcd.length, ours.length);
   for (let i = 0; i < length; i += 1) {
@@ -75,12 +81,15 @@ function plain(row: Row): unknown {
   return { ...row, record: { ...row.record, value: `${value.length} bytes, ${digest}` } };
 }
 
-/** Kinds of which there are entries that no client asked for, or whose refusal changes nothing and is not modelled. */
+/**
+ * Kinds whose entries do not all come from the load, or whose rejection changes nothing and is not
+ * modelled.
+ */
 const NOT_COUNTED = new Set(['lease-revoke', 'user-get', 'role-get', 'authenticate']);
 
 /**
- * As many requests of each kind must have succeeded as we say did: a refusal that we take for a success
- * without effect would not show in any database.
+ * Checks that etcd and the model agree on how many requests of each kind succeeded. A rejection
+ * that the model mistakes for a successful no-op would not show in any database.
  */
 export function countDifferences(load: OracleLoad, outcomes: Tally): string[] {
   if (load.unanswered > 0) return [];
@@ -89,6 +98,6 @@ export function countDifferences(load: OracleLoad, outcomes: Tally): string[] {
     .flatMap(kind => {
       const ok = load.answers.count(kind, 'ok');
       const ours = outcomes.count(kind, 'applied') + outcomes.count(kind, 'none');
-      return ok === ours ? [] : [`${kind}: etcd said ok ${ok} times, we say ${ours}`];
+      return ok === ours ? [] : [`${kind}: etcd returned ok ${ok} times, the model predicts ${ours}`];
     });
 }

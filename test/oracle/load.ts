@@ -4,29 +4,29 @@ import { Dice } from './dice.ts';
 import { type Operation, resolve } from './operations.ts';
 import { Tally } from './tally.ts';
 
-/** What servers say of a token that they don't know, and of one that is older than auth is now. */
+/** Server errors for an unknown token, and for a token from an older auth revision. */
 const TOKEN_REFUSED = /invalid auth token/;
 const TOKEN_OLD = /revision of auth store is old/;
-/** Answers that leave open whether the request was applied. */
+/** Errors that leave it unknown whether the request was applied. */
 const OPEN = /timed out|deadline|unavailable|stopped|leader changed|connection/i;
 
-/** Revisions of puts that are remembered. */
+/** How many put revisions are remembered. */
 const PUTS_KNOWN = 200;
 
-/** Where requests come from. */
+/** A supply of requests. */
 export interface Requests {
   next(): Operation;
 }
 
-/** Several clients that send what the generator says, each to any member, until they are to pause. */
+/** Concurrent clients that send generated requests, each to a random member. */
 export class OracleLoad {
-  /** By kind: `ok`, or what the server said. */
+  /** Counts by kind of request: `ok`, or the server's error message. */
   readonly answers = new Tally();
-  /** The requests since the last comparison, as they were answered. */
+  /** The requests since the last comparison, in the order of their responses. */
   readonly recent: (() => string)[] = [];
-  /** Requests that may have been applied or not. */
+  /** Requests with an unknown outcome. */
   unanswered = 0;
-  /** What was sent, symbols resolved. */
+  /** All requests sent, with symbolic revisions resolved. */
   readonly sent: Operation[] = [];
   readonly #generator: Requests;
   readonly #workers: number;
@@ -45,7 +45,7 @@ export class OracleLoad {
     this.#dice = new Dice(seed + 1);
   }
 
-  /** Sends this many requests and waits for the answers. */
+  /** Sends this many requests and waits for the responses. */
   async run(operations: number, workers = this.#workers): Promise<void> {
     let left = operations;
     const work = async (): Promise<void> => {
@@ -57,7 +57,7 @@ export class OracleLoad {
     await Promise.all(Array.from({ length: workers }, work));
   }
 
-  /** One request of the administrator outside the load, to one member. */
+  /** Sends one request as root to a specific member, outside the load. */
   async ask(member: number, kind: string, method: string, request: Fields): Promise<Fields> {
     const answer = await this.#asRoot(member, (client, token) =>
       client.call(method, request, token),
@@ -134,7 +134,7 @@ export class OracleLoad {
   }
 }
 
-/** For people: bytes as text, one byte a character. */
+/** Formats a request for display, with one character per byte. */
 function describe(request: Fields): string {
   return JSON.stringify(request, (_, value: unknown) => {
     const { type, data } = (value ?? {}) as { type?: unknown; data?: unknown };

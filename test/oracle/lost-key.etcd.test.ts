@@ -7,7 +7,7 @@ import { type Fields, MemberClient } from './client.ts';
 const releases = await releasesForLongSuites();
 const key = Buffer.from('n');
 
-/** The number of keys, or undefined while the member does not answer. */
+/** The number of keys, or undefined if the member does not respond. */
 async function count(client: MemberClient): Promise<number | undefined> {
   return await client.call('KV/Range', { key }).then(
     answer => Number(answer.count),
@@ -16,11 +16,11 @@ async function count(client: MemberClient): Promise<number | undefined> {
 }
 
 /*
- * A fault of etcd's own, which the random load has to keep away from: when this fails for a new release, it was
- * mended there, and the load may compact at any revision.
+ * Pins an etcd bug that the random load has to avoid. If this fails for a new release, the bug was
+ * fixed there, and the load may compact at any revision.
  */
 test.each(releases)(
-  'a key deleted and put in one transaction is lost by a compaction at its revision, except by 3.4.23: $version',
+  'compacting at the revision that deleted and put a key loses the key, except in 3.4.23: $version',
   async programs => {
     await using cluster = await EtcdCluster.start({ programs });
     const [member] = cluster.members;
@@ -35,7 +35,7 @@ test.each(releases)(
       const { header } = await client.call('KV/Txn', { success });
       expect(await count(client)).toBe(1);
       await client.call('KV/Compact', { revision: (header as Fields).revision, physical: true });
-      // The row is gone now or is still there; a member that finds no row for its index ends.
+      // The row may be gone now. A member crashes if its index points to a missing row.
       await count(client);
       await member.stop('SIGKILL');
       member.start();
@@ -43,7 +43,7 @@ test.each(releases)(
       await until(async () => {
         found = await count(client);
         return found !== undefined;
-      }, 'the member answers again');
+      }, 'the member to respond again');
       expect(found).toBe(programs.line === '3.4' ? 1 : 0);
     } finally {
       client.close();

@@ -11,28 +11,29 @@ import { runOracle } from './run.ts';
 
 const HELP = `npm run test:oracle -- [options]
 
-Random hostile requests to real members of etcd; what is made of their log is compared with their own databases.
-Exit 0 when nothing differs, 1 when something does: it is printed, shortened, and kept under testdata/oracle.
+Sends random edge-case requests to real etcd members, applies their log with etcd-syncer's code, and compares the
+result with the members' own databases.
+Exits with 0 if nothing differs, and 1 otherwise. A difference is printed, shrunk, and stored under testdata/oracle.
 
-  --ops <n>              requests (20000)
-  --line <line>          3.5: all its releases, or a version; all there are when left out
-  --seed <n>             the same requests again; what is under way together, and so their order, differs
+  --ops <n>              number of requests (20000)
+  --line <line>          a minor version such as 3.5, or one release (default: all available)
+  --seed <n>             repeat the same requests; their order varies, since they are sent concurrently
   --members <n>          1 or 3 (1)
   --every <n>            requests between comparisons (2000)
-  --workers <n>          requests under way at once (8)
-  --disturbed            restarts, and moves of the leader
-  --store <name>         the run is kept under testdata/oracle
+  --workers <n>          requests in flight (8)
+  --disturbed            restart members and transfer leadership
+  --store <name>         store the run under testdata/oracle
 
-  --campaign             runs with seeds of their own, over all releases, single members and three, disturbed and not
-  --per-run <n>          requests of each of them (10000)
-  --json <file>          the figures for programs, too
+  --campaign             many runs with separate seeds: all releases, one and three members, disturbed and not
+  --per-run <n>          requests in each run (10000)
+  --json <file>          also write the totals as JSON
 
-  --end-to-end           the load through etcd-syncer, which is killed on the way; what clients can see of both sides is compared
-  --destination <v>      etcd of its destination (3.5.30)
-  --kills <n>            SIGKILLs of it (3)
+  --end-to-end           replicate the load with etcd-syncer, kill it meanwhile, and compare what clients can see
+  --destination <v>      etcd version of the destination (3.5.30)
+  --kills <n>            SIGKILLs of etcd-syncer (3)
 
-  --from-wal <dir>       instead of any load the data directory of a stopped member, or a copy of it: its log is replayed and
-                         compared with its database. --line has to name its release, --members the voters of its cluster`;
+  --from-wal <dir>       send no load; replay the log in a stopped member's data directory (or a copy) and compare
+                         it with the database. --line must name its release, and --members its cluster's voters`;
 
 const { values } = parseArgs({
   options: {
@@ -60,7 +61,8 @@ if (values.help) {
   process.exit(0);
 }
 
-// A refusal is an answer here, and most of what a client spends on one is its stack.
+// Rejections are routine here, and capturing their stack traces would dominate the client's cost
+// for them.
 Error.stackTraceLimit = 0;
 
 const TOOLS: FailureTools = {
@@ -75,7 +77,7 @@ const releases = (await availableReleases()).filter(
   ({ line, version }) =>
     values.line === undefined || values.line === line || values.line === version,
 );
-if (releases.length === 0) throw new Error(`no etcd ${values.line ?? ''} could be had`);
+if (releases.length === 0) throw new Error(`no etcd ${values.line ?? ''} release is available`);
 if (values['end-to-end']) {
   const destination = await binariesFor(values.destination);
   for (const source of releases) await endToEnd(source, destination);
@@ -99,10 +101,10 @@ if (values['end-to-end']) {
 
 async function replay(dataDir: string): Promise<number> {
   const version = values.line ?? '';
-  if (!/^\d+\.\d+\.\d+$/.test(version)) throw new Error('--line has to name the release: 3.5.30');
+  if (!/^\d+\.\d+\.\d+$/.test(version)) throw new Error('--line must name a release, such as 3.5.30');
   const outcome = await replayMember({ dataDir, version, voters: Number(values.members) });
   const { entries, expected, failures, model } = outcome;
-  console.log(`${entries.length} entries, ${model.ambiguous} of them ambiguous to an outsider`);
+  console.log(`${entries.length} entries, ${model.ambiguous} of them ambiguous from the log alone`);
   for (const kind of model.outcomes.kinds) {
     const counts = [...model.outcomes.of(kind)].map(([what, count]) => `${count} ${what}`);
     console.log(`  ${kind}: ${counts.join(', ')}`);
@@ -124,13 +126,12 @@ async function endToEnd(source: EtcdBinaries, destination: EtcdBinaries): Promis
   const result = await runEndToEnd({ source, destination, operations, seed, kills });
   const what = `etcd ${source.version} to ${destination.version}, seed ${seed}`;
   if (result === undefined) {
-    console.log(`${what}: nobody can log in at the source any more, nothing compared`);
+    console.log(`${what}: the load locked root out of the source, so nothing was compared`);
     return;
   }
   const { requests, things, isAuthOn, held, differences } = result;
   console.log(
-    `${what}: ${requests} requests, ${kills} SIGKILLs, ${things} things compared${isAuthOn ? ', logins and rights among them' : ''}; ` +
-      `held: ${held.join(', ') || 'nothing'}; ${differences.length} differences`,
+    `${what}: ${requests} requests, ${kills} SIGKILLs, ${things} items compared${isAuthOn ? ', including logins and permissions' : ''}; ` + `held: ${held.join(', ') || 'nothing'}; ${differences.length} differences`,
   );
   for (const difference of differences) console.log(`DIFFERENCE ${difference}`);
   if (differences.length > 0) process.exitCode = 1;

@@ -11,10 +11,10 @@ import { describeApplied } from '../apply/describe.ts';
 import { MemoryState } from '../apply/memory-state.ts';
 import { Tally } from './tally.ts';
 
-/** Seconds; etcd's default election timeout of 1 s. */
+/** In seconds, for etcd's default election timeout of 1 s. */
 export const MIN_LEASE_TTL = 2;
 
-/** A row of the bucket `key` that a change makes. */
+/** A row that a change adds to the `key` bucket. */
 export interface Row {
   readonly key: ByteString;
   readonly revision: number;
@@ -22,30 +22,36 @@ export interface Row {
 }
 
 /**
- * What one member must hold, by `applyEntry`: the reading is that of this very member, the proposer's for
- * what it proposed and was not told again after a restart. Beside it the readings that an outsider
- * must reckon with are evaluated: where the member's differs from the one taken, the outcome must say so.
+ * Predicts one member's contents with `applyEntry`, using that member's own semantics: a proposer's
+ * for the entries it proposed, unless it replays them after a restart, and a follower's otherwise.
+ * Each entry is also applied as an outside observer would apply it. If the results differ, the
+ * observer's outcome must be marked ambiguous.
  */
 export class MemberModel {
   readonly id: bigint;
   readonly state = new MemoryState();
   readonly rows: Row[] = [];
-  /** The entries since the last comparison, with what we say of them. */
+  /** The entries since the last comparison, with their predicted effects. */
   readonly recent: (() => string)[] = [];
-  /** By kind of request: what became of it. */
+  /** Outcomes by kind of request. */
   readonly outcomes = new Tally();
-  /** Entries whose effect an outsider can't know from the log. */
+  /** Entries whose effect cannot be determined from the log alone. */
   ambiguous = 0;
-  /** Of those the ones in which this member differed from the reading that is taken. */
+  /** Ambiguous entries that this member applied differently from the observer. */
   readonly departed: string[] = [];
-  /** What `applyEntry` said wrongly of its own certainty. */
+  /**
+   * Entries that this member applied differently although `applyEntry` did not mark them ambiguous.
+   */
   readonly unannounced: string[] = [];
   index = 0;
   readonly #version: string;
   readonly #outside: SourceProfile;
-  /** Up to here entries are applied without a waiting client, after a restart. */
+  /** After a restart, entries up to this index are replayed without a waiting client. */
   #replayedUpTo = 0;
-  /** The member started while an alarm was up, and runs the chain that it made then. */
+  /**
+   * The member started while an alarm was active, and still uses the applier chain that it built
+   * then.
+   */
   #startedUnderAlarm = false;
 
   constructor(id: bigint, version: string, voters: number) {
@@ -54,13 +60,16 @@ export class MemberModel {
     this.#outside = sourceProfile([version], voters, MIN_LEASE_TTL);
   }
 
-  /** The member was stopped and has started again; what it had applied behind the model's position comes again. */
+  /**
+   * Records a restart. The member replays the entries between the model's position and
+   * `appliedBefore`.
+   */
   restarted(appliedBefore: number): void {
     this.#replayedUpTo = appliedBefore;
     this.#startedUnderAlarm = this.state.alarms.alarms.some(({ type }) => type !== 0);
   }
 
-  /** 3.4 applies entries again that are in its database already. */
+  /** etcd 3.4 reapplies entries that are already in its database. */
   goBackTo(index: number): void {
     this.index = index;
   }
@@ -80,7 +89,7 @@ export class MemberModel {
     this.index = entry.index;
   }
 
-  /** Rows that no compaction may have taken. */
+  /** Rows that compaction cannot have removed. */
   liveRows(): Row[] {
     return this.rows.filter(({ revision }) => revision > this.state.compactRevision);
   }
@@ -114,7 +123,10 @@ export class MemberModel {
     };
   }
 
-  /** The first alarm of a type, and the last one that goes, make a running member build its chain anew. */
+  /**
+   * A running member rebuilds its applier chain when the first alarm of a type is raised, or the
+   * last is cleared.
+   */
   #noticeSwitch(changes: readonly Change[]): void {
     const before = new Set(this.state.alarms.alarms.map(({ type }) => type));
     for (const change of changes) {

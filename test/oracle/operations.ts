@@ -1,21 +1,22 @@
 import type { Fields } from './client.ts';
 
-/** A request of the load: what it is called in tables, where it goes, and who sends it. */
+/** One request of the load, with its kind (the label in reports), method and caller. */
 export interface Operation {
   readonly kind: string;
-  /** As in `KV/Put`. */
+  /** Such as `KV/Put`. */
   readonly method: string;
-  /** May hold `Symbolic` values, which stand for revisions that are known when it is sent. */
+  /** May contain `Symbolic` revisions, which are resolved when the request is sent. */
   readonly request: Fields;
-  /** undefined = without a token. */
+  /** Undefined to send the request without a token. */
   readonly caller: string | undefined;
-  /** Whether it is written to the log when the server takes it at all. */
+  /** Whether the request goes through the raft log if the server accepts it. */
   readonly isLogged: boolean;
 }
 
 /**
- * A revision relative to something: the current one, the compacted one, the last write of a key, or, counted in such
- * revisions, the last one that a put made, and the last one before what was compacted.
+ * A revision relative to a base: the current revision, the compacted one, a key's last write, the
+ * latest single put (with the offset counted in puts), or the first single put after the compacted
+ * revision.
  */
 export class Symbolic {
   readonly base: 'revision' | 'compacted' | 'key' | 'put' | 'compacted put';
@@ -29,17 +30,17 @@ export class Symbolic {
   }
 }
 
-/** What the load has learnt from answers. */
+/** The revisions that the load has learned from responses. */
 export interface Known {
   readonly revision: number;
   readonly compacted: number;
-  /** Revision of the last put of a key that was answered. */
+  /** The revision of each key's last acknowledged put. */
   readonly written: ReadonlyMap<string, number>;
-  /** Revisions that a put made, and nothing else, as they were answered. */
+  /** Revisions created by single puts, in the order of their responses. */
   readonly puts: readonly number[];
 }
 
-/** The request with numbers in place of symbols. */
+/** Replaces the symbolic revisions in a request with numbers. */
 export function resolve(value: unknown, known: Known): unknown {
   if (value instanceof Symbolic) return String(numberOf(value, known));
   if (Array.isArray(value)) return value.map(item => resolve(item, known));

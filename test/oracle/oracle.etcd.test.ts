@@ -3,13 +3,13 @@ import { availableReleases } from '../kit/binaries.ts';
 import { runOracle } from './run.ts';
 
 const releases = await availableReleases();
-if (releases.length === 0) throw new Error('no etcd could be had: see `npm run etcd`');
+if (releases.length === 0) throw new Error('no etcd release is available: see `npm run etcd`');
 
 const SEED = 20_131_105;
 const FSYNC = '--unsafe-no-fsync=false';
 
 describe.each(releases)('etcd $version', programs => {
-  test('applyEntry knows what the member did with every entry of a random load', async () => {
+  test("applyEntry predicts the member's result for every entry of a random load", async () => {
     const result = await runOracle({
       programs,
       operations: 360,
@@ -20,7 +20,7 @@ describe.each(releases)('etcd $version', programs => {
     expect(result.failures).toEqual([]);
     expect(result.comparisons).toBe(2);
     expect(result.walEntries).toBe(result.entries.length);
-    // The load was no dull one: writes, refusals, auth on and off.
+    // The load must have been varied: writes, rejections and auth changes.
     const outcomes = result.models[0]?.outcomes;
     expect(outcomes?.count('put', 'applied')).toBeGreaterThan(5);
     expect(outcomes?.count('txn', 'applied')).toBeGreaterThan(5);
@@ -33,9 +33,9 @@ describe.each(releases)('etcd $version', programs => {
 
 const newest = releases.at(-1);
 
-test('a member over its quota applies what it refuses', async () => {
+test('a member over its quota applies requests that it reports as failed', async () => {
   if (newest === undefined) throw new Error('no release');
-  // When pages run out, and what is asked then, depends on the member's own clock: another load may be needed.
+  // When the quota is reached depends on the member's timing, so several seeds may be needed.
   let refused = 0;
   for (let seed = SEED + 1; refused === 0 && seed < SEED + 9; seed += 1) {
     const result = await runOracle({
@@ -44,7 +44,7 @@ test('a member over its quota applies what it refuses', async () => {
       seed,
       members: 1,
       every: 100,
-      // With its fsyncs: on them depends when pages run out, too.
+      // Keep fsync on, since it also affects when the quota is reached.
       flags: ['--quota-backend-bytes=28000', ...(newest.line === '3.4' ? [] : [FSYNC])],
     });
     expect(result.failures).toEqual([]);
@@ -56,7 +56,7 @@ test('a member over its quota applies what it refuses', async () => {
 
 const SPACE = 'etcdserver: mvcc: database space exceeded';
 
-test('members that disagree are each what the log says of them, through restarts and moves of the leader', async () => {
+test('each diverging member matches its own model across restarts and leader transfers', async () => {
   const disagreeing = releases.find(({ line }) => line === '3.5');
   if (disagreeing === undefined) throw new Error('no etcd 3.5');
   const result = await runOracle({

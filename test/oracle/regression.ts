@@ -5,16 +5,16 @@ import { Reader, Writer } from '../../src/etcd/wire/cursor.ts';
 import { decodeEntry, encodeEntry } from '../../src/etcd/wire/entry.ts';
 import type { Entry } from '../../src/etcd/wire/types.ts';
 
-/** Stored runs: what a member's log held, and what its database held behind it. */
+/** Stored runs: a member's log, and the contents of its database after applying that log. */
 export const REGRESSIONS = join(import.meta.dirname, '..', '..', 'testdata', 'oracle');
 
-/** What is to be found behind the entries. */
+/** The expected result of applying the entries. */
 export interface Expected {
   readonly about: string;
   readonly version: string;
   readonly memberId: string;
   readonly voters: number;
-  /** The state and the rows behind the compacted revision, as `plainJson` writes them. */
+  /** The state and the rows after the compacted revision, as `plainJson` writes them. */
   readonly contents: unknown;
 }
 
@@ -47,7 +47,7 @@ export function storeRegression({ name, entries, expected }: Regression): string
   return dir;
 }
 
-/** Entries as raftpb writes them, each behind its length as u32. */
+/** Encodes entries as raftpb, each prefixed with its length as a u32. */
 function writeEntries(entries: readonly Entry[]): Buffer {
   return Buffer.concat(
     entries.flatMap(entry => {
@@ -70,7 +70,10 @@ function readEntries(bytes: Buffer): Entry[] {
   return entries;
 }
 
-/** A value as JSON can hold it: maps and sets as sorted lists, 64-bit numbers as text, bytes as hex. */
+/**
+ * Converts a value to JSON types: maps and sets to sorted lists, 64-bit numbers to strings, and
+ * bytes to hex.
+ */
 export function plainJson(value: unknown): unknown {
   if (typeof value === 'bigint') return `${value}n`;
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex');

@@ -6,7 +6,7 @@ import { loadRegressions, plainJson } from './regression.ts';
 describe('stored runs of real members', () => {
   const regressions = loadRegressions();
 
-  test('there are some', () => {
+  test('at least one run is stored', () => {
     expect(regressions.length).toBeGreaterThan(0);
   });
 
@@ -14,7 +14,7 @@ describe('stored runs of real members', () => {
     const { version, memberId, voters } = expected;
     const model = new MemberModel(BigInt(`0x${memberId}`), version, voters);
     for (const entry of entries) model.apply(entry);
-    // Through JSON, as the stored contents came: fields that are undefined are none.
+    // Round-trip through JSON, like the stored contents, to drop undefined fields.
     const ours: unknown = JSON.parse(JSON.stringify(plainJson(contentsOfModel(model, version))));
     expect(ours).toEqual(expected.contents);
     expect(model.unannounced).toEqual([]);

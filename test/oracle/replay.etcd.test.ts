@@ -9,7 +9,7 @@ const SEED = 20_131_106;
 const OPERATIONS = 200;
 
 describe.each(await releasesForLongSuites(3))('etcd $version', programs => {
-  test("a member's own log, replayed from its data directory, ends in its own database", async () => {
+  test("replaying a member's log from its data directory reproduces its database", async () => {
     await using cluster = await EtcdCluster.start({
       programs,
       flags: ['--bcrypt-cost=4', '--max-wals=0'],

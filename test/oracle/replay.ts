@@ -8,40 +8,45 @@ import { MemberModel } from './member-model.ts';
 import { type Expected, plainJson } from './regression.ts';
 
 export interface ReplayOptions {
-  /** The data directory of a member that has stopped, or a copy of it. */
+  /** The data directory of a stopped member, or a copy of it. */
   readonly dataDir: string;
-  /** The release that wrote it all, as in 3.5.30. */
+  /** The release that wrote the whole log, such as 3.5.30. */
   readonly version: string;
-  /** Voters of its cluster: of a single one it is known which reading an entry has. */
+  /**
+   * Number of voters in its cluster. With a single voter, it is known which semantics apply to each
+   * entry.
+   */
   readonly voters: number;
 }
 
 export interface Replay {
   readonly model: MemberModel;
-  /** Without passwords and tokens. */
+  /** Passwords and tokens are redacted. */
   readonly entries: readonly Entry[];
   readonly expected: Expected;
-  /** What the member's database and ours differ in. */
+  /** Differences between the member's database and the model. */
   readonly failures: readonly string[];
 }
 
 /**
- * A member's own log from its first entry on, applied, and compared with its own database. What it applied anew after a
- * crash, without the clients that had waited, can't be told from the log: an ambiguous entry may be taken otherwise.
+ * Applies a member's log from its first entry, and compares the result with the member's database.
+ * The log does not show which entries were reapplied after a crash, without their waiting clients,
+ * so an ambiguous entry may come out differently.
  *
- * Errors: those of the log and of the database; Error when the log does not begin with entry 1.
+ * Throws if the log does not start at entry 1.
  */
 export async function replayMember({ dataDir, version, voters }: ReplayOptions): Promise<Replay> {
   const wal = await WalDirectory.open(dataDir);
   if (wal.firstIndex !== 1) {
-    throw new Error(`the log begins with entry ${wal.firstIndex}: what was before can't be known`);
+    throw new Error(`the log starts at entry ${wal.firstIndex}, so the earlier state is unknown`);
   }
   const file = await readAll(join(dataDir, 'member', 'snap', 'db'));
   const model = new MemberModel(wal.memberId, version, voters);
   const entries: Entry[] = [];
   let failures: string[] = [];
   for await (const entry of wal.entries(1, Math.max(wal.commit, file.meta.index))) {
-    // 3.4 stores no index for entries that wrote no key: those that follow may be in its database, too.
+    // 3.4 stores no index for entries that wrote no key, so its database may also include later
+    // entries.
     if (model.index >= file.meta.index) {
       failures = judge(model, file, version);
       if (failures.length === 0 || !version.startsWith('3.4.')) break;

@@ -2,15 +2,14 @@ import type { RunOptions, RunResult } from './run.ts';
 
 const OURS = ['applied', 'refused', 'none'];
 
-/** Prints what a run has shown: a line for each kind of request, then the differences. */
+/** Prints a run's results: one line for each kind of request, then the number of differences. */
 export function printResult(options: RunOptions, result: RunResult, seconds: number): void {
   const { programs, members, seed } = options;
   const { load, models, entries, comparisons, rows, restarts, moves, failures } = result;
   const { walEntries } = result;
   const print = (text: string): void => void process.stdout.write(`${text}\n`);
   print(
-    `\netcd ${programs.version}, ${members} member(s), seed ${seed}: ${load.answers.total()} requests, ` +
-      `${entries.length} entries, ${comparisons} comparisons, ${rows} rows, ${walEntries} entries of members' logs, ${restarts} restarts, ${moves} moves of the leader, ${seconds.toFixed(0)} s`,
+    `\netcd ${programs.version}, ${members} member(s), seed ${seed}: ${load.answers.total()} requests, ` + `${entries.length} entries, ${comparisons} comparisons, ${rows} rows, ${walEntries} WAL entries, ${restarts} restarts, ${moves} leader transfers, ${seconds.toFixed(0)} s`,
   );
   print(
     `${'kind'.padEnd(28)}${['sent', 'ok', 'failed', ...OURS].map(name => name.padStart(9)).join('')}`,
@@ -30,15 +29,14 @@ export function printResult(options: RunOptions, result: RunResult, seconds: num
   }
   for (const { id, ambiguous, departed } of models) {
     print(
-      `member ${id.toString(16)}: ${ambiguous} entries are ambiguous to an outsider; ` +
-        `in ${departed.length} of them the member departs from the reading taken`,
+      `member ${id.toString(16)}: ${ambiguous} entries are ambiguous from the log alone; ` + `the member applied ${departed.length} of them differently than assumed`,
     );
   }
-  if (load.unanswered > 0) print(`${load.unanswered} requests had no answer that tells`);
+  if (load.unanswered > 0) print(`${load.unanswered} requests had an unknown outcome`);
   print(failures.length === 0 ? 'no difference' : `${failures.length} differences`);
 }
 
-/** What was sent since the last comparison without a difference, and what we say of its entries. */
+/** The requests since the last clean comparison, and the predicted effects of their entries. */
 export function recentLines({ load, models }: RunResult): string[] {
   return [
     ...load.recent.map(line => `SENT ${line()}`),

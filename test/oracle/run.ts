@@ -31,13 +31,13 @@ export interface RunOptions {
   readonly members: number;
   /** Requests between two comparisons. */
   readonly every: number;
-  /** Members are restarted, and the leader moves where there are three. */
+  /** Restarts members and, in a cluster of three, transfers leadership. */
   readonly disturbed?: boolean;
-  /** Further flags of the servers. */
+  /** Extra flags for the servers. */
   readonly flags?: readonly string[];
-  /** Requests under way at once; WORKERS unless given. */
+  /** Requests in flight. Defaults to `WORKERS`. */
   readonly workers?: number;
-  /** Instead of random requests these, one after the other. */
+  /** Requests to send sequentially instead of random ones. */
   readonly script?: readonly Operation[];
 }
 
@@ -45,26 +45,28 @@ const WORKERS = 8;
 const ENDING_POLL_MS = 100;
 const ENDING_POLLS = 20;
 
-/** What a run has shown. */
 export interface RunResult {
   readonly load: OracleLoad;
   readonly models: readonly MemberModel[];
   /** Comparisons of a member's database with its model. */
   readonly comparisons: number;
-  /** Rows of databases that were compared. */
+  /** Database rows that were compared. */
   readonly rows: number;
-  /** Entries of members' own logs that were compared with those that the seat was sent. */
+  /** Entries of the members' WALs that were compared with those sent to the learner. */
   readonly walEntries: number;
   readonly restarts: number;
   readonly moves: number;
-  /** Each is a difference that nothing explains. */
+  /** Unexplained differences. */
   readonly failures: readonly string[];
   readonly entries: readonly Entry[];
-  /** The last comparison: what was applied up to it, and what the member held. */
+  /** The last comparison: the entries applied up to it, and the member's contents. */
   readonly last: { readonly entries: readonly Entry[]; readonly expected: Expected } | undefined;
 }
 
-/** A cluster under the load, with a seat that gets its log, and models that are compared with the members. */
+/**
+ * Runs the load against a new cluster, receives its log as a learner, and compares each member with
+ * its model.
+ */
 export async function runOracle(options: RunOptions): Promise<RunResult> {
   const { programs, members, seed } = options;
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-oracle-'));
@@ -93,17 +95,17 @@ export async function runOracle(options: RunOptions): Promise<RunResult> {
   }
 }
 
-/** etcd has a fault of its own; what it did last can't be compared. */
+/** An etcd member crashed, so its last entries cannot be compared. */
 export class MemberDied extends Error {}
 
-/** A member that has cut its connections may still be about to end: for a while that is waited for. */
+/** Waits briefly for a member to exit, since one that dropped its connections may be crashing. */
 async function ended({ members }: EtcdCluster): Promise<void> {
   for (let i = 0; i < ENDING_POLLS && members.every(({ isRunning }) => isRunning); i += 1) {
     await sleep(ENDING_POLL_MS);
   }
 }
 
-/** How each member is, and what it said at last: why it ended, where it did. */
+/** Each member's condition, with its panic or the tail of its log. */
 function lastWords({ members }: EtcdCluster): string {
   return members
     .map(
@@ -118,7 +120,10 @@ function fatal(log: string): string | undefined {
   return at < 0 ? undefined : log.slice(at, at + 4_000);
 }
 
-/** Tokens that hold the auth revision of their time: requests with old ones get into the log, to be refused there. */
+/**
+ * JWT tokens carry the auth revision at which they were issued, so requests with stale tokens reach
+ * the log and are rejected when applied.
+ */
 function jwt(dir: string): string[] {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', {
     modulusLength: 2_048,
@@ -165,14 +170,15 @@ class OracleRun {
     const load = new OracleLoad(requests, this.#cluster.endpoints, seed, workers);
     const models = ids.map(id => new MemberModel(id, programs.version, members));
     try {
-      // From 3.6 on a newcomer that is more than a hundred entries late is sent a snapshot.
-      // A delete is also taken by a member whose database has outgrown its quota before the first request.
+      // From 3.6 on, a new member that is more than 100 entries behind gets a snapshot, so wait for
+      // the learner first. A delete is used because it is accepted even if the database already
+      // exceeds its quota.
       await load.ask(0, 'delete-range', 'KV/DeleteRange', { key: Buffer.from('first') });
-      await until(async () => (await this.#follower.count('first')) > 0, 'the log arrives');
+      await until(async () => (await this.#follower.count('first')) > 0, 'the learner to receive the log');
       if (script === undefined) await load.run(random.preparations, 1);
       for (let done = 0; done < operations && this.#failures.length === 0; done += every) {
         await this.#runLoad(load, Math.min(every, operations - done), ids);
-        // A member over its quota answers with an error, and applies the request.
+        // A member over its quota returns an error but still applies the request.
         const isTold = this.#options.flags === undefined;
         let isExact = members === 1 && this.#restarts === 0 && isTold;
         for (const [member, model] of models.entries()) {
@@ -209,7 +215,7 @@ class OracleRun {
     for (const { outcomes } of models) this.#failures.push(...countDifferences(load, outcomes));
   }
 
-  /** The load; the leader moves in the middle of it. */
+  /** Runs the load, transferring leadership midway in a disturbed run. */
   async #runLoad(load: OracleLoad, operations: number, ids: readonly bigint[]): Promise<void> {
     const running = load.run(operations);
     if (this.#options.disturbed === true && ids.length > 1) {
@@ -219,8 +225,8 @@ class OracleRun {
   }
 
   /**
-   * What the seat was sent must be, byte for byte, what the members have in their own logs; but for the passwords and
-   * tokens, which no log of ours ever holds. Ends the members.
+   * Checks that the entries sent to the learner match the members' WALs byte for byte, except for
+   * passwords and tokens, which etcd-syncer never stores in its log. Stops the members.
    */
   async #compareLogs(): Promise<void> {
     for (const member of this.#cluster.members) {
@@ -234,17 +240,21 @@ class OracleRun {
         this.#failures.push(...found.map(text => `the log of ${member.name}: ${text}`));
         count += 1;
       }
-      // A follower may not have written the end yet when it was stopped; a single member has.
+      // A follower may not have written the last entries before it was killed. A single member
+      // always has.
       const least = this.#cluster.members.length === 1 ? this.#entries.length : 1;
       if (count < least) this.#failures.push(`${count} entries in the log of ${member.name}`);
       this.#walEntries += count;
     }
   }
 
-  /** Reads the member's database and moves its model to the same entry; false when there may be later ones. */
+  /**
+   * Reads the member's database, advances its model to the same entry, and compares them. Returns
+   * false if the database may include later entries.
+   */
   async #compare(load: OracleLoad, member: number, model: MemberModel): Promise<boolean> {
     const path = join(this.#dir, `m${member}.db`);
-    // On 3.4 the database names the last entry that wrote a key: this is to be it.
+    // On 3.4 the database records the last entry that wrote a key, so end with such a write.
     const isExact = !this.#isOld || (await fence(load, member));
     writeFileSync(path, await load.snapshot(member));
     const everything = await readAll(path);
@@ -254,18 +264,19 @@ class OracleRun {
   }
 
   /**
-   * Stops a member, looks at what it leaves behind, and starts it again. What it had applied and not
-   * stored it applies again, and without the clients that waited for it.
+   * Stops a member, checks the database that it leaves, and restarts it. It then reapplies the
+   * entries that it had not persisted, without their waiting clients.
    */
   async #restart(load: OracleLoad, models: readonly MemberModel[]): Promise<void> {
     const at = this.#dice.roll(models.length);
     const [model, member] = [models[at], this.#cluster.members[at]];
     if (model === undefined || member === undefined) throw new Error(`no member ${at}`);
-    // What 3.4 stores of an entry says nothing of its index: all of it has to be there.
+    // The index that 3.4 stores does not show which entries were persisted, so stop it cleanly to
+    // persist them all.
     const signal = this.#isOld || this.#dice.chance(0.3) ? 'SIGTERM' : 'SIGKILL';
     const { applied } = await leaderOf(load, at);
     await member.stop(signal);
-    await until(() => this.#follower.log.lastIndex >= applied, `the seat has entry ${applied}`);
+    await until(() => this.#follower.log.lastIndex >= applied, `the learner to receive entry ${applied}`);
     const everything = await readAll(join(member.dataDir, 'member', 'snap', 'db'));
     await this.#judge(model, everything);
     if (this.#isOld) model.goBackTo(everything.meta.index);
@@ -281,7 +292,7 @@ class OracleRun {
     await this.#receive(index);
     this.#advance(model, index);
     let failures = judge(model, everything, version);
-    // 3.4 stores no index for entries that wrote no key: a lease that ends, for one.
+    // 3.4 stores no index for entries that wrote no key, such as a lease expiry.
     while (this.#isOld && failures.length > 0 && model.index < this.#entries.length) {
       this.#advance(model, model.index + 1);
       if (judge(model, everything, version).length === 0) failures = [];
@@ -292,11 +303,11 @@ class OracleRun {
     const where = `member ${model.id.toString(16)} at entry ${index}`;
     this.#failures.push(...failures.map(failure => `${where}: ${failure}`));
     for (const entry of model.unannounced.splice(0)) {
-      this.#failures.push(`${where}: applied otherwise than expected, unannounced: ${entry}`);
+      this.#failures.push(`${where}: applied differently, but not marked ambiguous: ${entry}`);
     }
   }
 
-  /** What the member holds now, for a stored run. */
+  /** Remembers the member's current contents, in case the run is stored. */
   #keep(model: MemberModel, everything: Everything): void {
     const { programs, members, seed } = this.#options;
     const { version } = programs;
@@ -324,10 +335,10 @@ class OracleRun {
     }
   }
 
-  /** Takes the log from the seat up to this index, which must be committed. */
+  /** Reads the learner's log up to this index, which must be committed. */
   async #receive(to: number): Promise<void> {
     const { log } = this.#follower;
-    await until(() => log.lastIndex >= to, `the seat has entry ${to}`);
+    await until(() => log.lastIndex >= to, `the learner to receive entry ${to}`);
     const last = this.#isOld ? log.lastIndex : to;
     while (this.#entries.length < last) {
       const next = this.#entries.length + 1;
@@ -338,7 +349,10 @@ class OracleRun {
   }
 }
 
-/** A write, so that the database names its entry; false when an alarm is up, which refuses it. */
+/**
+ * Writes a key so that the database records this entry's index. Returns false if an active alarm
+ * rejects the write.
+ */
 async function fence(load: OracleLoad, member: number): Promise<boolean> {
   try {
     await load.ask(member, 'put', 'KV/Put', { key: Buffer.from('fence') });

@@ -3,13 +3,13 @@ import { shrink } from './shrink.ts';
 
 const numbers = Array.from({ length: 200 }, (_, i) => i);
 
-test('leaves what the failure needs, in its order', async () => {
+test('keeps only the items that the failure needs, in order', async () => {
   const needed = [3, 77, 78, 199];
   const fails = async (list: readonly number[]) => needed.every(item => list.includes(item));
   expect(await shrink(numbers, fails, 1_000)).toEqual(needed);
 });
 
-test('ends when its budget does, with a list that fails', async () => {
+test('stops when the budget is spent, and returns a list that still fails', async () => {
   let tries = 0;
   const fails = async (list: readonly number[]) => {
     tries += 1;

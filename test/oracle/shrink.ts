@@ -1,6 +1,7 @@
 /**
- * The shortest list it finds within `budget` tries of which `fails` still says so (delta debugging: pieces
- * are left out, halves first). Undefined when the whole list does not fail.
+ * Returns the shortest list found within `budget` tries for which `fails` is still true, or
+ * undefined if the whole list does not fail. Uses delta debugging: it drops chunks, starting with
+ * halves.
  */
 export async function shrink<T>(
   items: readonly T[],

@@ -8,12 +8,15 @@ import { State } from '../../src/storage/state/state.ts';
 import { MemoryState } from '../apply/memory-state.ts';
 import type { Dice } from './dice.ts';
 
-/** Of the entries; between two of them thousands of keys come in a flood. */
+/**
+ * The share of entries after which the state is confirmed. It is low enough for a flood of
+ * thousands of keys to fall between two confirmations.
+ */
 const CONFIRMED = 0.05;
 
 /**
- * The models hold plain maps, the program a store with what is not confirmed above it: a log must do the same to both.
- * Returns the first entry that does not.
+ * The models use plain maps, whereas etcd-syncer uses a store with an overlay of unconfirmed
+ * changes. Applies the log to both, and returns the first entry whose effects differ.
  */
 export async function compareStates(
   entries: readonly Entry[],
@@ -28,7 +31,7 @@ export async function compareStates(
       const { changes } = await applyInTurns(entry, stored, profile);
       const expected = applyEntry(entry, plain, profile);
       if (!sameChanges(changes, expected.changes)) {
-        return [`the stored state is not the plain one: ${describeEntry(entry)}`];
+        return [`the stored state differs from the in-memory state: ${describeEntry(entry)}`];
       }
       stored.advance({ index: entry.index, term: entry.term }, changes);
       plain.advance(changes);

@@ -1,4 +1,4 @@
-/** Counts by kind of request and what became of it. */
+/** Counts outcomes by kind of request. */
 export class Tally {
   readonly #counts = new Map<string, Map<string, number>>();
 
@@ -26,7 +26,7 @@ export class Tally {
     return this.of(kind).get(what) ?? 0;
   }
 
-  /** Of one kind, or of all of them. */
+  /** The total for one kind, or for all kinds. */
   total(kind?: string): number {
     const kinds = kind === undefined ? this.kinds : [kind];
     return kinds.reduce((sum, one) => [...this.of(one).values()].reduce((a, b) => a + b, sum), 0);

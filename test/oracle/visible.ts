@@ -6,21 +6,21 @@ const CHECKPOINTS = '__etcd_syncer__/';
 const ALL = { key: Buffer.from('\0'), range_end: Buffer.from('\0') };
 const TRIED = [...PASSWORDS, '', 'another'];
 
-/** One side of a replication, with whoever may see everything there. */
+/** One cluster of a pair, with an administrator who can read everything in it. */
 export interface Side {
   readonly url: string;
   readonly admin: { readonly name: string; readonly passwords: readonly string[] };
-  /** Users that are this side's own. */
+  /** Users that exist only for this cluster and are not compared. */
   readonly own: readonly string[];
 }
 
-/** What clients can see of a cluster, by a name for each thing. */
+/** What clients can see of a cluster, as named items. */
 export type Visible = ReadonlyMap<string, string>;
 
 /**
- * Reads all that clients can see: keys, values and bindings, leases, users with their roles, roles with their
- * permissions, who can log in with what, and what each user who can may read and write. Undefined while
- * nobody is there who may see it: auth is on, and its administrator has no password that is known.
+ * Reads everything that clients can see: keys with their values and leases, leases, users and their
+ * roles, roles and their permissions, which passwords work, and what each user may read and write.
+ * Returns undefined if auth is enabled and no known password works for the administrator.
  */
 export async function readVisible({ url, admin, own }: Side): Promise<Visible | undefined> {
   const client = new MemberClient(url);
@@ -30,7 +30,7 @@ export async function readVisible({ url, admin, own }: Side): Promise<Visible | 
     const seen = new Map<string, string>();
     await readKeys(client, token, seen);
     const users = await readUsers(client, token, own, seen);
-    // There is no token to be had while it is off; 3.4 can't be asked in any other way.
+    // No token is issued while auth is off, and 3.4 has no other way to query the auth status.
     const isOn = token !== undefined;
     seen.set('auth', isOn ? 'on' : 'off');
     if (isOn) for (const user of users) await readRights(client, user, seen);
@@ -40,7 +40,7 @@ export async function readVisible({ url, admin, own }: Side): Promise<Visible | 
   }
 }
 
-/** A line for each thing that differs, but for those whose name begins with one of `except`. */
+/** Returns one line for each item that differs, ignoring names that start with one of `except`. */
 export function differentThings(
   source: Visible,
   destination: Visible,
@@ -56,7 +56,7 @@ export function differentThings(
     );
 }
 
-/** A token; undefined where none is needed; `nobody` when no password is right. */
+/** Returns a token, undefined if auth is off, or `nobody` if no password is correct. */
 async function logIn(
   client: MemberClient,
   name: string,
@@ -79,7 +79,7 @@ async function readKeys(
   token: string | undefined,
   seen: Map<string, string>,
 ): Promise<void> {
-  // The checkpoint's lease would be the leader's, where there are several replicas.
+  // With several instances, the active one's lease would also appear here.
   const { kvs } = await client.call('KV/Range', ALL, token);
   for (const { key, value, lease } of kvs as Fields[]) {
     const name = (key as Buffer).toString('latin1');
@@ -105,7 +105,7 @@ async function readUsers(
   }
   for (const role of (await client.call('Auth/RoleList', {}, token)).roles as string[]) {
     const { perm } = await client.call('Auth/RoleGet', { role }, token);
-    // From 3.6 on root's permissions are not told, but one that it was never granted.
+    // From 3.6 on, etcd reports a synthetic permission for root instead of those it was granted.
     const list = role === 'root' ? 'everything' : (perm as Fields[]).map(shown).join(', ');
     seen.set(`role ${role}`, list);
   }
@@ -116,7 +116,10 @@ function shown({ permType, key, range_end }: Fields): string {
   return `${permType} ${(key as Buffer).toString('hex')}-${(range_end as Buffer).toString('hex')}`;
 }
 
-/** Who can log in with what; and with that, which keys may be read, and written: by transactions that write nothing. */
+/**
+ * Records which passwords work for a user, and which keys the user may read and write. The write
+ * probes are transactions that never write.
+ */
 async function readRights(
   client: MemberClient,
   name: string,

@@ -6,7 +6,7 @@ import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.
 import { HeldAppends } from '../../src/raft/held-appends.ts';
 import { Learner } from '../../src/raft/learner.ts';
 
-// Property tests take seconds on a machine that is busy.
+// Property tests can take seconds on a busy machine.
 vi.setConfig({ testTimeout: 60_000 });
 
 function append(prev: number, count: number, bytes = 0): Message {
@@ -21,7 +21,7 @@ function append(prev: number, count: number, bytes = 0): Message {
   return message({ type: MessageType.App, ...fields });
 }
 
-test('appends in any order end in one log, each entry handed out once and in order', () => {
+test('appends in any order produce the same log, with each entry emitted once and in order', () => {
   const sizes = fc.array(fc.integer({ min: 0, max: 4 }), { minLength: 1, maxLength: 20 });
   const batch = sizes.chain(counts => {
     let prev = 0;
@@ -58,11 +58,11 @@ test('appends in any order end in one log, each entry handed out once and in ord
   );
 });
 
-test('as many are held as a leader sends without an answer, and what is dropped can come again', () => {
+test("buffers as many appends as the leader's window, and accepts a dropped one when it is resent", () => {
   const held = new HeldAppends();
   for (let i = 0; i < 512; i += 1) expect(held.hold(append(10 + i, 1), 0)).toBe(true);
   expect(held.hold(append(600, 1), 0)).toBe(false);
-  // One that is held already takes no more room.
+  // A duplicate takes no extra space.
   expect(held.hold(append(10, 1), 0)).toBe(true);
   expect(held.size).toBe(512);
   expect(held.takeNext(9)).toBeUndefined();
@@ -70,7 +70,7 @@ test('as many are held as a leader sends without an answer, and what is dropped 
   expect(held.hold(append(600, 1), 0)).toBe(true);
 });
 
-test('the bytes of what is held are bounded, and given back when it goes', () => {
+test('limits the buffered bytes, and releases them when appends are removed', () => {
   const held = new HeldAppends();
   const large = 100 * 1024 * 1024;
   expect(held.hold(append(10, 1, large), 0)).toBe(true);
@@ -86,20 +86,21 @@ test('the bytes of what is held are bounded, and given back when it goes', () =>
   expect(held.hold(append(60, 1, large), 0)).toBe(true);
 });
 
-test('a probe that grows with each repetition is answered in time: the leader of a busy source sends it ten times a second', () => {
+test('rejects a probe on time, even though a busy leader keeps resending it with more entries', () => {
   const held = new HeldAppends();
   for (let ms = 0; ms < 150; ms += 50) {
     held.hold(append(10, 1 + ms), ms);
     expect(held.toReject(ms)).toBeUndefined();
   }
   expect(held.toReject(150)?.entries).toHaveLength(101);
-  // It was rejected: entries up to it are on their way, and it goes with the first of them, however long it is by then.
+  // After the rejection the missing entries are in flight. The first of them evicts the probe,
+  // however large it has grown.
   held.hold(append(10, 400), 160);
   held.progressed(170);
   expect(held.size).toBe(0);
 });
 
-test('a batch in reverse order is waited for, also when the one before it broke off with the stream', () => {
+test('waits for a batch in reverse order, even after a broken stream cut the previous batch short', () => {
   const learner = new Learner({
     id: 9n,
     terms: new LogTerms({ index: 0, term: 0 }),
@@ -108,7 +109,10 @@ test('a batch in reverse order is waited for, also when the one before it broke 
   });
   let nowMs = 0;
   const rejected: number[] = [];
-  /** Each takes two seconds, and the link stands still for 600 ms at a time, as after a lost packet. */
+  /**
+   * Delivers an append over two seconds. The link stalls for 600 ms at a time, as it does after a
+   * lost packet.
+   */
   const arrive = (prev: number): void => {
     for (let ms = 0; ms < 2_000; ms += 50) {
       nowMs += 50;

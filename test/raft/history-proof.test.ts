@@ -10,7 +10,7 @@ const [SELF, LEADER, OTHER] = [9n, 1n, 2n];
 
 type Unplaced = Omit<Entry, 'index'>;
 
-/** A request as its member wrote it: field 1 is the ID, field 4 the put. */
+/** A put as a member encodes it: field 1 is the request ID, and field 4 is the put. */
 const put = (id: bigint, term = 2): Unplaced => ({
   type: EntryType.Normal,
   term,
@@ -19,13 +19,13 @@ const put = (id: bigint, term = 2): Unplaced => ({
     .bytesField(4, Uint8Array.of(10, 1, 97))
     .finish(),
 });
-/** What a leader begins its term with. */
+/** The empty entry with which a leader starts its term. */
 const empty = (term: number): Unplaced => ({
   type: EntryType.Normal,
   term,
   data: new Uint8Array(0),
 });
-/** What `--force-new-cluster` writes: it has no ID. */
+/** A conf change as `--force-new-cluster` writes it, without a request ID. */
 const forced = (nodeId: bigint, term = 2): Unplaced => ({
   type: EntryType.ConfChange,
   term,
@@ -35,7 +35,10 @@ const forced = (nodeId: bigint, term = 2): Unplaced => ({
 const log = (...entries: readonly Unplaced[]): Entry[] =>
   entries.map((entry, i) => ({ ...entry, index: i + 1 }));
 
-/** A learner that holds `held`, committed up to `commit`, meets a leader that holds `theirs`. */
+/**
+ * Connects a learner that has `localLog`, committed up to `commit`, to a leader that has
+ * `leaderLog`.
+ */
 class Meeting {
   readonly learner: Learner;
   readonly events: string[] = [];
@@ -58,7 +61,7 @@ class Meeting {
     this.learner.compare(held.slice(from - 1));
   }
 
-  /** The leader sends what it has behind entry `previous`. */
+  /** Sends the leader's entries after index `previous`. */
   append(previous: number, count = Number.POSITIVE_INFINITY): void {
     const entries = this.#theirs.slice(previous, previous + count);
     const fields = { index: previous, logTerm: this.#theirs[previous - 1]?.term ?? 0, entries };
@@ -82,7 +85,7 @@ class Meeting {
 
 const ours = log(empty(2), put(11n), put(12n), put(13n));
 
-test('a leader of our history shows the end of our log, and then goes on', () => {
+test('a leader with the same history resends the tail of the local log, and replication continues', () => {
   const meeting = new Meeting(ours, 4, log(...ours, empty(3), put(21n, 3)), 4);
   meeting.append(6);
   expect(meeting.rejections).toMatchObject([{ index: 6, rejectHint: 3, logTerm: 2 }]);
@@ -94,9 +97,9 @@ test('a leader of our history shows the end of our log, and then goes on', () =>
 });
 
 test.each([
-  ['a forced start', log(empty(2), put(11n), forced(OTHER), forced(SELF), empty(3))],
-  ['a source that was set up anew', log(empty(2), put(31n), put(32n), put(33n), put(34n))],
-])('%s has put others under the numbers of what was committed', (_, theirs) => {
+  ['a restart with --force-new-cluster', log(empty(2), put(11n), forced(OTHER), forced(SELF), empty(3))],
+  ['a recreated source', log(empty(2), put(31n), put(32n), put(33n), put(34n))],
+])('detects divergence when %s has replaced committed entries', (_, theirs) => {
   const meeting = new Meeting(ours, 4, theirs, 4);
   meeting.append(5);
   meeting.append(3);
@@ -105,7 +108,7 @@ test.each([
   expect(meeting.learner.commit).toBe(4);
 });
 
-test('what was never committed gives way to what a forced start has put there', () => {
+test('replaces uncommitted entries with those that --force-new-cluster wrote', () => {
   const theirs = log(empty(2), put(11n), forced(OTHER), forced(SELF), empty(3));
   const meeting = new Meeting(ours, 2, theirs, 2);
   meeting.append(1);
@@ -114,18 +117,18 @@ test('what was never committed gives way to what a forced start has put there', 
   expect(meeting.learner.commit).toBe(5);
 });
 
-test('a long end is shown in several appends, and none of them is passed by', () => {
+test('verifies a long tail over several appends, and skips none of them', () => {
   const theirs = log(empty(2), put(11n), put(12n), put(99n), put(14n));
   const meeting = new Meeting(ours, 4, theirs, 2);
   meeting.append(1, 1);
-  // As if the one between them were lost.
+  // Simulates the loss of the append in between.
   meeting.append(3);
   expect(meeting.rejections).toMatchObject([{ index: 3, rejectHint: 2 }]);
   meeting.append(2);
   expect(meeting.events).toContain('diverged');
 });
 
-test('a leader that counts on what we acknowledged before our start has shown it then', () => {
+test('trusts a leader that relies on an acknowledgement from before the restart', () => {
   const theirs = log(...ours, put(14n));
   const meeting = new Meeting(ours, 4, theirs, 4);
   meeting.append(4);
@@ -134,7 +137,7 @@ test('a leader that counts on what we acknowledged before our start has shown it
   expect(meeting.appended).toEqual(theirs.slice(4));
 });
 
-test('a new leader without a common entry counts on nothing, and commits nothing', () => {
+test('commits nothing for a new leader that has not yet matched an entry', () => {
   const meeting = new Meeting(ours, 2, log(empty(2), put(31n), put(32n), put(33n)), 2);
   meeting.append(4);
   meeting.heartbeat(0);

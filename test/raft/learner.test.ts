@@ -33,7 +33,7 @@ function append(
   });
 }
 
-/** The shell's part: writes at once and syncs when told. */
+/** Stands in for the learner's owner: writes entries immediately, and syncs on request. */
 class Shell {
   readonly terms: LogTerms;
   learner: Learner;
@@ -89,7 +89,7 @@ describe('append', () => {
     ]);
   });
 
-  test('what is appended while a sync runs waits for the next one', () => {
+  test('waits for the next sync if it arrives during one', () => {
     const shell = new Shell();
     shell.step(append(0, 0, entries(1, 1), 0));
     const token = shell.learner.syncToken();
@@ -98,13 +98,13 @@ describe('append', () => {
     expect(shell.sync()).toMatchObject([{ index: 2 }]);
   });
 
-  test('commit is capped by what the message vouches for', () => {
+  test('advances the commit index no further than its own last entry', () => {
     const shell = new Shell();
     shell.step(append(0, 0, entries(1, 1, 1, 1), 0));
     expect(shell.step(append(0, 0, entries(1, 1), 3)).commit).toBe(1);
   });
 
-  test('a conflicting tail is replaced, never what is committed', () => {
+  test('replaces a conflicting tail, but never committed entries', () => {
     const shell = new Shell();
     shell.step(append(0, 0, entries(1, 1, 1, 1), 1));
     expect(shell.step(append(1, 1, entries(2, 2), 1)).entries.map(e => [e.index, e.term])).toEqual([
@@ -115,7 +115,7 @@ describe('append', () => {
     expect(shell.events).toContain('diverged');
   });
 
-  test('entries out of order are held back and acknowledged once', () => {
+  test('is buffered if it arrives out of order, and acknowledged once', () => {
     const shell = new Shell();
     shell.step(append(2, 1, entries(3, 1), 0));
     shell.step(append(1, 1, entries(2, 1), 0));
@@ -124,7 +124,7 @@ describe('append', () => {
     expect(shell.sync()).toMatchObject([{ index: 3, reject: false }]);
   });
 
-  test('a gap that stays open is rejected with a hint, and seldom', () => {
+  test('is rejected with a hint, at a limited rate, if the gap before it stays open', () => {
     const shell = new Shell({ index: 5, term: 2 });
     shell.step(append(9, 3, entries(10, 3), 0));
     shell.sync();
@@ -135,11 +135,12 @@ describe('append', () => {
     const rejections = shell.sent.filter(sent => sent.reject);
     expect(rejections[0]).toMatchObject({ index: 9, rejectHint: 5, logTerm: 2 });
     expect(rejections.length).toBeLessThanOrEqual(20);
-    // Appends that were dropped before a full log leave such a gap, too: nothing that was acknowledged is lost.
+    // Appends that were dropped because the log was full leave such a gap too, so it does not mean
+    // that acknowledged entries were lost.
     expect(shell.events).toEqual(['leader-changed']);
   });
 
-  test('malformed lists change nothing', () => {
+  test('changes nothing if its entries are malformed', () => {
     const shell = new Shell();
     for (const list of [
       entries(2, 1),
@@ -152,7 +153,7 @@ describe('append', () => {
     expect(shell.events.filter(kind => kind === 'malformed')).toHaveLength(3);
   });
 
-  test('a message for somebody else or of an older term changes nothing', () => {
+  test('changes nothing if it is for another member or from an older term', () => {
     const shell = new Shell();
     shell.step(append(0, 0, entries(1, 3), 0));
     shell.step({ ...append(1, 3, entries(2, 3), 0), to: 8n });
@@ -162,7 +163,7 @@ describe('append', () => {
 });
 
 describe('heartbeat', () => {
-  test('echoes the context, and commits nothing when it counts on more than is held', () => {
+  test('echoes the context, and commits nothing if its commit index is past the end of the log', () => {
     const shell = new Shell();
     shell.step(append(0, 0, entries(1, 1), 0));
     shell.sync();
@@ -183,7 +184,7 @@ describe('heartbeat', () => {
     expect(shell.events).toContain('lost-log');
   });
 
-  test('in a new term it is answered only when the term is durable', () => {
+  test('is answered in a new term only after the term is durable', () => {
     const shell = new Shell();
     shell.step(message({ type: MessageType.Heartbeat, to: SELF, from: LEADER, term: 4 }));
     expect(shell.sent).toEqual([]);
@@ -195,7 +196,7 @@ describe('votes', () => {
   const vote = (from: bigint, term: number, index: number, logTerm: number): Message =>
     message({ type: MessageType.Vote, to: SELF, from, term, index, logTerm });
 
-  test('one per term, to a log that is at least ours, durable first', () => {
+  test('grants one vote per term, to a candidate whose log is up to date, and only after a sync', () => {
     const shell = new Shell({ index: 5, term: 2 });
     shell.step(vote(2n, 3, 5, 2));
     expect(shell.last?.hardState).toEqual({ term: 3, vote: 2n, commit: 5 });
@@ -208,7 +209,7 @@ describe('votes', () => {
     expect(shell.sync()).toMatchObject([{ term: 4, reject: true }]);
   });
 
-  test('nobody is answered while the leader is heard, but for a transfer', () => {
+  test('ignores candidates while the leader is alive, except in a leadership transfer', () => {
     const shell = new Shell();
     shell.step(append(0, 0, entries(1, 1), 0));
     shell.step(vote(2n, 2, 5, 1));
@@ -221,7 +222,7 @@ describe('votes', () => {
     });
   });
 
-  test('a pre-vote changes nothing and carries the term that was asked for', () => {
+  test('answers a pre-vote with the requested term, and changes no state', () => {
     const shell = new Shell({ index: 1, term: 1 });
     shell.step(
       message({ type: MessageType.PreVote, to: SELF, from: 2n, term: 5, index: 1, logTerm: 1 }),
@@ -230,7 +231,7 @@ describe('votes', () => {
     expect(shell.sent).toMatchObject([{ type: MessageType.PreVoteResp, term: 5, reject: false }]);
   });
 
-  test('told to campaign, it does not', () => {
+  test('does not campaign on MsgTimeoutNow', () => {
     const shell = new Shell();
     shell.step(message({ type: MessageType.TimeoutNow, to: SELF, from: LEADER, term: 1 }));
     expect(shell.sync()).toEqual([]);
@@ -244,8 +245,8 @@ test.each([
     'an entry of an unknown type',
     append(0, 0, [{ type: 300, term: 1, index: 1, data: NO_DATA }], 0),
   ],
-  ['a term that no record of ours holds', append(0, 0, [], 0, 2 ** 50)],
-  ['a commit index beyond all logs', append(0, 0, entries(1, 1), 2 ** 50)],
+  ['a term too large for a log record', append(0, 0, [], 0, 2 ** 50)],
+  ['an impossibly large commit index', append(0, 0, entries(1, 1), 2 ** 50)],
 ])('%s is malformed and changes nothing', (_, received) => {
   const shell = new Shell();
   const ready = shell.step(received);
@@ -254,7 +255,7 @@ test.each([
   expect(shell.learner.term).toBe(0);
 });
 
-test('a base whose term is not known takes what the leader says of it, and grants no vote before', () => {
+test('if the term of the base is unknown, accepts it from the leader and grants no vote until then', () => {
   const shell = new Shell({ index: 7, term: 0 });
   const vote = { type: MessageType.Vote, to: SELF, from: 2n, term: 4, index: 6, logTerm: 3 };
   shell.step(message(vote));
@@ -264,7 +265,7 @@ test('a base whose term is not known takes what the leader says of it, and grant
   expect(shell.learner.commit).toBe(8);
 });
 
-test('any schedule: never acknowledges more than is durable, never sends a term it was not given', () => {
+test('under any schedule, never acknowledges more than is durable or sends a term that it has not received', () => {
   const arbitraryAppend = fc.record({
     prev: fc.nat(6),
     count: fc.nat(3),

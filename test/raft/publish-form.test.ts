@@ -2,7 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type PublishForm, publishForm } from '../../src/raft/publish-form.ts';
 
-/** What members of a line die of, as tried with real ones; written down apart from the code. */
+/**
+ * The form that crashes members of each minor version, as observed on real members. Kept separate
+ * from the table in the code under test.
+ */
 const DEADLY: Readonly<Record<string, PublishForm | 'none'>> = {
   '3.4': 'attributes',
   '3.5': 'none',
@@ -27,7 +30,7 @@ const ODD = [
   'not_decided',
 ] as const;
 
-/** All lists of one to four members. */
+/** Yields every list of one to four minor versions. */
 function* clusters(): Generator<readonly string[]> {
   let lists: readonly (readonly string[])[] = [[]];
   for (let size = 1; size <= 4; size += 1) {
@@ -51,13 +54,13 @@ describe('the form of an attributes entry', () => {
     ['3.5 3.6', '3.5', 'attributes'],
     ['3.6 3.7', '3.6', 'attributes'],
     ['3.7 3.7 3.6', '3.6', 'attributes'],
-  ])('of %s with cluster version %s is %s', (lines, cluster, form) => {
+  ])('for members %s with cluster version %s is %s', (lines, cluster, form) => {
     const versions = lines.split(' ').map(line => `${line}.30`);
     expect(publishForm(versions, `${cluster}.0`)).toBe(form);
   });
 
-  // 340 clusters x 7 cluster versions: nothing is left to chance.
-  test('is survived by all members, of any cluster, or refused', () => {
+  // Exhaustive: 340 clusters, each with every cluster version below.
+  test('is either safe for every member or refused, in any cluster', () => {
     let allowed = 0;
     for (const lines of clusters()) {
       for (const cluster of ['', '3.0', '3.3', ...LINES, '3.8']) {
@@ -73,14 +76,14 @@ describe('the form of an attributes entry', () => {
         if (typeof form !== 'string') continue;
         allowed += 1;
         for (const line of lines) expect(DEADLY[line]).not.toBe(form);
-        // A line that may still come back, since the cluster version admits it.
+        // A member of the cluster version may still rejoin, so the form must be safe for it too.
         expect(DEADLY[cluster]).not.toBe(form);
       }
     }
     expect(allowed).toBe(regularClusters());
   });
 
-  test('is refused when one member is odd or not known', () => {
+  test("is refused if a member's version is unknown, unsupported or malformed", () => {
     for (const odd of ODD) {
       for (const line of LINES) {
         for (const versions of [[odd], [odd, `${line}.1`], [`${line}.1`, `${line}.2`, odd]]) {
@@ -90,7 +93,7 @@ describe('the form of an attributes entry', () => {
     }
   });
 
-  test('is refused when the cluster version is odd', () => {
+  test('is refused if the cluster version is unsupported or malformed', () => {
     for (const version of [...ODD.filter(odd => odd !== undefined), '3.5.1', '3.6.14', '3.5.0.0']) {
       for (const line of LINES) {
         expect(publishForm([`${line}.1`], version)).toHaveProperty('refused');
@@ -99,7 +102,7 @@ describe('the form of an attributes entry', () => {
     expect(publishForm([], '3.5.0')).toHaveProperty('refused');
   });
 
-  test('depends on neither order nor repetition nor patch', () => {
+  test('does not depend on the order of members, duplicates or patch versions', () => {
     const version = fc.tuple(fc.constantFrom(...LINES), fc.nat(99));
     fc.assert(
       fc.property(
@@ -121,7 +124,7 @@ describe('the form of an attributes entry', () => {
   });
 });
 
-/** Lists of one to four members of one line or of two neighbours. */
+/** Counts the lists of one to four members that run one minor version or two adjacent ones. */
 function regularClusters(): number {
   let count = 0;
   for (let size = 1; size <= 4; size += 1) {

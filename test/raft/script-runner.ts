@@ -17,10 +17,10 @@ interface Position {
   readonly index: number;
 }
 
-/** `term/index`, as raft's own tests write it. */
+/** Parses `term/index`, the notation of raft's own tests. */
 function position(text: string): Position {
   const [term = '', index = ''] = text.split('/');
-  if (!/^\d+\/\d+$/.test(text)) throw new Error(`not term/index: ${text}`);
+  if (!/^\d+\/\d+$/.test(text)) throw new Error(`expected term/index: ${text}`);
   return { term: Number(term), index: Number(index) };
 }
 
@@ -31,17 +31,20 @@ function positions(text: string | undefined): Position[] {
 const show = ({ term, index }: Position): string => `${term}/${index}`;
 
 /**
- * A learner (ID 9) and the shell around it, driven by the commands of a script: it writes what the learner
- * wants written at once, and syncs when the script says so.
+ * Drives a learner (ID 9) with the commands of a script, and stands in for its owner: it performs
+ * the learner's writes immediately, and syncs only on command.
  *
- * - `learner [base=T/I] [log=T/I,...] [term=N] [vote=N] [commit=N]` begins anew
- * - `App|Heartbeat|Snap|Vote|... [from=1] [to=9] term=N ...` is a message: `prev=T/I` (or the candidate's `last=T/I`),
- *   `entries=T/I,...`, `commit=N`, `context=TEXT`, `snapshot=T/I`, `index=N`
- * - `arriving`: part of an append has come; `promoted`: we know that we vote
- * - `tick MS` lets time pass and tells the learner, `wait MS` does not tell
+ * - `learner [base=T/I] [log=T/I,...] [term=N] [vote=N] [commit=N]` starts over with a new learner
+ * - `App|Heartbeat|Snap|Vote|... [from=1] [to=9] term=N ...` delivers a message, with `prev=T/I`
+ *   (or a candidate's `last=T/I`), `entries=T/I,...`, `commit=N`, `context=TEXT`, `snapshot=T/I`,
+ *   `index=N`
+ * - `arriving` reports a partly received append, and `promoted` reports that the learner is now a
+ *   voter
+ * - `tick MS` advances the clock and ticks the learner, and `wait MS` only advances the clock
  * - `sync [durable=N]`, or `sync-starts NAME` and `sync-ends NAME`
  * - `installed T/I`, `install-fails`, `read-index TEXT`, `leave ID`, `propose TEXT`
- * - `restart` makes a new learner of what is on the disk, `status` shows both
+ * - `restart` creates a new learner from the stored state, and `status` prints the learner and that
+ *   state
  */
 export class RaftScript {
   #terms = new LogTerms({ index: 0, term: 0 });
@@ -147,7 +150,7 @@ export class RaftScript {
     ];
   }
 
-  /** Many ticks of the same length: how often each answer went out. */
+  /** Runs `count` ticks of `ms` each, and counts how often each output line occurs. */
   #ticks(count: number, ms: number): string[] {
     const counts = new Map<string, number>();
     for (let i = 0; i < count; i += 1) {
@@ -163,7 +166,7 @@ export class RaftScript {
     return this.#learner.synced(token, durable).map(sent => `send ${showMessage(sent)}`);
   }
 
-  /** The shell's part, in the order that Ready demands. */
+  /** Handles a `Ready` in the order that its contract requires. */
   #take(ready: Ready): string[] {
     const lines: string[] = [];
     const { entries, hardState } = ready;
@@ -218,7 +221,7 @@ function messageOf(type: number, { options }: Directive): Message {
   return { ...base, snapshot: { ...position(snapshot), confState, data: new Uint8Array(0) } };
 }
 
-/** `data=TEXT` is an entry without a position, as ReadIndexResp has one. */
+/** `data=TEXT` creates an entry without a term or index, like the one in a ReadIndexResp. */
 function entriesOf(options: ReadonlyMap<string, string>): Entry[] {
   const data = options.get('data');
   const type = EntryType.Normal;

@@ -78,7 +78,7 @@ test('a token of the source is refused at once, so that its client logs in again
   expect(response.message).toContain('invalid auth token');
 });
 
-test("the source's NOSPACE alarm can be disarmed at the standby, and does not outlive a planned promotion", async () => {
+test("the source's NOSPACE alarm can be disarmed at the standby, and does not survive a switchover", async () => {
   await using pair = await started();
   const [source] = pair.source.endpoints;
   const { header } = await post(source, 'kv/range', { key: 'YQ==' });
@@ -129,7 +129,7 @@ test('a write waits while the source elects a leader', async () => {
   expect(await writing).toHaveProperty('header');
 });
 
-test('a planned promotion sees clients of the source that write slowly, or only renew a lease', async () => {
+test('a switchover detects clients of the source that write rarely or only renew a lease', async () => {
   await using pair = await started();
   const { source, syncer } = pair;
   await syncer.caughtUp();

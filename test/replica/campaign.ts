@@ -7,8 +7,8 @@ import { runHostile } from './hostile-run.ts';
 import { movePlanned, moveUnplanned } from './moves.ts';
 
 /*
- * Long runs of replica mode: see "Campaigns" in docs/internals/standby.md. Prints a line for each move and run, and ends
- * with exit code 1 if one of them went wrong.
+ * Long-running tests of replica mode: see "Campaigns" in docs/internals/standby.md. Prints one line
+ * for each promotion round and each run, and exits with code 1 if any of them failed.
  */
 
 const { values } = parseArgs({
@@ -25,7 +25,10 @@ const { values } = parseArgs({
 const lines = values.lines.split(',');
 const sizes = values.members.split(',').map(Number);
 
-/** The release and the number of members for a turn: all lines with the first size, then all with the next. */
+/**
+ * Picks the release and cluster size for a round: every minor version with the first size, then
+ * with the next.
+ */
 async function pairOf(turn: number) {
   const programs = await binariesFor(lines[turn % lines.length] ?? '');
   return { programs, size: sizes[Math.floor(turn / lines.length) % sizes.length] ?? 1 };
@@ -62,7 +65,7 @@ async function attack(runs: number): Promise<void> {
     const seed = Number(values.seed) + turn;
     const startedMs = Date.now();
     const onProgress = (requests: number): void => {
-      process.stderr.write(`seed ${seed}: equal after ${requests} requests\n`);
+      process.stderr.write(`seed ${seed}: hashes match after ${requests} requests\n`);
     };
     const run = { programs, seed, operations, kills, size, sourceSize: size, onProgress };
     const result = await runHostile(run);

@@ -36,7 +36,7 @@ export interface Context extends Configuration {
   readonly unusedPeerUrl: string;
 }
 
-/** An answer of the standby that is not the follower's. */
+/** A known case in which the standby answers differently from a follower. */
 export interface Difference {
   /** `intended` is by design. `fault` breaks the rule, and records today's answer until it is fixed. */
   readonly kind: 'intended' | 'fault';

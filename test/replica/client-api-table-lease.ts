@@ -36,7 +36,7 @@ const keepAlive = rowsFor('Lease.LeaseKeepAlive', {
 const timeToLive = rowsFor('Lease.LeaseTimeToLive', {
   async exchange({ member }, request) {
     const response = await member.call('Lease.LeaseTimeToLive', request);
-    // The remaining time falls between the two calls.
+    // The remaining TTL decreases between the two calls.
     const isRunning = Number(response.TTL) > LEASE_TTL / 2 && Number(response.TTL) <= LEASE_TTL;
     return isRunning ? { ...response, TTL: 'running' } : response;
   },

@@ -8,7 +8,7 @@ import { until } from '../kit/until.ts';
 
 const programs = await binariesFor('3.5');
 
-test('clients of the standby read what was written at the source before they asked, and write nothing', async () => {
+test('the standby serves linearizable reads and rejects writes', async () => {
   await using pair = await ReplicaPair.start({ programs });
   pair.syncer.start();
   await until(async () => (await pair.ctl(['get', 'a'])) === '', 'the standby to answer');
@@ -26,7 +26,7 @@ test('clients of the standby read what was written at the source before they ask
 const releases = (await availableReleases()).filter(({ version }) => !version.startsWith('3.4.'));
 
 test.concurrent.each(releases)(
-  '$version refuses each kind of write with an error, and survives it',
+  '$version rejects each kind of write with an error, and keeps running',
   async release => {
     await using pair = await ReplicaPair.start({ programs: release });
     const { source, syncer } = pair;
@@ -62,7 +62,7 @@ test.concurrent.each(releases)(
   },
 );
 
-test('users log in at the standby as at the source', async () => {
+test('users of the source can log in at the standby', async () => {
   await using pair = await ReplicaPair.start({ programs });
   const { source, syncer } = pair;
   await source.etcdctl(['user', 'add', 'root:secret']);
@@ -82,7 +82,7 @@ test('users log in at the standby as at the source', async () => {
   const record = readFileSync(join(syncer.dataDir, 'standby.json'), 'utf8');
   const kept = [...record.matchAll(/"([\w+/]{16,}=*)"/g)].map(([, data = '']) => atob(data));
   expect(kept.filter(data => data.includes('root'))).toEqual([]);
-  // A member that comes back applies them again, from its own log.
+  // A restarted member applies the logins again from its own log.
   const [member] = pair.members;
   await member?.stop('SIGKILL');
   member?.start();
@@ -94,7 +94,7 @@ test('users log in at the standby as at the source', async () => {
   );
 });
 
-test('a transaction through the standby has its answers in their places, and fails on both sides or on none', async () => {
+test('a forwarded transaction returns its responses in order, and fails on both sides or on neither', async () => {
   await using pair = await ReplicaPair.start({ programs, syncerArgs: ['--forward-writes'] });
   for (const value of ['1', '2', '3']) await pair.source.etcdctl(['put', 'a', value]);
   await pair.source.etcdctl(['compact', '3']);
@@ -116,7 +116,7 @@ test('a transaction through the standby has its answers in their places, and fai
   await pair.equal();
 });
 
-test('without the source and without us a member can be made a cluster of its own', async () => {
+test('a member can be started with --force-new-cluster when the source and etcd-syncer are both gone', async () => {
   await using pair = await ReplicaPair.start({ programs });
   const granted = await pair.source.etcdctl(['lease', 'grant', '600']);
   const lease = /lease (\w+) granted/.exec(granted)?.[1] ?? '';
@@ -135,13 +135,13 @@ test('without the source and without us a member can be made a cluster of its ow
   expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
 });
 
-test('a standby that has died is not green, though nobody writes to the source', async () => {
+test('a dead standby is reported as unhealthy even when the source is idle', async () => {
   await using pair = await ReplicaPair.start({ programs });
   const { syncer } = pair;
   syncer.start();
   await until(async () => (await pair.ctl(['get', 'a'])) === '', 'the standby to answer');
   await syncer.until(({ verdict }) => verdict?.state === 'good');
-  // Without it EtcdSyncerStalled fires whenever an entry is on its way.
+  // Without this metric, EtcdSyncerStalled fires whenever an entry is in flight.
   expect(await syncer.get('/metrics')).toMatch(
     /^etcd_syncer_last_confirmed_timestamp_seconds [1-9]/m,
   );

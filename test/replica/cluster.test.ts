@@ -23,15 +23,15 @@ function judge(members: readonly Member[], peers = [REAL]) {
 }
 
 describe('the members of a standby', () => {
-  test('ours are those that --standby-peers does not name', () => {
+  test('are virtual unless --standby-peers names them', () => {
     expect(judge([real, ...own])).toEqual({ clusterId: 7n, real: [real], own });
   });
 
   test.each([
-    ['none of them is ours', [real], [REAL], 'STANDBY_MEMBERS'],
-    ['a named one is missing', own, [REAL], 'STANDBY_MEMBERS'],
+    ['there is no virtual member', [real], [REAL], 'STANDBY_MEMBERS'],
+    ['a named member is missing', own, [REAL], 'STANDBY_MEMBERS'],
     [
-      'one that runs is not named',
+      'a running member is not named',
       [real, ...own, member(4n, 'http://b:1', { clientUrls: ['http://b:2'] })],
       [REAL],
       'STANDBY_MEMBERS',
@@ -46,21 +46,21 @@ describe('the members of a standby', () => {
     expect(() => judge(members, peers)).toThrow(expect.objectContaining({ code }));
   });
 
-  test('ours have to be the majority, but while they are removed', () => {
+  test('need a virtual majority, except while the virtual members are being removed', () => {
     const cluster = judge([real, member(2n, 'http://a:1')]);
     const refused = expect.objectContaining({ code: 'STANDBY_MEMBERS' });
     expect(() => requireMajority(cluster)).toThrow(refused);
     requireMajority(judge([real, ...own]));
   });
 
-  test('clients write through no member whose requests could be taken for those of one of the source', () => {
+  test("must not forward writes if their request IDs could collide with a source member's", () => {
     const cluster = judge([real, ...own]);
     refuseEqualIds(cluster, [member(0x1_0002n, 'http://b:1')]);
     const refused = expect.objectContaining({ code: 'STANDBY_MEMBERS' });
     expect(() => refuseEqualIds(cluster, [member(0x1_0001n, 'http://b:1')])).toThrow(refused);
   });
 
-  test('one that was filled by another source is not overwritten', () => {
+  test('are not overwritten if they were seeded from another source', () => {
     const filled = listOf(judge([real, ...own]), SOURCE);
     expect(judge(filled).own.map(({ id }) => id)).toEqual([2n, 3n]);
     const ofOther = listOf(judge([real, ...own]), 0xdefn);
@@ -85,7 +85,7 @@ test.each([
   else expect(refuse).toThrow(expect.objectContaining({ code: 'STANDBY_VERSION' }));
 });
 
-test('releases between which etcd has changed what is refused are told', () => {
+test('detects releases that reject different requests', () => {
   expect(mayDiffer(['3.5.30'], ['3.5.30'])).toBe(false);
   expect(mayDiffer(['3.5.30'], ['3.5.16'])).toBe(true);
   expect(mayDiffer([], ['3.6.14'])).toBe(false);

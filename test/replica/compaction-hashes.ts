@@ -1,6 +1,8 @@
 import type { EtcdMember } from '../kit/cluster.ts';
 
-/** What a member logs when it has compacted: the hash of the history that it went through. */
+/**
+ * Matches the line that a member logs after a compaction, with the hash of the compacted history.
+ */
 const STORED = /"storing new hash","hash":(\d+),"revision":(\d+),"compact-revision":(-?\d+)/g;
 
 /** Returns a member's hashes, keyed by the revisions that each covers. An interrupted compaction leaves no hash. */
@@ -10,12 +12,12 @@ function hashesOf(member: EtcdMember): Map<string, string> {
 }
 
 export interface CompactionHashes {
-  /** Compactions of the source that at least one member of the standby has a hash of. */
+  /** The number of source compactions for which at least one standby member logged a hash. */
   readonly compared: number;
   readonly differences: readonly string[];
 }
 
-/** Compares the hashes that both sides have logged for their compactions, over all their starts. */
+/** Compares the compaction hashes that both sides have logged, across all restarts. */
 export function compareCompactions(
   source: EtcdMember,
   members: readonly EtcdMember[],
@@ -29,7 +31,7 @@ export function compareCompactions(
       if (theirs === undefined) continue;
       compared.add(revisions);
       if (hash === theirs) continue;
-      differences.push(`${member.name} has ${hash} for ${revisions}, the source ${theirs}`);
+      differences.push(`${member.name} has ${hash} for ${revisions}, but the source has ${theirs}`);
     }
   }
   return { compared: compared.size, differences };

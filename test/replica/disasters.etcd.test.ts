@@ -13,7 +13,7 @@ import { Dice } from '../oracle/dice.ts';
 const programs = await binariesFor('3.5');
 const LOSS = 'promote --accept-loss'.split(' ');
 
-/** A standby that has all that a source has, with one key. */
+/** Starts a pair whose standby has caught up with a source that holds one key. */
 async function level(options: Omit<ReplicaPairOptions, 'programs'> = {}) {
   const pair = await ReplicaPair.start({ programs, ...options });
   pair.syncer.start();
@@ -33,30 +33,35 @@ async function promoted(pair: ReplicaPair, args = pair.operatorArgs): Promise<st
   return `${command.stdout}${command.stderr}`;
 }
 
-/** It leads itself, has what the source had, and gives out no revision that the source may have given out. */
+/**
+ * Asserts that the standby has its own leader, has the source's data, and reuses no revision that
+ * the source may have issued.
+ */
 async function expectOwn(pair: ReplicaPair, revision: number): Promise<void> {
   await until(async () => (await pair.ctl(['put', 'b', '2'])) === 'OK\n', 'a write');
   expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('1\n');
-  // Real members take writes before our last one is removed, which a process that is starting has still to ask for.
+  // Real members accept writes before the last virtual member is removed, and a restarted
+  // etcd-syncer has yet to request that removal.
   await until(async () => {
     const members = (await pair.ctl(['member', 'list'])).trim().split('\n');
     expect(members, pair.syncer.output.slice(-2_000)).toHaveLength(pair.members.length);
     return true;
-  }, 'our members to go');
+  }, 'the virtual members to be removed');
   const after = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
   expect(after.revision).toBeGreaterThan(revision + 1_000);
   await expect(pair.ctl(['get', 'a', `--rev=${revision + 1}`])).rejects.toThrow('compacted');
 }
 
 test.each([1, 3])(
-  'the source is dead, and then we were restarted: a standby of %i is promoted',
+  'a standby of %i is promoted after the source died and etcd-syncer restarted',
   async size => {
     await using pair = await level({ size });
     const { revision } = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
     await pair.syncer.kill();
     await killSource(pair);
     pair.syncer.start();
-    // At once, through the admin socket: the promotion waits until the source is found to be unreachable.
+    // Promote at once through the admin socket. The promotion waits until the source is found to be
+    // unreachable.
     await pair.syncer.until(({ phase }) => phase !== 'starting');
     const { dataDir, httpAddress } = pair.syncer;
     const local = [`--data-dir=${dataDir}`, `--http-listen=${httpAddress}`];
@@ -65,7 +70,7 @@ test.each([1, 3])(
   },
 );
 
-test('a source that comes back is followed on', async () => {
+test('replication resumes when the source comes back', async () => {
   await using pair = await level();
   await pair.syncer.kill();
   await killSource(pair);
@@ -80,7 +85,7 @@ test('a source that comes back is followed on', async () => {
 });
 
 test.each([1, 2, 3])(
-  'a promotion that is killed again and again comes to its end: %i',
+  'a promotion completes although it is killed repeatedly: seed %i',
   async seed => {
     const dice = new Dice(seed);
     await using pair = await level({ size: seed === 1 ? 1 : 3 });
@@ -91,7 +96,7 @@ test.each([1, 2, 3])(
     while (!readFileSync(record, 'utf8').includes('"ended"')) await sleep(1);
     for (let i = 0; i < 6; i += 1) {
       await sleep(dice.roll(i === 0 ? 100 : 4_000));
-      // It ends by itself when all was done before.
+      // The process exits by itself if the promotion had already completed.
       if (!pair.syncer.isRunning) break;
       await pair.syncer.kill();
       pair.syncer.start();
@@ -101,7 +106,7 @@ test.each([1, 2, 3])(
   },
 );
 
-test('a source that was out of space leaves a standby that takes writes', async () => {
+test('the promoted standby accepts writes although the source was out of space', async () => {
   const quota = 4 * 1024 * 1024;
   await using pair = await level({ sourceFlags: [`--quota-backend-bytes=${quota}`] });
   const value = 'x'.repeat(500_000);
@@ -109,7 +114,7 @@ test('a source that was out of space leaves a standby that takes writes', async 
     await pair.source.etcdctl(['put', 'large'], value);
     return false;
   };
-  await expect(until(fill, 'the end of its space', 20_000)).rejects.toThrow('space');
+  await expect(until(fill, 'the source to run out of space', 20_000)).rejects.toThrow('space');
   await pair.equal();
   const { revision } = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
   await killSource(pair);
@@ -117,7 +122,7 @@ test('a source that was out of space leaves a standby that takes writes', async 
   await expectOwn(pair, revision);
 });
 
-test('a source that was put back to a backup does not take the newest away from the standby', async () => {
+test("a source that was restored from a backup does not overwrite the standby's newer data", async () => {
   await using pair = await level();
   const [member] = pair.source.members;
   const { dataDir = '' } = member ?? {};
@@ -133,7 +138,7 @@ test('a source that was put back to a backup does not take the newest away from 
   cpSync(`${dataDir}.backup`, dataDir, { recursive: true });
   member?.start();
   await pair.source.ready();
-  // Nobody remembers what the source had.
+  // Delete the only record of how far the source had got.
   rmSync(pair.syncer.dataDir, { recursive: true });
   pair.syncer.start();
   expect(await pair.syncer.exited()).toBe(3);
@@ -142,13 +147,13 @@ test('a source that was put back to a backup does not take the newest away from 
   expect(await pair.ctl(newest)).toBe('1\n');
 });
 
-test('a member that hangs holds neither the others up nor a promotion', async () => {
+test('a hung member blocks neither the other members nor a promotion', async () => {
   await using pair = await level({ size: 3, syncerArgs: ['--log-max-size=16MiB'] });
   const [hanging] = pair.members;
   hanging?.signal('SIGSTOP');
   const { endpoints } = pair.source;
   await using load = new Load({ endpoints, seed: 1, valueBytes: 100_000 });
-  // Several times what our log may hold.
+  // Write several times --log-max-size.
   await until(() => load.done > 800, 'some requests');
   await load.stop();
   await pair.syncer.caughtUp();
@@ -159,13 +164,13 @@ test('a member that hangs holds neither the others up nor a promotion', async ()
   hanging?.signal('SIGCONT');
   await until(
     async () => (await pair.ctl(['get', 'b', '--print-value-only'])) === '2\n',
-    'b there',
+    'the write to reach the resumed member',
   );
 });
 
 const noDisk = SmallDisk.fault();
 
-test.skipIf(noDisk !== undefined)('our disk is full, at first and later on', async () => {
+test.skipIf(noDisk !== undefined)('recovers from a full disk, at start-up and during replication', async () => {
   using disk = SmallDisk.mount(100);
   const syncerOptions = { dataDir: disk.dataDir };
   await using pair = await ReplicaPair.start({ programs, syncerOptions });
@@ -177,7 +182,7 @@ test.skipIf(noDisk !== undefined)('our disk is full, at first and later on', asy
   disk.resize(400);
   await syncer.caughtUp();
   await pair.equal();
-  // Somebody else fills it.
+  // Another process fills the disk.
   const others = `${disk.dataDir}.others`;
   disk.resize(100);
   expect(() => writeFileSync(others, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');

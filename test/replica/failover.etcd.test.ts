@@ -82,7 +82,7 @@ test.concurrent.each([1, 3])('watches that were open at %i members are cancelled
   await expectServing(pair);
 });
 
-test.concurrent.each(['isResetDue', 'resetIndex'])('also when killed at %s', async field => {
+test.concurrent.each(['isResetDue', 'resetIndex'])('watches are cancelled although etcd-syncer is killed at %s', async field => {
   await using pair = await followed(1);
   using watches = await watchAll(pair);
   const promoting = failOver(pair);
@@ -102,7 +102,7 @@ test.concurrent('a standby without watches gets no snapshot', async () => {
   expect(pair.syncer.output).not.toContain('cancel its open watches');
 });
 
-test.concurrent('under a CORRUPT alarm the revision rises, and the alarm is named', async () => {
+test.concurrent('a failover under a CORRUPT alarm raises the revision and reports the alarm', async () => {
   await using pair = await followed(1);
   const body = JSON.stringify({ action: 'ACTIVATE', alarm: 'CORRUPT', memberID: '1' });
   await fetch(`${pair.source.endpoints[0]}/v3/maintenance/alarm`, { method: 'POST', body });
@@ -113,11 +113,11 @@ test.concurrent('under a CORRUPT alarm the revision rises, and the alarm is name
   expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(1_000);
 });
 
-test.concurrent('a promotion right after a restart does not take a live source for dead', async () => {
+test.concurrent('a promotion right after a restart does not mistake a live source for a dead one', async () => {
   await using pair = await followed(3);
   await pair.syncer.kill();
   await pair.source.etcdctl(['put', 'meanwhile', '1']);
-  // The start waits for this member's version.
+  // Start-up waits for this member's version.
   pair.members[2]?.signal('SIGSTOP');
   pair.syncer.start();
   await pair.syncer.until(() => true);

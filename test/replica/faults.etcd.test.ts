@@ -8,7 +8,7 @@ import { until } from '../kit/until.ts';
 
 const programs = await binariesFor('3.5');
 
-/** A standby that follows, and requests of all kinds at its source. */
+/** Starts a replicating pair, with a mixed workload at the source. */
 async function underLoad(size: number) {
   const pair = await ReplicaPair.start({ programs, size });
   pair.syncer.start();
@@ -22,13 +22,13 @@ async function underLoad(size: number) {
   return { pair, load, more };
 }
 
-/** How often members were given a database that not all of them needed. */
+/** Counts how often all members of the standby were seeded from a snapshot. */
 function beginnings({ syncer }: ReplicaPair): number {
   return syncer.output.split('the standby begins with a database').length - 1;
 }
 
-describe.concurrent('killed at any time', () => {
-  test.each([1, 3])('with %i members: we go on, and all are equal', async size => {
+describe.concurrent('SIGKILL at any time', () => {
+  test.each([1, 3])('with %i members, replication resumes and all members match the source', async size => {
     const { pair, load, more } = await underLoad(size);
     await using _ = pair;
     for (let round = 0; round < 3; round += 1) {
@@ -47,7 +47,7 @@ describe.concurrent('killed at any time', () => {
   });
 });
 
-test('a second process ends, and takes no seat in the source', async () => {
+test('a second process exits without adding a learner to the source', async () => {
   await using pair = await ReplicaPair.start({ programs });
   pair.syncer.start();
   await pair.syncer.caughtUp();
@@ -61,8 +61,8 @@ test('a second process ends, and takes no seat in the source', async () => {
   await pair.equal();
 });
 
-describe.concurrent('what is lost', () => {
-  test('a member without its disk gets a database, and the others do not', async () => {
+describe.concurrent('lost state', () => {
+  test('only the member that lost its disk gets a snapshot', async () => {
     const { pair, load, more } = await underLoad(3);
     await using _ = pair;
     const [member] = pair.members;
@@ -76,7 +76,7 @@ describe.concurrent('what is lost', () => {
     expect(beginnings(pair)).toBe(1);
   });
 
-  test('without our data directory all members begin anew', async () => {
+  test('all members are seeded again when standby.json is lost', async () => {
     const { pair, load, more } = await underLoad(1);
     await using _ = pair;
     await pair.syncer.kill();
@@ -89,7 +89,7 @@ describe.concurrent('what is lost', () => {
     expect(beginnings(pair)).toBe(2);
   });
 
-  test('an old copy of our record is noticed', async () => {
+  test('a stale copy of standby.json is detected', async () => {
     const { pair, load, more } = await underLoad(1);
     await using _ = pair;
     const record = join(pair.syncer.dataDir, 'standby.json');

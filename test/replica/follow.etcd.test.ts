@@ -7,14 +7,14 @@ import { until } from '../kit/until.ts';
 const releases = (await availableReleases()).filter(({ version }) => !version.startsWith('3.4.'));
 
 describe.concurrent.each(releases)('$version', programs => {
-  test('plain new members get the database of the source, and follow it', async () => {
+  test('new members are seeded from a snapshot of the source, and then follow it', async () => {
     await using pair = await ReplicaPair.start({ programs });
     await pair.source.etcdctl(['put', 'before', '1']);
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await pair.equal();
     await using load = new Load({ endpoints: pair.source.endpoints, seed: 1, pauseMs: PAUSE_MS });
-    await until(() => load.done >= 200, 'the load is done');
+    await until(() => load.done >= 200, 'the load to finish');
     await load.stop();
     await pair.equal();
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);

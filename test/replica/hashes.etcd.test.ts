@@ -12,7 +12,7 @@ import { until } from '../kit/until.ts';
 const programs = await binariesFor('3.5');
 const ROOT = { username: 'root', password: 'p' };
 
-/** Writes the database of a stopped member anew, with another letter at the end of its first row. */
+/** Rewrites a stopped member's database with one bit flipped at the end of its first row. */
 async function damage(dataDir: string): Promise<void> {
   const path = join(dataDir, 'member', 'snap', 'db');
   {
@@ -43,18 +43,18 @@ async function damage(dataDir: string): Promise<void> {
   await rename(`${path}.new`, path);
 }
 
-test('hashes are compared at each compaction, without a question that makes the source read its keys', async () => {
+test('hashes are compared at each compaction, without making the source scan its keys', async () => {
   await using pair = await ReplicaPair.start({ programs });
   pair.syncer.start();
   await pair.syncer.caughtUp();
   for (let i = 0; i < 5; i += 1) await pair.source.etcdctl(['put', 'a', String(i)]);
-  // One that is refused stands in the log all the same.
+  // A rejected compaction is still in the log.
   await expect(pair.source.etcdctl(['compact', '999999'])).rejects.toThrow('future revision');
   await pair.source.etcdctl(['compact', '4']);
   await pair.syncer.until(({ replica }) => replica?.compared === 1);
 });
 
-test('a source that is compacted several times a second is compared, too', async () => {
+test('hashes are compared even when the source is compacted several times a second', async () => {
   await using pair = await ReplicaPair.start({ programs });
   pair.syncer.start();
   await pair.syncer.caughtUp();
@@ -67,7 +67,7 @@ test('a source that is compacted several times a second is compared, too', async
   }, 'a comparison');
 });
 
-test('a member of 3.5 that restarts under an alarm refuses what the source allows, and that is noticed', async () => {
+test('detects the divergence of a 3.5 member that restarts under an alarm and rejects what the source allows', async () => {
   await using pair = await ReplicaPair.start({ programs, syncerArgs: ['--check-interval=2s'] });
   const { source, syncer, members } = pair;
   syncer.start();
@@ -83,7 +83,7 @@ test('a member of 3.5 that restarts under an alarm refuses what the source allow
   await syncer.caughtUp();
   await members[0]?.stop('SIGTERM');
   members[0]?.start();
-  // Members that saw the alarm being raised no longer ask for a login.
+  // Members that saw the alarm being raised no longer require a login.
   await client.delete().key('a');
   await root.delete().key('b');
   await root.delete().key('a');
@@ -93,7 +93,7 @@ test('a member of 3.5 that restarts under an alarm refuses what the source allow
   expect(syncer.output).toContain('STANDBY_DIVERGED');
 });
 
-test('a member that has another value stops us, also at the next start', async () => {
+test('a member with a different value stops replication, also after a restart', async () => {
   await using pair = await ReplicaPair.start({ programs, syncerArgs: ['--check-interval=2s'] });
   await pair.source.etcdctl(['put', 'a', 'value']);
   pair.syncer.start();

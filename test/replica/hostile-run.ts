@@ -20,7 +20,7 @@ import { readAll } from '../storage/snapshot/file.ts';
 import { compareCompactions } from './compaction-hashes.ts';
 
 const WORKERS = 8;
-/** Kills between two comparisons of the hashes, for which the load rests. */
+/** The number of kills between two hash comparisons. The load pauses for each comparison. */
 const KILLS_BETWEEN_HASHES = 5;
 const OUR = { name: 'syncer', password: 'a-password-of-the-tests' };
 
@@ -31,17 +31,20 @@ export interface HostileOptions {
   /** Real members of the standby. */
   readonly size?: number;
   readonly sourceSize?: number;
-  /** SIGKILLs on the way, of us, of a member of the standby and of the source's leader in turn. */
+  /**
+   * The number of SIGKILLs. They go in turn to etcd-syncer, a standby member and the source's
+   * leader.
+   */
   readonly kills: number;
-  /** Called each time that the hashes were equal on the way. */
+  /** Called after each successful hash comparison during the run. */
   readonly onProgress?: (requests: number) => void;
 }
 
 export interface HostileResult {
   readonly requests: number;
-  /** Of each kind: us, members of the standby, leaders of the source. */
+  /** Kills of etcd-syncer, of standby members and of source leaders. */
   readonly killed: readonly [number, number, number];
-  /** Times that the hashes of both sides were compared on the way. */
+  /** The number of hash comparisons during the run. */
   readonly compared: number;
   /** Compactions whose hashes were compared. */
   readonly compactions: number;
@@ -50,7 +53,10 @@ export interface HostileResult {
   readonly differences: readonly string[];
 }
 
-/** All that a stopped member holds, but what is its cluster's own affair: members, versions and places. */
+/**
+ * Reads a stopped member's database, without what is specific to its cluster: members, versions and
+ * raft indexes.
+ */
 async function contentsOf({ dataDir }: EtcdMember) {
   const { meta, rows, leases } = await readAll(join(dataDir, 'member', 'snap', 'db'));
   const { revision, compactRevision, auth, alarms } = meta;
@@ -58,7 +64,7 @@ async function contentsOf({ dataDir }: EtcdMember) {
   return { contents, rows: rows.length };
 }
 
-/** Asks the peer port, which needs no login, for the hash of all keys and their history. */
+/** Fetches the hash of all keys and their history from the peer port, which needs no login. */
 async function hashOf({ peerUrl }: EtcdMember): Promise<string> {
   const body = '{"revision":0}';
   const asking = request(`${peerUrl}/members/hashkv`, {
@@ -69,18 +75,18 @@ async function hashOf({ peerUrl }: EtcdMember): Promise<string> {
   return `${hash} at revision ${header.revision}, compacted at ${compact_revision}`;
 }
 
-/** Both are asked again and again: leases run out, and a compaction takes its time. */
+/** Polls both members, because leases keep expiring and compactions take time. */
 async function untilSameHash(source: EtcdMember, member: EtcdMember): Promise<void> {
   await until(async () => {
     const [theirs, ours] = [await hashOf(source), await hashOf(member)];
     if (theirs === ours) return true;
-    throw new Error(`${ours}, and the source ${theirs}`);
-  }, `${member.name} to have the hash of the source`);
+    throw new Error(`${ours}, but the source has ${theirs}`);
+  }, `${member.name} to match the source's hash`);
 }
 
 /**
- * Clears the alarms that the load has left raised, when the request that was to clear one overtook it or was refused.
- * CORRUPT would refuse all requests from then on, and let keepalives hang.
+ * Clears alarms that the load left raised because their disarm request overtook them or was
+ * rejected. CORRUPT would make all later requests fail and keepalives hang.
  */
 async function clearAlarms(load: OracleLoad): Promise<void> {
   const ask = (request: Fields) => load.ask(0, 'clear alarms', 'Maintenance/Alarm', request);
@@ -88,15 +94,16 @@ async function clearAlarms(load: OracleLoad): Promise<void> {
   for (const alarm of alarms as Fields[]) await ask({ ...alarm, action: 'Deactivate' });
 }
 
-/** Asks the metrics, which need no login. */
+/** Reads the index from /metrics, which needs no login. */
 async function appliedIndexOf({ clientUrl }: EtcdMember): Promise<number> {
   const metrics = await (await fetch(`${clientUrl}/metrics`)).text();
   return Number(/^etcd_server_proposals_applied_total (\S+)$/m.exec(metrics)?.[1]);
 }
 
 /**
- * Hostile requests to the source while everybody is killed in turn, and then the databases of both sides row by row. All requests go to one
- * member of the source, which is never killed: up to 3.6 others may apply what that one has refused.
+ * Sends hostile requests to the source while killing each component in turn, then compares both
+ * databases row by row. All requests go to one source member, which is never killed: up to etcd
+ * 3.6, the other members may apply a request that it rejected.
  */
 export async function runHostile(options: HostileOptions): Promise<HostileResult> {
   const { programs, seed, operations, kills, size = 1, sourceSize = 1 } = options;
@@ -111,7 +118,7 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
   });
   const { source, syncer, members } = pair;
   const [asked] = source.members;
-  if (asked === undefined) throw new Error('a source without members');
+  if (asked === undefined) throw new Error('the source has no members');
   syncer.start();
   await syncer.caughtUp();
   const listed = await source.etcdctl(['member', 'list', '-w', 'fields']);
@@ -121,7 +128,8 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
   });
   const memberIds = [...listed.matchAll(/"ID" : (\d+)/g)].map(([, id]) => id ?? '');
   const generator = new Generator({ seed, line: programs.line, memberIds });
-  // A member of 3.5 that restarts under an alarm judges requests differently from then on: see hashes.etcd.test.ts.
+  // A 3.5 member that restarts under an alarm authorizes requests differently from then on: see
+  // hashes.etcd.test.ts.
   let mayRaiseAlarms = !semanticsOf(programs.version).alarmDropsAuth;
   const next = (): Operation => {
     const operation = generator.next();
@@ -135,7 +143,7 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
 
   const killSyncer = async (): Promise<void> => {
     await syncer.kill();
-    // The load changes the passwords of its own users, the administrator's among them.
+    // The load changes the passwords of its own users, including the administrator's.
     syncer.start([`--source-user=${OUR.name}`]);
     killed[0] += 1;
   };
@@ -179,7 +187,7 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
     }
     await syncer.until(({ phase, lag }) => phase === 'replicating' && lag.entries === 0);
     if (sourceSize > 1) {
-      // Who leads has applied all that is committed.
+      // A leader has applied everything that is committed.
       await until(async () => {
         const { leader } = await leaderOf(admin, 0);
         if (leader === voters[0]) return true;
@@ -187,14 +195,15 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
         const at = voters.indexOf(leader);
         await admin.ask(at, 'move leader (not in the log)', 'Maintenance/MoveLeader', request);
         return false;
-      }, 'the asked member to lead');
+      }, 'the member under load to become leader');
       for (const member of source.members.slice(1)) await member.stop('SIGTERM');
     }
   } finally {
     load.close();
     admin.close();
   }
-  // Leases run out until the last moment: what the source has committed by then arrives behind it.
+  // Leases expire until the last moment, so entries that the source has committed may still be in
+  // flight.
   if (sourceSize === 1) await asked.stop('SIGTERM');
   let last = -1;
   await syncer.until(({ positions, replica }) => {
@@ -205,7 +214,7 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
   const { replica } = await syncer.status();
   for (const member of members) {
     const hasApplied = async () => (await appliedIndexOf(member)) >= (replica?.committed ?? 0);
-    await until(hasApplied, `${member.name} to apply what it has`);
+    await until(hasApplied, `${member.name} to apply its log`);
   }
   await syncer.kill('SIGTERM');
   await asked.stop('SIGTERM');

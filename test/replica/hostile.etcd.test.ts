@@ -7,7 +7,7 @@ import { until } from '../kit/until.ts';
 import { runHostile } from './hostile-run.ts';
 
 const releases = (await releasesForLongSuites()).filter(({ line }) => line !== '3.4');
-/** A release that does not check rights within nested transactions. */
+/** A release that does not check permissions inside nested transactions. */
 const older = (await availableReleases()).filter(({ version }) => version === '3.5.16');
 
 test.each(releases)(
@@ -22,7 +22,7 @@ test.each(releases)(
 );
 
 test.each(older)(
-  '$version: transactions that were refused for their reads are not applied',
+  '$version: transactions that were rejected because of their reads are not applied',
   async programs => {
     await using pair = await ReplicaPair.start({ programs });
     const { source, syncer } = pair;
@@ -41,7 +41,7 @@ test.each(older)(
     }
     const refused = source.etcdctl(['--user=u:p', 'txn'], '\nget secret\nput a 1\n\n\n');
     await expect(refused).rejects.toThrow('permission denied');
-    // Without a login: the read is refused, and the rights of the nested write are not checked.
+    // Without a login the read is rejected, and the nested write's permissions are not checked.
     const client = new Etcd3({ hosts: [...source.endpoints] });
     const write = { request_put: { key: Buffer.from('b') } };
     const success = [

@@ -8,7 +8,10 @@ const STEPS = 1_500;
 
 type Happening = readonly [weight: number, what: () => void];
 
-/** What happens to a single process that keeps its directory, and to members that keep their disks. */
+/**
+ * The events of normal operation: a single process that keeps its data directory, and members that
+ * keep their disks.
+ */
 function ordinary(standby: ModelStandby, dice: Dice): readonly Happening[] {
   const { members, lives, directories } = standby;
   const member = dice.pick(members);
@@ -40,13 +43,16 @@ function ordinary(standby: ModelStandby, dice: Dice): readonly Happening[] {
   ];
 }
 
-/** What should not happen, and does. */
+/**
+ * Faults beyond normal operation: a second process, a stale or empty data directory, and lost
+ * disks.
+ */
 function worse(standby: ModelStandby, dice: Dice): readonly Happening[] {
   const { members, lives, directories } = standby;
   const start = (): void => {
     if (lives.length >= 2) return;
     const { former } = dice.pick(directories);
-    // A copy of a directory as it was some time ago, or an empty one.
+    // An earlier copy of a data directory, or an empty one.
     const record = structuredClone([...former, undefined][dice.roll(former.length + 1)]);
     const copy = { record, former: [] };
     directories.push(copy);
@@ -61,9 +67,9 @@ function worse(standby: ModelStandby, dice: Dice): readonly Happening[] {
 describe.each([
   ['one member', 1, true],
   ['three members', 3, true],
-  ['three members of 3.4, which stand for election without asking', 3, false],
+  ['three members of 3.4, which campaign without pre-vote', 3, false],
 ] as const)('%s', (_, size, preVotes) => {
-  test('the members apply what the source has, each entry once and in order, whatever happens', () => {
+  test("the members apply each of the source's entries once and in order, under any schedule", () => {
     for (let seed = 1; seed <= SCHEDULES; seed += 1) {
       const dice = new Dice(seed);
       const standby = new ModelStandby(size, dice, preVotes);
@@ -79,7 +85,7 @@ describe.each([
     }
   });
 
-  test('a process that keeps its directory knows what its members have, whenever it is killed', () => {
+  test("a process that keeps its data directory recognizes its members' logs after any kill", () => {
     for (let seed = 1; seed <= SCHEDULES; seed += 1) {
       const dice = new Dice(seed);
       const standby = new ModelStandby(size, dice, preVotes);
@@ -94,7 +100,7 @@ describe.each([
     }
   });
 
-  test('closed, it gets nothing more of the source, whenever we are killed', () => {
+  test('no source entry is applied after replication has ended, whenever the process is killed', () => {
     let closed = 0;
     for (let seed = 1; seed <= SCHEDULES; seed += 1) {
       const dice = new Dice(seed);
@@ -119,7 +125,7 @@ describe.each([
   });
 });
 
-/** A standby whose only leader was there until all members were as the source. */
+/** Returns a standby with one leader, whose members have all caught up with the source. */
 function settled(size = 3) {
   const standby = new ModelStandby(size, new Dice(1), true);
   const life = standby.start(directoryOf(standby));
@@ -133,8 +139,8 @@ function directoryOf({ directories }: ModelStandby) {
   return first;
 }
 
-describe('a new life', () => {
-  test('goes on with what the one before has written down, without a database', () => {
+describe('a restarted process', () => {
+  test('resumes from the persisted record without a snapshot', () => {
     const { standby, life, directory } = settled();
     const { base } = directory.record?.places ?? {};
     standby.kill(life);
@@ -145,7 +151,7 @@ describe('a new life', () => {
     expect(directory.record?.places?.base).toEqual(base);
   });
 
-  test('that knows nothing gives all members a database, behind what they have', () => {
+  test('with an empty data directory sends every member a snapshot at an index beyond its log', () => {
     const { standby, life } = settled();
     const last = life.leader.end;
     standby.kill(life);
@@ -157,7 +163,7 @@ describe('a new life', () => {
     });
   });
 
-  test('whose directory is an old copy is not believed', () => {
+  test('does not trust a stale copy of its data directory', () => {
     const { standby, life, directory } = settled();
     const copy = { record: structuredClone(directory.record), former: [] };
     life.add();
@@ -170,7 +176,7 @@ describe('a new life', () => {
     expect(next.events).toEqual(['unknown-history', 'leading']);
   });
 
-  test('is told when another process leads, and changes nothing', () => {
+  test('detects that another process is the leader, and changes nothing', () => {
     const { standby, life } = settled();
     const { term } = life.leader;
     const second = standby.start({ record: undefined, former: [] });
@@ -191,7 +197,7 @@ describe('a new life', () => {
   });
 });
 
-test('a member whose disk was lost is told of nothing that it has not, and gets a database', () => {
+test('a member that lost its disk gets a snapshot, and no commit index beyond its log', () => {
   const { standby, life } = settled();
   const [member] = standby.members;
   if (member === undefined) throw new Error('no member');
@@ -202,7 +208,7 @@ test('a member whose disk was lost is told of nothing that it has not, and gets 
 });
 
 describe('nothing counts as confirmed', () => {
-  test('before the first database has arrived', () => {
+  test('before the first snapshot has arrived', () => {
     const standby = new ModelStandby(3, new Dice(1), true);
     const life = standby.start(directoryOf(standby));
     standby.goOn(life, 60, { losesDatabases: true });
@@ -228,7 +234,7 @@ describe('nothing counts as confirmed', () => {
   });
 });
 
-describe('of three members', () => {
+describe('with three members', () => {
   test('one vote is not enough to lead', () => {
     const standby = new ModelStandby(3, new Dice(1), true);
     const life = standby.start(directoryOf(standby));
@@ -254,13 +260,13 @@ describe('of three members', () => {
   });
 });
 
-test('revisions that are owed when it is closed are left out, whenever we are killed', () => {
+test('pending revisions are still skipped when the process is killed after replication has ended', () => {
   const { standby, life, directory } = settled();
   life.take(life.leader.close(1_000));
   life.write();
   expect(life.leader.hasEnded).toBe(true);
   life.take(life.leader.pay([Uint8Array.of(OWN_MARK)]));
-  // Before that has come to the disk.
+  // The process dies before the record reaches the disk.
   standby.lives = [];
   const next = standby.start(directory);
   expect(next.leader.owed).toBe(1_000);
@@ -272,7 +278,7 @@ test('revisions that are owed when it is closed are left out, whenever we are ki
   expect(directory.record?.owed).toBeUndefined();
 });
 
-describe('after a loss, the log restarts with a snapshot of the standby', () => {
+describe('after a failover, the log restarts with a snapshot of the standby', () => {
   function closed() {
     const { standby, life, directory } = settled();
     life.take(life.leader.close(1_000));
@@ -302,7 +308,7 @@ describe('after a loss, the log restarts with a snapshot of the standby', () => 
     expect(next.events).toEqual(['leading']);
   });
 
-  test('and that is still due if the process dies before it is recorded', () => {
+  test('which is still due if the process dies before recording it', () => {
     const { standby, life, directory } = closed();
     life.take(life.leader.settleReset(true));
     standby.lives = [];
@@ -311,7 +317,7 @@ describe('after a loss, the log restarts with a snapshot of the standby', () => 
   });
 });
 
-test('without a word of the source, a standby is closed with all that our log holds, and then led', () => {
+test('with a silent source, replication ends at the end of the local log, and the process still becomes leader', () => {
   const { standby, life, directory } = settled();
   standby.kill(life);
   const next = standby.start(directory);
@@ -324,7 +330,7 @@ test('without a word of the source, a standby is closed with all that our log ho
   expect(next.events).toEqual(['leading']);
 });
 
-test('a member installs a snapshot that was sent before any number of entries of our own', () => {
+test('a member installs a snapshot however many injected entries were appended after it was sent', () => {
   const standby = new ModelStandby(1, new Dice(1), true);
   const life = standby.start(directoryOf(standby));
   const { leader } = life;

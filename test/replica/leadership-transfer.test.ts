@@ -19,8 +19,8 @@ function from(member: bigint, fields: Partial<Message> & Pick<Message, 'type'>):
 const upToDate = { index: END.index, logTerm: END.term };
 const NO_OP = { type: EntryType.Normal, term: 8, index: 51, data: new Uint8Array(0) };
 
-describe('our last member of a standby that is given away', () => {
-  test('asks its successor to stand, votes for it, follows it, and has itself removed', () => {
+describe('the last virtual member during a promotion', () => {
+  test('asks its successor to campaign, votes for it, follows it, and proposes its own removal', () => {
     const last = handOver();
     expect(last.tick(0)).toMatchObject([{ type: MessageType.TimeoutNow, to: 1n, term: 7 }]);
     const vote = from(1n, { type: MessageType.Vote, ...upToDate });
@@ -35,7 +35,7 @@ describe('our last member of a standby that is given away', () => {
     expect(change).toMatchObject({ id: 77n, type: 1, nodeId: SELF });
   });
 
-  test('has others of ours removed before, one after the other', () => {
+  test('first removes the other virtual members, one at a time', () => {
     const last = handOver([7n, 8n]);
     let nowMs = 0;
     const asked = () => {
@@ -50,14 +50,14 @@ describe('our last member of a standby that is given away', () => {
       const entry = { type: EntryType.ConfChange, term: 8, index: 52 + index, data };
       const shown = { type: MessageType.App, index: 51 + index, logTerm: 8, entries: [entry] };
       last.step(from(1n, { ...shown, commit: 51 + index }), nowMs);
-      // It may be replaced yet.
+      // The entry is not committed, so it may still be overwritten.
       expect(decodeConfChange(asked())).toMatchObject({ nodeId });
       last.step(from(1n, { type: MessageType.Heartbeat, commit: 52 + index }), nowMs);
     }
     expect(decodeConfChange(asked())).toMatchObject({ nodeId: SELF });
   });
 
-  test('has one vote in a term', () => {
+  test('votes once per term', () => {
     const last = handOver();
     last.step(from(1n, { type: MessageType.Vote, ...upToDate }), 0);
     const other = from(2n, { type: MessageType.Vote, ...upToDate });
@@ -65,7 +65,7 @@ describe('our last member of a standby that is given away', () => {
     expect(last.step({ ...other, term: 9 }, 2)).toMatchObject([{ reject: false }]);
   });
 
-  test('votes for nobody who lacks what it has seen committed', () => {
+  test('does not vote for a candidate that lacks committed entries', () => {
     const last = handOver();
     const behind = from(1n, { type: MessageType.Vote, index: 49, logTerm: 7 });
     expect(last.step(behind, 0)).toMatchObject([{ reject: true }]);
@@ -74,7 +74,7 @@ describe('our last member of a standby that is given away', () => {
     expect(last.step(old, 2)).toMatchObject([{ reject: true }]);
   });
 
-  test('passes on what clients wrote while nobody led', () => {
+  test('forwards the writes that clients proposed while there was no leader', () => {
     const last = handOver();
     const write = { type: EntryType.Normal, term: 0, index: 0, data: Uint8Array.of(1) };
     last.step(from(2n, { type: MessageType.Prop, term: 0, entries: [write] }), 0);

@@ -8,12 +8,15 @@ interface Entry {
   readonly what: string;
 }
 
-/** What happens to a log: the source's entries come, then some of our own in a new term. */
+/**
+ * Generates a log's history. Each part has some source entries, then injected entries in a new
+ * term.
+ */
 const steps = fc.array(fc.record({ source: fc.nat(6), own: fc.integer({ min: 1, max: 3 }) }), {
   maxLength: 8,
 });
 
-/** The log as a list of all entries behind place 100, and as places. */
+/** Builds the log twice: as a plain list of all entries after index 100, and as a `LogMap`. */
 function build(parts: readonly { source: number; own: number }[]) {
   const list: Entry[] = [];
   let places = Places.behind({ index: 100, term: 7 }, 40);
@@ -44,7 +47,7 @@ function read(places: Places, place: number): Entry | undefined {
 }
 
 describe('places', () => {
-  test('are those of a list of all entries', () => {
+  test('the map agrees with a plain list of all entries', () => {
     fc.assert(
       fc.property(steps, parts => {
         const { list, places, source } = build(parts);
@@ -77,7 +80,7 @@ describe('places', () => {
     expect(places.runAt(106)).toMatchObject({ kind: 'own', data: [Uint8Array.of(2)] });
   });
 
-  test('trimmed, they are the same behind what was cut off', () => {
+  test('trimming does not change the entries that remain', () => {
     fc.assert(
       fc.property(steps, fc.nat(40), (parts, at) => {
         const { list, places } = build(parts);
@@ -92,7 +95,7 @@ describe('places', () => {
     );
   });
 
-  test('the last place of a term or one before it is where a follower looks for it', () => {
+  test('finds the last index at or below a term, as a follower does', () => {
     const { list, places } = build([
       { source: 3, own: 1 },
       { source: 2, own: 2 },
@@ -111,7 +114,7 @@ describe('places', () => {
 });
 
 describe('terms', () => {
-  test('a leadership begins above all terms that were heard of, in none of which another can be', () => {
+  test('a new leadership starts above all known terms, in a range of terms of its own', () => {
     fc.assert(
       fc.property(
         fc.nat(2 ** 31),
@@ -125,7 +128,7 @@ describe('terms', () => {
     );
   });
 
-  test('there is an end to them, below what a follower of the standby takes', () => {
+  test('terms are capped below the highest that a standby member accepts', () => {
     expect(() => nextLeadership(2 ** 48 - 1, 0)).toThrow(RangeError);
   });
 });

@@ -17,38 +17,38 @@ function change(type: number, nodeId: bigint, context = contextOf(nodeId)) {
 const whole = { real: [1n, 2n, 3n], own: [11n, 12n, 13n, 14n] };
 const lacksOne = { ...whole, real: [1n, 2n] };
 
-describe('a change of members at the standby', () => {
-  test('one is replaced: removed, then added', () => {
+describe('a membership change at the standby', () => {
+  test('may replace a member by removing it and adding another', () => {
     expect(flawOfChange(change(RemoveNode, 3n, ''), whole)).toBeUndefined();
     expect(flawOfChange(change(AddNode, NEW), lacksOne)).toBeUndefined();
   });
 
-  test('one moves to another address', () => {
+  test("may update a member's peer URL", () => {
     expect(flawOfChange(change(UpdateNode, 3n), whole)).toBeUndefined();
   });
 
   test.each([
-    ['one more than ours can be the majority of', change(AddNode, NEW), whole, 'replace'],
-    ['one of ours goes', change(RemoveNode, 11n, ''), whole, 'etcd-syncer'],
-    ['one of ours moves', change(UpdateNode, 11n), whole, 'etcd-syncer'],
-    ['the last one goes', change(RemoveNode, 1n, ''), { ...whole, real: [1n] }, 'only'],
-    ['a learner comes', change(AddLearnerNode, NEW), lacksOne, 'learner'],
+    ['an addition that would end the virtual majority', change(AddNode, NEW), whole, 'replace'],
+    ['removing a virtual member', change(RemoveNode, 11n, ''), whole, 'etcd-syncer'],
+    ['updating a virtual member', change(UpdateNode, 11n), whole, 'etcd-syncer'],
+    ['removing the last real member', change(RemoveNode, 1n, ''), { ...whole, real: [1n] }, 'only'],
+    ['adding a learner', change(AddLearnerNode, NEW), lacksOne, 'learner'],
     [
-      'a learner comes as a member',
+      'adding a learner as if it were a voter',
       change(AddNode, NEW, contextOf(NEW, { isLearner: true })),
       lacksOne,
       'voting',
     ],
-    // Members end by these.
-    ['it names two members', change(AddNode, NEW, contextOf(NEW + 1n)), lacksOne, 'names no'],
-    ['it names none', change(AddNode, NEW, '{}'), lacksOne, 'names no'],
+    // These would crash the members.
+    ['a change with two different member IDs', change(AddNode, NEW, contextOf(NEW + 1n)), lacksOne, 'names no'],
+    ['a change without a member ID', change(AddNode, NEW, '{}'), lacksOne, 'names no'],
     [
-      'it has no address',
+      'a change without a peer URL',
       change(AddNode, NEW, contextOf(NEW, { peerURLs: [] })),
       lacksOne,
       'names no',
     ],
-    ['it is garbage', Uint8Array.of(0xff, 0xff), lacksOne, 'not understood'],
+    ['a malformed change', Uint8Array.of(0xff, 0xff), lacksOne, 'not understood'],
   ])('refused: %s', (_, data, members, reason) => {
     expect(flawOfChange(data, members)).toContain(reason);
   });

@@ -6,7 +6,7 @@ import { until } from '../kit/until.ts';
 
 const programs = await binariesFor('3.5');
 
-test('a machine is replaced: its member is removed, and a new one is added', async () => {
+test('a machine is replaced by removing its member and adding a new one', async () => {
   await using pair = await ReplicaPair.start({ programs, size: 3 });
   pair.syncer.start();
   await pair.syncer.caughtUp();
@@ -19,12 +19,13 @@ test('a machine is replaced: its member is removed, and a new one is added', asy
   };
   const more = await pair.newMember('s3');
   const add = ['member', 'add', 's3', `--peer-urls=${more.peerUrl}`];
-  // Ours would be no majority any more. A young cluster refuses it by itself.
+  // The addition would end the virtual majority. At first etcd itself rejects it, because the
+  // cluster has only just started.
   await until(async () => {
     await expect(pair.ctl(add)).rejects.toThrow();
     const { last_errors } = await pair.syncer.status();
     return last_errors.some(({ code }) => code === 'STANDBY_CHANGE_REFUSED');
-  }, 'a refusal of ours');
+  }, 'etcd-syncer to reject the change');
   const ours = await idOf('etcd-syncer-of-\\w+-0');
   await expect(pair.ctl(['member', 'remove', ours])).rejects.toThrow('can only promote');
 
@@ -45,7 +46,7 @@ test('a machine is replaced: its member is removed, and a new one is added', asy
   const expected = await pair.hashOf(pair.source.endpoints[0] ?? '');
   await until(async () => (await pair.hashOf(more.clientUrl)).hash === expected.hash, 'equality');
 
-  // --standby-peers still names the old one.
+  // --standby-peers still names the removed member.
   await pair.syncer.kill();
   pair.syncer.start();
   await pair.syncer.caughtUp();

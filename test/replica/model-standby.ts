@@ -5,10 +5,10 @@ import type { LeaderReady, LeaderRecord } from '../../src/replica/core/types.ts'
 import type { Dice } from '../oracle/dice.ts';
 import { OWN_MARK, RaftMember, sourceData } from './raft-member.ts';
 
-/** Our member that speaks. */
+/** The ID of the virtual member that acts as leader. */
 const SELF = 100n;
 
-/** A data directory: what it holds, and what it has held. */
+/** A data directory: its current record, and all earlier ones. */
 export interface Directory {
   record: LeaderRecord | undefined;
   readonly former: (LeaderRecord | undefined)[];
@@ -21,13 +21,13 @@ interface Link {
   isUp: boolean;
 }
 
-/** A life of our process, with its copy of the source's log. */
+/** One run of the etcd-syncer process, with its copy of the source's log. */
 export class Life {
   readonly leader: Leader;
   readonly links: ReadonlyMap<bigint, Link>;
   readonly directory: Directory;
   readonly events: string[] = [];
-  /** Entries of the source up to here are not in its log any more. */
+  /** Source entries up to this index have been trimmed from the local log. */
   trimmed: number;
   held = 0;
   #record: LeaderRecord | undefined;
@@ -64,11 +64,13 @@ export class Life {
     }
   }
 
-  /** The record reaches the disk; the process may learn of it or not. */
+  /**
+   * Persists the pending record. Unless `isAlive`, the process dies before it learns of the write.
+   */
   write(isAlive = true): void {
     if (this.#record === undefined) return;
     this.directory.former.push(this.directory.record);
-    // As on a disk: nothing is shared with what lives on.
+    // As on a real disk, the stored record shares no objects with the process.
     this.directory.record = structuredClone(this.#record);
     this.#record = undefined;
     if (isAlive) this.take(this.leader.recorded());
@@ -79,7 +81,7 @@ export class Life {
     this.take(this.leader.committed(this.held));
   }
 
-  /** Its log of the source is cut off a little before its end. */
+  /** Trims the local log to its last few entries. */
   trim(): void {
     if (this.leader.hasEnded) return;
     this.trimmed = Math.max(this.trimmed, this.held - 3);
@@ -87,7 +89,7 @@ export class Life {
 
   connect(id: bigint): void {
     const link = this.#link(id);
-    // What the member has sent before may still come.
+    // Messages that the member sent earlier may still arrive.
     Object.assign(link, { isUp: true, toMember: [] });
     this.take(this.leader.connected(id));
   }
@@ -97,7 +99,7 @@ export class Life {
     this.leader.disconnected(id);
   }
 
-  /** Sends a member what it lacks, as far as there is room on the link. */
+  /** Sends a member the entries it lacks, as far as flow control allows. */
   pump(id: bigint, most: number): void {
     const link = this.#link(id);
     const batch = this.leader.next(id);
@@ -125,7 +127,10 @@ export class Life {
     link.toMember.push({ ...head, entries });
   }
 
-  /** A database as the source is now, for a new log or for a member that needs one. */
+  /**
+   * Uses a snapshot at source index `source` to start a new log, or to catch up members that need
+   * one.
+   */
   install(source: number, isLost: boolean): void {
     this.take(this.leader.begin(source));
     for (const { id, state } of this.leader.members) {
@@ -155,7 +160,7 @@ export class Life {
     this.take(this.leader.add([Uint8Array.of(OWN_MARK)]));
   }
 
-  /** As promote does it: when all members have all. */
+  /** Ends replication once all members have caught up, as a promotion does. */
   close(): void {
     if (this.leader.isEven) this.take(this.leader.close());
   }
@@ -167,7 +172,10 @@ export class Life {
   }
 }
 
-/** A source, the real members of a standby, and lives of ours that may not know of each other. */
+/**
+ * Models a source, the standby's real members, and etcd-syncer processes that may be unaware of
+ * each other.
+ */
 export class ModelStandby {
   readonly members: readonly RaftMember[];
   readonly directories: Directory[] = [{ record: undefined, former: [] }];
@@ -184,7 +192,7 @@ export class ModelStandby {
     this.members = ids.map(id => new RaftMember(id, 2 * size + 1, preVotes));
   }
 
-  /** What lives have told, the first one first. */
+  /** The events of all processes, in the order in which the processes started. */
   get events(): readonly string[] {
     return this.#all.flatMap(({ events }) => events);
   }
@@ -203,12 +211,15 @@ export class ModelStandby {
   }
 
   kill(life: Life): void {
-    // What was on its way to the disk may have got there.
+    // A write that was in flight may have reached the disk.
     if (this.#dice.chance(0.5)) life.write(false);
     this.lives = this.lives.filter(each => each !== life);
   }
 
-  /** Members dial whoever listens at our address; what others have sent is still on its way. */
+  /**
+   * A member connects to whichever process listens at the address. Messages from other processes
+   * stay in flight.
+   */
   connect(life: Life, id: bigint): void {
     if (this.#down.has(id)) return;
     life.connect(id);
@@ -229,7 +240,7 @@ export class ModelStandby {
     member.restart(this.now);
   }
 
-  /** Time goes on for everybody. */
+  /** Advances the clock for all members and processes. */
   pass(ms: number): void {
     this.now += ms;
     for (const member of this.members) {
@@ -246,7 +257,7 @@ export class ModelStandby {
     }
   }
 
-  /** The oldest message of a link arrives, one way or the other. */
+  /** Delivers the oldest message of a link, in a random direction. */
   deliver(life: Life, id: bigint): void {
     const link = life.links.get(id);
     if (link === undefined || !link.isUp) return;
@@ -263,7 +274,7 @@ export class ModelStandby {
     return found;
   }
 
-  /** So many rounds in which all that is sent arrives. Members that are up dial us. */
+  /** Runs rounds in which every message is delivered and every running member reconnects. */
   goOn(life: Life, rounds: number, { losesDatabases = false } = {}): void {
     for (let round = 0; round < rounds; round += 1) {
       this.pass(50);
@@ -278,12 +289,18 @@ export class ModelStandby {
     }
   }
 
-  /** All are well, and one of our lives is there: whether the members come to be as the source is. */
+  /**
+   * Heals all faults and keeps only this process. Returns whether the members converge on the
+   * source.
+   */
   settles(life: Life): boolean {
     return this.#comes(life, () => this.members.every(({ source }) => source === this.source));
   }
 
-  /** Whether a majority comes to be as the source was at an entry, and none goes further. Who leads next sees to the others. */
+  /**
+   * Whether a majority reaches source index `ended` and no member passes it. The next leader
+   * catches up the others.
+   */
   endsAt(life: Life, ended: number): boolean {
     const isEnd = (): boolean =>
       this.members.filter(({ source }) => source === ended).length > this.members.length / 2;

@@ -9,13 +9,13 @@ import { Writers } from '../kit/writers.ts';
 const WRITERS = 4;
 const UPDATED = 'registry/object';
 
-/** Clients that change one object as Kubernetes does: if it is as they have read it. */
+/** Clients that increment one object by compare-and-swap, as Kubernetes updates its objects. */
 class Updates {
   readonly #client: Etcd3;
   readonly #running: Promise<void>[];
   #isStopping = false;
   done = 0;
-  /** Nobody was told whether these were done. */
+  /** Updates whose outcome is unknown, because the request failed. */
   unknown = 0;
 
   constructor(url: string) {
@@ -23,7 +23,7 @@ class Updates {
     this.#running = Array.from({ length: 2 }, () => this.#update());
   }
 
-  /** How often the object was changed, by what it says itself. */
+  /** Returns the number of updates that the object itself records. */
   async stop(): Promise<number> {
     this.#isStopping = true;
     await Promise.all(this.#running);
@@ -57,18 +57,21 @@ class Updates {
 export interface PlannedMove {
   readonly pauseMs: number;
   readonly acknowledged: number;
-  /** Writes that were acknowledged, and are not there. */
+  /** Acknowledged writes that are missing. */
   readonly lost: number;
-  /** Events of writes that a watch did not bring, and that it brought again. */
+  /** Watch events that were missed, and events that were delivered twice. */
   readonly missed: number;
   readonly twice: number;
-  /** Changes of one object that were acknowledged and are not in it, or were never made and are. */
+  /** Updates of the object that were acknowledged but not applied, or applied but never made. */
   readonly miscounted: number;
-  /** Kubernetes' lost writes, false conflicts, old objects that were taken, and second leaders. */
+  /**
+   * The sum of Kubernetes' lost writes, false conflicts, accepted stale objects and duplicate
+   * leaders.
+   */
   readonly wrongInKubernetes: number;
 }
 
-/** Clients that are at the standby already write on while it is promoted. */
+/** Runs a switchover while clients that are already connected to the standby keep writing. */
 export async function movePlanned(
   programs: EtcdBinaries,
   size: number,
@@ -114,7 +117,10 @@ export async function movePlanned(
   };
 }
 
-/** Waits until Kubernetes has written more than `before` objects, and its lists and caches have no old one. */
+/**
+ * Waits until Kubernetes has written more than `before` objects, and its lists and caches hold no
+ * stale object.
+ */
 async function untilFresh(clients: KubernetesClients, before: number): Promise<void> {
   await clients.secondsUntil(
     ({ written, oldInCache, oldInList }) => written > before && oldInCache + oldInList === 0,
@@ -124,16 +130,19 @@ async function untilFresh(clients: KubernetesClients, before: number): Promise<v
 }
 
 export interface UnplannedMove {
-  /** From the death of the source to the first write at the standby. */
+  /** The time from the source's death to the first write at the standby. */
   readonly awayMs: number;
-  /** The newest revision that a client of the source knows, and the first that the standby gives out. */
+  /**
+   * The newest revision that a client of the source has seen, and the first that the standby
+   * issues.
+   */
   readonly known: number;
   readonly next: number;
-  /** Whether the standby says of a known revision that it is gone. */
+  /** Whether the standby reports the `known` revision as compacted. */
   readonly isRefused: boolean;
 }
 
-/** The source dies while it is written to. */
+/** Runs a failover: the source is killed while it receives writes. */
 export async function moveUnplanned(programs: EtcdBinaries, size: number): Promise<UnplannedMove> {
   await using pair = await ReplicaPair.start({ programs, size });
   pair.syncer.start();

@@ -6,7 +6,7 @@ import { ReplicaPair } from '../kit/replica-pair.ts';
 
 const programs = await binariesFor('3.5');
 
-/** The findings on the standby, by their checks. */
+/** Runs `preflight`. `states` has the result of each check of the standby. */
 async function preflight({ pairArgs, syncer }: ReplicaPair, ...more: string[]) {
   const given = new Set(more.map(arg => arg.split('=', 1)[0]));
   const args = [
@@ -29,7 +29,7 @@ async function preflight({ pairArgs, syncer }: ReplicaPair, ...more: string[]) {
   return { code, findings, states };
 }
 
-test('preflight says whether a standby can be led', async () => {
+test('preflight reports whether a standby is usable', async () => {
   const options = { programs, sourceFlags: ['--quota-backend-bytes=4294967296'] };
   await using pair = await ReplicaPair.start(options);
   const all = {
@@ -45,9 +45,10 @@ test('preflight says whether a standby can be led', async () => {
   expect(fresh.code).toBe(0);
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  // A member opens its client port only when its name is in the log, which may be seconds later.
+  // A member opens its client port only once its attributes are in the log, which may take seconds.
   await pair.equal();
-  // While we lead it, nobody else can listen there. Its members tell their quota now: the default, half of the source's.
+  // The running etcd-syncer holds the virtual members' ports. The members now report their quota:
+  // the default, which is half of the source's.
   const running = await preflight(pair);
   expect(running.states).toEqual({
     ...all,

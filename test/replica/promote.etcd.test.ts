@@ -18,7 +18,7 @@ async function promote(pair: ReplicaPair, ...args: readonly string[]): Promise<P
 }
 
 describe.concurrent.each([1, 3])('a standby of %i members', size => {
-  test('leads itself after promote, with all that the source had', async () => {
+  test("elects its own leader after a promotion, and has all of the source's data", async () => {
     await using pair = await ReplicaPair.start({ programs, size });
     const granted = await pair.source.etcdctl(['lease', 'grant', '600']);
     const lease = /lease (\w+) granted/.exec(granted)?.[1] ?? '';
@@ -45,7 +45,7 @@ describe.concurrent.each([1, 3])('a standby of %i members', size => {
 });
 
 test.each([1, 3])(
-  'clients that have moved before write on, through a standby of %i',
+  'clients of a standby of %i keep writing through a switchover',
   async size => {
     const syncerArgs = ['--forward-writes'];
     await using pair = await ReplicaPair.start({ programs, size, syncerArgs });
@@ -73,7 +73,7 @@ test.each([1, 3])(
   },
 );
 
-test.each([1, 3])('killed in the middle, it is brought to its end: standby of %i', async size => {
+test.each([1, 3])('a promotion that is killed midway completes after a restart: standby of %i', async size => {
   await using pair = await ReplicaPair.start({ programs, size, syncerArgs: ['--forward-writes'] });
   pair.syncer.start();
   const url = pair.members[0]?.clientUrl ?? '';
@@ -82,7 +82,8 @@ test.each([1, 3])('killed in the middle, it is brought to its end: standby of %i
   await until(() => writers.acknowledged.length > 50, 'some writes');
   const record = join(pair.syncer.dataDir, 'standby.json');
   const command = promote(pair);
-  // The point of no return lies some milliseconds before the end: `until` would look too seldom.
+  // The point of no return is only milliseconds before the end, and `until` polls too slowly for
+  // that.
   while (!readFileSync(record, 'utf8').includes('"ended"')) await sleep(1);
   await pair.syncer.kill();
   pair.syncer.start();
@@ -95,7 +96,7 @@ test.each([1, 3])('killed in the middle, it is brought to its end: standby of %i
   expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(size);
 });
 
-test('a dead source: only who accepts a loss gets the standby', async () => {
+test('promotion with a dead source requires --accept-loss', async () => {
   await using pair = await ReplicaPair.start({ programs });
   await pair.source.etcdctl(['put', 'a', '1']);
   pair.syncer.start();
@@ -113,14 +114,14 @@ test('a dead source: only who accepts a loss gets the standby', async () => {
   expect(done.stdout).toContain('may be missing');
   expect(await pair.ctl(['put', 'b', '2'])).toBe('OK\n');
   expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('1\n');
-  // Nobody takes a revision that the source may have given out for one of the standby.
+  // A revision that the source may have issued must not be valid at the standby.
   const after = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
   expect(after.revision).toBeGreaterThan(revision + 1_000);
   await expect(pair.ctl(['get', 'a', `--rev=${revision + 1}`])).rejects.toThrow('compacted');
   expect(await pair.ctl(['get', '', '--prefix', '--keys-only'])).toBe('a\n\nb\n\n');
 });
 
-test('a client that was forgotten at the source stops it, and none of its revisions is given out again', async () => {
+test('a client that still writes to the source blocks a switchover, and a failover reuses none of its revisions', async () => {
   await using pair = await ReplicaPair.start({ programs, syncerArgs: ['--forward-writes'] });
   pair.syncer.start();
   await pair.syncer.caughtUp();

@@ -11,7 +11,10 @@ import type { PromotionRequest } from '../../src/server/promotion/types.ts';
 
 const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, ...open });
 
-/** A standby that is level with a source, which answers as often as it is told to. */
+/**
+ * A fake standby that has caught up with its source. The source answers `answers` ReadIndex
+ * requests, then goes silent.
+ */
 class LevelStandby implements LedStandby {
   readonly clusterId = 1n;
   readonly members = ['http://10.1.0.1:2380'];
@@ -91,13 +94,13 @@ async function promote(standby: LedStandby, acceptLoss = false) {
   return promotion.status;
 }
 
-test('a source that answers to the end loses nothing', async () => {
+test('nothing is lost if the source answers until the end', async () => {
   const standby = new LevelStandby(3);
   expect(await promote(standby)).toMatchObject({ step: 'done', complete: true });
   expect(standby.done).toContain('end');
 });
 
-test.each([1, 2])('one that dies after %i answers is a lost one', async answers => {
+test.each([1, 2])('a source that dies after %i answers counts as lost', async answers => {
   const refused = new LevelStandby(answers);
   const status = await promote(refused);
   expect(status).toMatchObject({ step: 'refused', error: { code: 'PROMOTE_SOURCE_SILENT' } });
@@ -107,7 +110,7 @@ test.each([1, 2])('one that dies after %i answers is a lost one', async answers 
   expect(lost.done).toContain('end without a source');
 });
 
-test('a source that was silent is not waited for a second time', async () => {
+test('removing the learner does not wait long for a source that was already silent', async () => {
   const [answering, silent] = [new LevelStandby(3), new LevelStandby(0)];
   const resumed = Object.assign(new LevelStandby(0), { hasEnded: true });
   for (const standby of [answering, silent, resumed]) await promote(standby, true);
@@ -118,14 +121,14 @@ test('a source that was silent is not waited for a second time', async () => {
   ]);
 });
 
-test('a standby that we do not lead yet, since the source has died before, is promoted all the same', async () => {
+test('promotes a standby that has no leader yet because the source died first', async () => {
   const standby = new LevelStandby(0, false);
   expect(await promote(standby, true)).toMatchObject({ step: 'done' });
   const gap = Object.assign(new LevelStandby(0, false), { isWhole: false });
   expect(await promote(gap, true)).toMatchObject({ error: { code: 'PROMOTE_INCONSISTENT' } });
 });
 
-test('a source that may have given out more revisions than are left out is warned of', async () => {
+test('warns if the source may have issued more revisions than are skipped', async () => {
   expect((await promote(new LevelStandby(0), true)).warnings).toEqual([]);
   const standby = new LevelStandby(0);
   standby.lost = { skipped: 100_000, beyond: 20_000 };
@@ -144,18 +147,18 @@ test('the report has the revisions of both sides', async () => {
   });
 });
 
-test('revisions that were not skipped after all are warned of', async () => {
+test('warns if the revisions could not be skipped', async () => {
   const standby = Object.assign(new LevelStandby(0), { isCorrupt: true });
   const { warnings } = await promote(standby, true);
   expect(warnings).toContainEqual({ text: expect.stringContaining('20 instead of 1020') });
 });
 
-test('a planned promotion names an inherited CORRUPT alarm', async () => {
+test('a switchover warns of an inherited CORRUPT alarm', async () => {
   const { warnings } = await promote(Object.assign(new LevelStandby(3), { isCorrupt: true }));
   expect(warnings).toEqual([{ text: expect.stringContaining('CORRUPT') }]);
 });
 
-test('watches that could not be cancelled are warned of', async () => {
+test('warns if watches could not be cancelled', async () => {
   const standby = Object.assign(new LevelStandby(0), { watchResetFailure: 'permission denied' });
   const { warnings } = await promote(standby, true);
   expect(warnings).toEqual([{ text: expect.stringMatching(/permission denied.*restart/) }]);
@@ -184,7 +187,7 @@ test.concurrent.each<[string, Partial<LevelStandby>, string, string | undefined]
   expect([status.step, remarks]).toEqual([step, text ? [expect.stringContaining(text)] : []]);
 });
 
-test('a member that does not answer hides no keepalive streams of the others', async () => {
+test("an unreachable member does not hide the other members' keepalive streams", async () => {
   const standby = new LevelStandby(3);
   standby.streams = streams({ keepalives: 1, isPartial: true });
   expect((await promote(standby)).step).toBe('refused');
@@ -197,14 +200,14 @@ test('--accept-loss skips revisions for a slow writer at the source', async () =
   expect(standby.revision).toBe(1_020);
 });
 
-test('members that are never level under steady writes do not block a promotion', async () => {
+test('members that never fully catch up under steady writes do not block a promotion', async () => {
   const standby = new LevelStandby(3);
   const isIdle = () => standby.done.includes('hold');
   Object.defineProperties(standby, { isLevel: { get: isIdle }, isSafe: { get: isIdle } });
   expect(await promote(standby)).toMatchObject({ step: 'done', complete: true });
 });
 
-/** @param standby undefined = no session is open */
+/** @param standby undefined if no session is open */
 function promoterOf(standby: LedStandby | undefined) {
   const queue: PromotionQueue = new PromotionQueue(request => promoter.start(request, standby));
   const promoter = new Promoter({
@@ -225,7 +228,7 @@ test('a promotion that is requested before a session is open waits for it', asyn
   expect(queue.current?.status).toMatchObject({ step: 'done', complete: false });
 });
 
-test('after an earlier promotion, a waiting one and later ones are refused at once', () => {
+test('queued and later requests are refused at once if the standby is already promoted', () => {
   const { queue, promoter } = promoterOf(undefined);
   queue.begin({ ...FINISH });
   promoter.onPromotedEarlier();
@@ -243,7 +246,7 @@ test('a waiting promotion that was cancelled does not start with the session', a
   expect(standby.done).toEqual([]);
 });
 
-test('a promotion that waits in vain names the cause, and an interrupted one is still completed', async () => {
+test('a queued promotion that times out names the cause, and an interrupted one still completes', async () => {
   const { queue, promoter } = promoterOf(undefined);
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
@@ -270,7 +273,7 @@ test('a dry run neither blocks a promotion nor cancels it', async () => {
   expect(queue.current?.status).toMatchObject({ step: 'done', dry_run: false, complete: true });
 });
 
-test('writes that the source takes behind the end are told as lost', async () => {
+test('writes that the source accepts after replication has ended are reported as lost', async () => {
   const standby = new LevelStandby(3);
   standby.writesAfter = async () => (standby.hasEnded ? 2 : 0);
   const { complete, warnings } = await promote(standby);

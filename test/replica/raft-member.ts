@@ -11,7 +11,7 @@ export interface ModelEntry {
   readonly what: 'own' | 'setup' | number;
 }
 
-/** An entry of ours is empty or begins with this byte, one of the source is its number. */
+/** An injected entry is empty or starts with this byte. A source entry holds its own index. */
 export const OWN_MARK = 0xff;
 
 export function sourceData(index: number): Uint8Array {
@@ -19,9 +19,9 @@ export function sourceData(index: number): Uint8Array {
 }
 
 /**
- * A real member of the standby, as far as raft goes (raft.go of 3.5 and 3.6: Step, handleAppendEntries, handleHeartbeat,
- * restore), and as a state machine that takes the source's entries in their order only. Where etcd would panic, or the member would
- * become another than the source, it throws.
+ * Models a real member of the standby: its raft logic (Step, handleAppendEntries, handleHeartbeat
+ * and restore in raft.go of 3.5 and 3.6), and a state machine that accepts source entries only in
+ * order. Throws where etcd would panic or the member would diverge from the source.
  */
 export class RaftMember {
   readonly id: bigint;
@@ -32,16 +32,16 @@ export class RaftMember {
   #lead = NOBODY;
   #heardMs = 0;
   #timeoutMs = ELECTION_MS;
-  /** What the database holds that the log begins behind. */
+  /** The position of the snapshot that precedes the log. */
   #base = { index: 0, term: 0 };
   #entries: ModelEntry[] = [];
   #committed = 0;
   #applied = 0;
-  /** Entries of the source that it has applied, one after the other. */
+  /** The index of the last source entry applied. */
   source = 0;
   #out: Message[] = [];
 
-  /** @param voters all members of the standby, ours included */
+  /** @param voters the number of members of the standby, including virtual ones */
   constructor(id: bigint, voters: number, preVotes: boolean) {
     this.id = id;
     this.#voters = voters;
@@ -57,7 +57,7 @@ export class RaftMember {
     return this.#committed;
   }
 
-  /** Its disk is lost, and it is set up anew. */
+  /** Simulates a lost disk: the member bootstraps again. */
   wipe(): void {
     this.term = 1;
     this.source = 0;
@@ -161,7 +161,7 @@ export class RaftMember {
     }
     for (const entry of entries) {
       if (this.#termAt(entry.index) === entry.term && entry.index <= this.last) continue;
-      if (entry.index <= this.#committed) throw new Error(`conflict at committed ${entry.index}`);
+      if (entry.index <= this.#committed) throw new Error(`conflict at committed index ${entry.index}`);
       if (entry.index > this.last + 1) throw new Error(`gap before ${entry.index}`);
       this.#entries.length = entry.index - this.#base.index - 1;
       this.#entries.push({ term: entry.term, what: whatIs(entry) });
@@ -172,7 +172,7 @@ export class RaftMember {
   }
 
   #restore({ from, snapshot, context }: Message): void {
-    if (snapshot === undefined) throw new Error('no snapshot in it');
+    if (snapshot === undefined) throw new Error('MsgSnap has no snapshot');
     const { index, term } = snapshot;
     if (index > this.#committed) {
       if (this.#termAt(index) === term) this.#commitTo(index);
@@ -182,7 +182,7 @@ export class RaftMember {
         this.#committed = index;
         this.#applied = index;
         const source = Number(Buffer.from(context).toString());
-        if (source < this.source) throw new Error(`back from ${this.source} to ${source}`);
+        if (source < this.source) throw new Error(`snapshot rolls back from source index ${this.source} to ${source}`);
         this.source = source;
       }
     }
@@ -191,17 +191,17 @@ export class RaftMember {
 
   #commitTo(index: number): void {
     if (index <= this.#committed) return;
-    if (index > this.last) throw new Error(`told of ${index}, it has ${this.last}`);
+    if (index > this.last) throw new Error(`commit index ${index} is beyond last index ${this.last}`);
     this.#committed = index;
     for (; this.#applied < index; this.#applied += 1) {
       const { what } = this.#entries[this.#applied - this.#base.index] as ModelEntry;
       if (typeof what !== 'number') continue;
-      if (what !== this.source + 1) throw new Error(`applies ${what} behind ${this.source}`);
+      if (what !== this.source + 1) throw new Error(`source entry ${what} is applied after ${this.source}`);
       this.source = what;
     }
   }
 
-  /** -1 outside, as no term is. */
+  /** Returns -1, which matches no term, for an index outside the log. */
   #termAt(index: number): number {
     if (index === this.#base.index) return this.#base.term;
     return this.#entries[index - this.#base.index - 1]?.term ?? -1;

@@ -2,13 +2,13 @@ import { expect, test } from 'vitest';
 import { decodePayload } from '../../src/etcd/wire/internal-raft-request.ts';
 import { lostRevisions, skipRevisions } from '../../src/replica/promote/raise-revision.ts';
 
-test('twice what the source may have given out is left out, within bounds', () => {
+test('skips twice as many revisions as the source may have issued, within bounds', () => {
   expect(lostRevisions()).toEqual({ skipped: 1_000, beyond: 0 });
   expect(lostRevisions(200, 9)).toEqual({ skipped: 4_000, beyond: 0 });
   expect(lostRevisions(100, 599)).toEqual({ skipped: 100_000, beyond: 20_000 });
 });
 
-test('each request takes one revision, and the last compacts what was before', () => {
+test('each request consumes one revision, and the last one compacts the history', () => {
   let id = 0n;
   const requests = skipRevisions({
     count: 1_000,
@@ -18,11 +18,11 @@ test('each request takes one revision, and the last compacts what was before', (
     requestId: () => ++id,
   }).map(data => {
     const payload = decodePayload(data, { v2Requests: false });
-    if (payload.kind !== 'v3') throw new Error('no request of v3');
+    if (payload.kind !== 'v3') throw new Error('not a v3 request');
     return payload;
   });
   const kinds = requests.map(({ request }) => request.kind);
-  // While the alarm of a source without space is on, nothing is put.
+  // Puts fail while a NOSPACE alarm inherited from the source is raised.
   expect(requests[0]?.request).toEqual({ kind: 'alarm', action: 2, memberId: 0xabcn, alarm: 1 });
   expect(kinds.filter(kind => kind === 'put')).toHaveLength(999);
   expect(kinds.slice(-2)).toEqual(['delete-range', 'compaction']);

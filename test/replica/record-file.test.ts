@@ -17,7 +17,7 @@ function recordWith(...own: readonly Uint8Array[]) {
   return { term: 5, places: { base: { index: 7, term: 4 }, spans: [span] } };
 }
 
-test('what is written down is found by the next life', async () => {
+test('a record is read back after a restart', async () => {
   const record = { ...recordWith(Buffer.from('entry')), ended: 20, owed: 1_000 };
   await writeRecord(path, of, record);
   expect(await readRecord(path, of)).toEqual(record);
@@ -25,7 +25,7 @@ test('what is written down is found by the next life', async () => {
   expect(await readRecordHead(path)).toEqual({ seat: 3n, members: of.members, hasEnded: true });
 });
 
-test('the token of a login is not', async () => {
+test('login tokens are not stored', async () => {
   const login = new Writer().textField(1, 'jane').textField(3, 'a-token-of-jane').finish();
   const header = new Writer().int64Field(1, 7n).finish();
   const data = new Writer().bytesField(100, header).bytesField(1012, login).finish();
@@ -36,14 +36,14 @@ test('the token of a login is not', async () => {
   expect(span?.own.map(({ length }) => length)).toEqual([0, 4]);
 });
 
-test('a record of before seats were written down opens', async () => {
+test('reads a record in the older format, which has no learner ID', async () => {
   const before = { format: 1, rules: RULES, source: '1', standby: '2', record: recordWith() };
   writeFileSync(path, JSON.stringify(before));
   expect(await readRecord(path, of)).toEqual(before.record);
   expect(await readRecordHead(path)).toEqual({ seat: undefined, members: [], hasEnded: false });
 });
 
-test('a damaged one is none', async () => {
+test('a damaged record counts as missing', async () => {
   writeFileSync(path, '{"format":1,');
   expect(await readRecord(path, of)).toBeUndefined();
   expect(await readRecordHead(path)).toBeUndefined();

@@ -43,22 +43,22 @@ function txnOf(data: Uint8Array): TxnRequest {
   return payload.request;
 }
 
-describe('what of the source goes into the log of the standby', () => {
-  test('keys and leases go as they are', () => {
+describe("rewriting source entries for the standby's log", () => {
+  test('key and lease requests are unchanged', () => {
     for (const field of [4, 5, 7, 8, 9, 10, 11]) {
       const data = request(field, new Uint8Array(0));
       expect(rewritten(entry(data))).toBe(data);
     }
   });
 
-  test('users and roles do, and logins do not', () => {
+  test('user and role requests are unchanged, and logins are skipped', () => {
     const added = request(1200, new Writer().textField(1, 'reader').finish());
     expect(rewritten(entry(added))).toBe(added);
     const login = request(1012, new Writer().textField(1, 'jane').textField(3, '*').finish());
     expect(rewritten(entry(login))).toHaveLength(0);
   });
 
-  test('members, names and versions are left out', () => {
+  test('membership changes, member attributes and versions are skipped', () => {
     const attributes = { requestId: 1n, memberId: MEMBER, name: 'm0', clientUrls: [] };
     const others = [
       encodeMemberAttrSet(attributes),
@@ -70,11 +70,11 @@ describe('what of the source goes into the log of the standby', () => {
     expect(rewritten(entry(Uint8Array.of(8, 1), EntryType.ConfChange))).toHaveLength(0);
   });
 
-  test('a request that no member knows is not passed on: it would end them all at each start', () => {
+  test('an unknown request is not passed on, since it would crash every member at each start', () => {
     expect(() => rewritten(entry(request(5000, new Uint8Array(0))))).toThrow(/no kind/);
   });
 
-  test('a read by which a transaction may fail is repeated one transaction deeper, once', () => {
+  test('a read that can fail its transaction is repeated once, in a nested transaction', () => {
     const txn = new Writer().bytesField(2, putOp).bytesField(3, readOp(5)).finish();
     const once = rewritten(entry(request(6, txn)));
     const { success, failure } = txnOf(once);
@@ -83,11 +83,11 @@ describe('what of the source goes into the log of the standby', () => {
       { kind: 'range', revision: 5n },
       { kind: 'txn', compare: [], success: [{ kind: 'range', revision: 5n }], failure: [] },
     ]);
-    // A write that came through the standby was rewritten on its way to the source.
+    // A forwarded write was already rewritten before it was sent to the source.
     expect(rewritten(entry(once))).toBe(once);
   });
 
-  test('the keys of any read are compared when it is a user who asks, which takes the same rights', () => {
+  test("a user's reads are guarded by compares, which need the same permissions", () => {
     const txn = new Writer().bytesField(2, readOp()).finish();
     const plain = request(6, txn);
     expect(rewritten(entry(plain))).toBe(plain);
@@ -96,13 +96,13 @@ describe('what of the source goes into the log of the standby', () => {
       compare: [{ key: utf8ToByteString('k') }],
       success: [{ kind: 'range' }],
     });
-    // Field 64, range_end: members take an empty one for all keys.
+    // Field 64 is range_end. Members would treat an empty one as "all keys".
     expect(Buffer.from(once).includes(Buffer.of(0x82, 0x04))).toBe(false);
     expect(rewritten(entry(once))).toBe(once);
   });
 });
 
-describe('the guard for the read of a range', () => {
+describe('the guard for a range read', () => {
   const range = new Writer().bytesField(1, key).bytesField(2, Buffer.from('l')).finish();
   const rangeOp = new Writer().bytesField(1, range).finish();
   const compare = new Writer().bytesField(3, key).finish();
@@ -124,15 +124,15 @@ describe('the guard for the read of a range', () => {
     expect(rewritten(entry(once), target)).toBe(once);
   });
 
-  test('that the source got nested is added as a compare for an older standby', () => {
+  test('is added as a compare for an older standby if the source got it nested', () => {
     const data = request(6, new Writer().bytesField(2, rangeOp).finish(), 'jane');
     const forwarded = rewritten(entry(data), { checksNested: true, isAwaited: () => true });
     expect(txnOf(rewritten(entry(forwarded))).compare).toHaveLength(1);
   });
 });
 
-describe('what members of the standby propose', () => {
-  test('a member publishes its own name only', () => {
+describe('proposals from members of the standby', () => {
+  test('a member may publish only its own attributes', () => {
     const mine = { requestId: 1n, memberId: MEMBER, name: 'm0', clientUrls: ['http://a:2379'] };
     const other = { ...mine, memberId: 0xdefn };
     for (const encode of [encodeMemberAttrSet, encodeV2Attributes]) {
@@ -153,7 +153,7 @@ describe('what members of the standby propose', () => {
     expect(judgeProposal(entry(request(field, new Uint8Array(0))), MEMBER)).toBe(kind);
   });
 
-  test('what would end members is refused', () => {
+  test('proposals that would crash members are rejected', () => {
     const numberless = new Writer().bytesField(1106, new Uint8Array(0)).finish();
     const garbage = Uint8Array.of(0xff, 0xff);
     const refused = [entry(numberless), entry(garbage), entry(new Uint8Array(0))];

@@ -28,7 +28,7 @@ test('a reading counts once the standby has reached it, also under constant lag'
   expect(figures.atStandby.revision).toBe(50);
 });
 
-test('a figure that the source refuses is unknown, and the other is kept', async () => {
+test('a value that the source denies is unknown, and the other one is kept', async () => {
   const { now, figures } = setUp({ leaseCount: () => Promise.reject(new Error('denied')) });
   now.confirmed = 10;
   await figures.poll();

@@ -21,20 +21,23 @@ const NO_MEMBERS = {
 };
 
 interface Snapshots {
-  /** The source's entry and revision of each that is saved. */
+  /** Returns the source index and revision of the next snapshot to be saved. */
   readonly next: () => { readonly index: number; readonly revision: number };
-  /** Where our log of the source ends. */
+  /** The last index of the local copy of the source's log. */
   readonly logEnd: () => number;
-  /** What the source has committed. */
+  /** The source's commit index. */
   readonly committed: () => number;
   /** A snapshot that the source's leader has sent. */
   readonly held?: { readonly index: number; readonly revision: number };
   readonly standbyRevision?: number;
-  /** The member follows the source from the start, and this happens to the snapshot of a failover. */
+  /**
+   * Sends a failover's snapshot. If it is set, the member installs its first snapshot and follows
+   * the source.
+   */
   readonly sendReset?: () => Promise<void>;
 }
 
-/** A node with one new member of the standby, and a source that is as it is told. */
+/** Creates a node with one new standby member and a scripted source. */
 function newStandby({ next, logEnd, committed, held, standbyRevision = 50, sendReset }: Snapshots) {
   const abort = new AbortController();
   const member = new RaftMember(MEMBER.id, 3, true);
@@ -118,11 +121,11 @@ function newStandby({ next, logEnd, committed, held, standbyRevision = 50, sendR
   return { node, signal: abort.signal, saved, sent, failures, notes, [Symbol.dispose]: stop };
 }
 
-test('while our log comes to where a snapshot stands, the source is asked for no other one', async () => {
+test('requests no second snapshot while the local log catches up with the first', async () => {
   let [end, committed] = [100, 100];
   using standby = newStandby({
     next: () => {
-      // Somebody writes there all the time.
+      // The source receives writes all the time.
       committed += 1_000;
       return { index: committed - 500, revision: 60 };
     },
@@ -133,11 +136,11 @@ test('while our log comes to where a snapshot stands, the source is asked for no
   await sleep(2_500);
   expect(standby.sent).toEqual([]);
   end = 10_000;
-  await until(() => standby.sent.length > 0, 'a database for the member');
+  await until(() => standby.sent.length > 0, 'a snapshot for the member');
   expect(standby.saved).toHaveLength(1);
 });
 
-test('the name that a member publishes before the log has begun is not lost', async () => {
+test('attributes that a member publishes before the log has started are not lost', async () => {
   let index = 20;
   using standby = newStandby({
     next: () => ({ index, revision: 60 }),
@@ -151,10 +154,10 @@ test('the name that a member publishes before the log has begun is not lost', as
   node.received(message({ type: MessageType.Prop, from: MEMBER.id, to: SELF, entries }));
   index = 100;
   // The snapshot takes the index after the source's.
-  await until(() => node.leader.end === 102, 'a place for the name', 10_000);
+  await until(() => node.leader.end === 102, 'the attributes to be appended', 10_000);
 });
 
-test('a snapshot that is older than what is committed is not asked for again at once', async () => {
+test('a snapshot older than the commit index is not requested again at once', async () => {
   using standby = newStandby({
     next: () => ({ index: 20, revision: 60 }),
     logEnd: () => 100,
@@ -192,13 +195,13 @@ test('a snapshot that the member does not install is reported', async () => {
   expect(standby.notes[0]).toMatchObject({ code: 'STANDBY_SNAPSHOT_REJECTED' });
 });
 
-test('a standby with revisions that the source has not is left as it is', async () => {
+test('a standby that is ahead of the source is left unchanged', async () => {
   using standby = newStandby({
     next: () => ({ index: 100, revision: 49 }),
     logEnd: () => 100,
     committed: () => 100,
   });
-  await until(() => standby.failures.length > 0, 'the end');
+  await until(() => standby.failures.length > 0, 'the node to fail');
   expect(standby.failures.map(({ code }) => code)).toEqual(['STANDBY_AHEAD']);
   expect(standby.sent).toEqual([]);
 });

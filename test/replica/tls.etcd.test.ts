@@ -10,7 +10,7 @@ test.each([
   ['one CA', false],
   ['a CA for each site', true],
 ])(
-  'mutual TLS on all ports with %s: a standby is filled, follows, and is promoted',
+  'a standby is seeded, replicates and is promoted with mutual TLS on all ports and %s',
   async (_, hasOwnCa) => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');

@@ -5,9 +5,9 @@ import { until } from '../kit/until.ts';
 
 const [old, ...next] = await Promise.all(['3.5', '3.6', '3.7'].map(line => binariesFor(line)));
 
-test('both sides are upgraded line by line, the standby first', async () => {
+test('both sides are upgraded one minor version at a time, the standby first', async () => {
   if (old === undefined) throw new Error('no etcd 3.5');
-  // A member of 3.7 that finds requests of 3.5 in its log, behind its last snapshot, ends.
+  // A 3.7 member crashes if its log has 3.5 requests after its last snapshot.
   const flags = ['--snapshot-count=10'];
   const options = { size: 3, sourceFlags: flags, standbyFlags: flags };
   await using pair = await ReplicaPair.start({ programs: old, ...options });
@@ -22,7 +22,7 @@ test('both sides are upgraded line by line, the standby first', async () => {
       await member.stop();
       member.runNext(etcd);
       member.start();
-      await until(async () => (await pair.ctl(['get', 'a'], member)) !== '', 'it to be back');
+      await until(async () => (await pair.ctl(['get', 'a'], member)) !== '', 'the member to restart');
     }
     const cluster = version.replace(/\d+$/, '0');
     await until(async () => {

@@ -7,10 +7,10 @@ import { runCommand } from '../kit/run-command.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { snapshotTool, toolEnvironment } from '../storage/snapshot/restored.ts';
 
-/** All members of a source are lost at once, and the first one comes back alone. */
+/** Kills all members of a source at once, and brings the first one back alone. */
 export type Accident = (source: EtcdCluster, backup: string) => Promise<void>;
 
-/** A backup of now, beside the members' data directories. */
+/** Saves a snapshot next to the members' data directories, and returns its path. */
 export async function backUp(source: EtcdCluster): Promise<string> {
   const [member] = source.members;
   if (member === undefined) throw new Error('no member');
@@ -29,10 +29,10 @@ async function lose(source: EtcdCluster): Promise<EtcdMember> {
   return left;
 }
 
-/** What etcd's guide advises for a restore, so that clients notice it. */
+/** The restore flags that etcd's guide recommends, so that clients notice the restore. */
 export const BUMP = ['--bump-revision=1000000000', '--mark-compacted'];
 
-/** @param more further flags of `snapshot restore` */
+/** @param extraFlags additional flags for `snapshot restore` */
 export function restoredWith(
   programs: EtcdBinaries,
   token = tokenOf,
@@ -60,11 +60,11 @@ export function restoredWith(
 export interface Lost {
   readonly how: string;
   readonly accident: Accident;
-  /** For a source of one member that loses nothing: only the operator knows. */
+  /** A single-member source loses nothing in this case, so etcd-syncer cannot detect it. */
   readonly isUnnoticed?: boolean;
 }
 
-/** As people get a source back that they have lost, each with a history of its own from then on. */
+/** The ways in which operators recover a lost source. Each one starts a new history. */
 export function accidentsOf(programs: EtcdBinaries): readonly Lost[] {
   return [
     { how: 'restored with its token', accident: restoredWith(programs, tokenOf) },
@@ -85,7 +85,7 @@ export function accidentsOf(programs: EtcdBinaries): readonly Lost[] {
   ];
 }
 
-/** Starts a program again whenever it has ended, as the supervisor of a service does. */
+/** Restarts etcd-syncer whenever it exits, as a service manager does. */
 export class Supervisor implements AsyncDisposable {
   #isOver = false;
   readonly #syncer: Syncer;

@@ -4,10 +4,10 @@ import { Pair } from '../kit/pair.ts';
 import { enableAuth, OUR_PASSWORD, ROOT_PASSWORD } from './auth-helpers.ts';
 
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const programs = release;
 
-test('what was held is made by the next start that may, and named by one that may not', async () => {
+test('a held auth change is reported at each start, and applied by the first that has the permissions', async () => {
   const flags = ['--bcrypt-cost=4'];
   await using pair = await Pair.start({
     source: programs,
@@ -25,7 +25,7 @@ test('what was held is made by the next start that may, and named by one that ma
   const { syncer, destination } = pair;
   const root = await enableAuth(pair);
   try {
-    // Without a user of our own the destination can't have auth on: we would be locked out.
+    // Without --dest-user, enabling auth at the destination would lock etcd-syncer out.
     syncer.start();
     await syncer.until(({ auth_held }) => auth_held.some(({ subject }) => subject === 'auth'));
     await syncer.kill('SIGTERM');

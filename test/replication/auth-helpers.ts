@@ -4,11 +4,11 @@ import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { Pair } from '../kit/pair.ts';
 import { RUNS_ALL_LINES } from '../kit/releases.ts';
 
-/** Found nowhere else, so that a search for them means something. */
+/** These strings occur nowhere else, so a search for them finds only leaks. */
 export const ROOT_PASSWORD = 'pw-of-the-source-root-7d1f';
 export const OUR_PASSWORD = 'pw-of-the-replicator-93ac';
 
-/** Everything that a client is told by a call which it may not make. */
+/** The errors with which etcd rejects a login. */
 const REFUSALS = /authentication failed|invalid user ID or password|invalid auth token/;
 
 export async function releasePairs(
@@ -25,7 +25,10 @@ export async function releasePairs(
   });
 }
 
-/** A pair whose destination has the replicator's own user with the root role; auth is off on both. */
+/**
+ * Starts a pair whose destination has a user for etcd-syncer with the root role. Auth is off on
+ * both sides.
+ */
 export async function startAuthPair(
   source: EtcdBinaries,
   destination: EtcdBinaries,
@@ -51,7 +54,10 @@ export async function startAuthPair(
   return pair;
 }
 
-/** Root at the source, auth on. The client is root's; the caller closes it. */
+/**
+ * Creates root at the source and enables auth. Returns a client for root, which the caller must
+ * close.
+ */
 export async function enableAuth(pair: Pair): Promise<Etcd3> {
   const hosts = pair.source.endpoints;
   const open = new Etcd3({ hosts });
@@ -64,7 +70,7 @@ export async function enableAuth(pair: Pair): Promise<Etcd3> {
   return new Etcd3({ hosts, auth: { username: 'root', password: ROOT_PASSWORD } });
 }
 
-/** Whether the password is taken. Throws what is neither yes nor no. */
+/** Whether the password is accepted. Throws any error other than a rejected login. */
 export async function canLogIn(client: Etcd3, name: string, password: string): Promise<boolean> {
   try {
     await client.auth.authenticate({ name, password });
@@ -75,12 +81,15 @@ export async function canLogIn(client: Etcd3, name: string, password: string): P
   }
 }
 
-/** As a user of the destination. */
+/** Returns a client that logs in as this user. */
 export function clientOf(endpoints: readonly string[], username: string, password: string): Etcd3 {
   return new Etcd3({ hosts: [...endpoints], auth: { username, password } });
 }
 
-/** Users with their roles, roles with their permissions in etcd's order; `skip` names users that are not looked at. */
+/**
+ * Lists users with their roles, and roles with their permissions in etcd's order. Users in `skip`
+ * are omitted.
+ */
 export async function readUsers(client: Etcd3, skip: readonly string[] = []): Promise<string[]> {
   const lines: string[] = [];
   const { users } = await client.auth.userList();
@@ -91,7 +100,7 @@ export async function readUsers(client: Etcd3, skip: readonly string[] = []): Pr
   }
   const { roles } = await client.auth.roleList();
   for (const role of [...roles].sort()) {
-    // 3.6 and later answer with a permission that root was never granted.
+    // etcd 3.6 and later report a permission that root was never granted.
     if (role === 'root') continue;
     const { perm } = await client.auth.roleGet({ role });
     const list = perm.map(
@@ -103,7 +112,7 @@ export async function readUsers(client: Etcd3, skip: readonly string[] = []): Pr
   return lines;
 }
 
-/** Flags of a source whose leader keeps few entries behind its snapshots. */
+/** Flags that make the source's leader keep few entries after taking a snapshot. */
 export function shortLogFlags({ line }: EtcdBinaries): string[] {
   const flags = ['--snapshot-count=100'];
   if (line === '3.5') flags.push('--experimental-snapshot-catchup-entries=100');
@@ -111,7 +120,7 @@ export function shortLogFlags({ line }: EtcdBinaries): string[] {
   return flags;
 }
 
-/** Puts until the leader's log no longer reaches back to where it was: 3.4 always keeps 5,000 entries. */
+/** Writes until the leader has discarded its current log. etcd 3.4 always keeps 5,000 entries. */
 export async function outgrowLog(root: Etcd3, { line }: EtcdBinaries): Promise<void> {
   let left = line === '3.4' ? 5_500 : 500;
   const worker = async (): Promise<void> => {

@@ -22,7 +22,7 @@ import { filesHolding } from './files-holding.ts';
 const run = promisify(execFile);
 const USERS = Array.from({ length: 6 }, (_, i) => `user-${i}`);
 const CHANGES = 12;
-/** Between two tries of an intruder. */
+/** The pause between two login attempts of the intruder. */
 const TRY_MS = 5;
 
 /** The n-th password of a user. */
@@ -40,8 +40,8 @@ const known = await releasePairs(
 const old = await releasePairs([['3.5.30', '3.4.23']], [['3.4.23', '3.4.23']]);
 
 /**
- * Tries what must not work, in turns, until stopped: no password, a guess, another user's, one that is not in use
- * yet.
+ * Keeps trying passwords that must fail until it is stopped: empty ones, guesses, another user's,
+ * and one that is not in use yet.
  */
 class Intruder {
   readonly entered: string[] = [];
@@ -86,24 +86,24 @@ class Intruder {
 }
 
 describe.each(known)('passwords, %s', (_, source, destination) => {
-  test("by the log: the source's and no other, from the first moment, also while they change", async () => {
+  test("from the log: only the source's password is ever accepted, also while it changes", async () => {
     await using pair = await startAuthPair(source, destination);
     pair.syncer.start();
     await pair.syncer.caughtUp();
     const root = await enableAuth(pair);
     const there = new Etcd3({ hosts: pair.destination.endpoints });
-    await until(() => canLogIn(there, 'root', ROOT_PASSWORD).catch(() => false), 'auth is on');
+    await until(() => canLogIn(there, 'root', ROOT_PASSWORD).catch(() => false), 'auth to be enabled');
     const intruder = new Intruder(pair, USERS);
     for (const name of USERS) await root.auth.userAdd({ name, password: passwordOf(name) });
     for (const name of USERS) {
-      await until(() => canLogIn(there, name, passwordOf(name)), `${name} can log in`);
+      await until(() => canLogIn(there, name, passwordOf(name)), `${name} to be able to log in`);
     }
-    // No ASCII, and of 3.4, which takes them, more bytes than the 72 that bcrypt looks at.
+    // Not ASCII. With 3.4, which allows it, also longer than the 72 bytes that bcrypt uses.
     const odd = `pässwörd-${'x'.repeat(source.line === '3.4' ? 90 : 50)}`;
     await root.auth.userAdd({ name: 'odd', password: odd });
-    await until(() => canLogIn(there, 'odd', odd), 'odd can log in');
+    await until(() => canLogIn(there, 'odd', odd), 'the user with the unusual password to be able to log in');
     expect(await canLogIn(there, 'odd', odd.slice(0, 40))).toBe(false);
-    // While one changes its password again and again: what was accepted once makes all older ones void.
+    // While a password changes repeatedly, no older one may work once a newer one was accepted.
     const name = USERS[0] ?? '';
     const changing = (async () => {
       for (let n = 1; n <= CHANGES; n += 1) {
@@ -112,7 +112,7 @@ describe.each(known)('passwords, %s', (_, source, destination) => {
       }
     })();
     for (let newest = 0; newest < CHANGES; ) {
-      // Several may have gone by while we tried.
+      // The password may have changed several times since the last attempt.
       for (let n = newest + 1; n <= CHANGES; n += 1) {
         if (!(await canLogIn(there, name, passwordOf(name, n)))) continue;
         newest = n;
@@ -129,7 +129,7 @@ describe.each(known)('passwords, %s', (_, source, destination) => {
     }
     const status = await pair.syncer.status();
     expect(status.auth_held).toEqual([]);
-    // None of them is anywhere.
+    // No password appears in the log, /metrics, /status or the data directory.
     const secrets = [
       ROOT_PASSWORD,
       OUR_PASSWORD,
@@ -144,12 +144,13 @@ describe.each(known)('passwords, %s', (_, source, destination) => {
     root.close();
   });
 
-  test('by a snapshot: exact, and no other at any moment', async () => {
+  test("from a snapshot: only the source's password is ever accepted", async () => {
     await using pair = await startAuthPair(source, destination, shortLogFlags(source));
     const root = await enableAuth(pair);
     for (const name of USERS) await root.auth.userAdd({ name, password: passwordOf(name) });
     await outgrowLog(root, source);
-    // Auth goes on here before the users arrive, so that they can be tried all the while.
+    // Enable auth at the destination before the users arrive, so that logins can be tried
+    // throughout.
     await pair.destination.etcdctl(['user', 'add', 'root:another-root']);
     await pair.destination.etcdctl(['user', 'grant-role', 'root', 'root']);
     await pair.destination.etcdctl(['auth', 'enable']);
@@ -172,7 +173,7 @@ describe.each(known)('passwords, %s', (_, source, destination) => {
 });
 
 describe.each(old)('passwords whose hashes the destination drops, %s', (_, source, destination) => {
-  test('by the log unusable and held, over restarts, until settled by hand', async () => {
+  test('from the log: they are unusable and held across restarts, until they are settled manually', async () => {
     await using pair = await startAuthPair(source, destination);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -190,7 +191,7 @@ describe.each(old)('passwords whose hashes the destination drops, %s', (_, sourc
     pair.syncer.start();
     await pair.syncer.caughtUp();
     expect(await heldNow()).toEqual(['root', ...USERS]);
-    // Set by hand, and struck off beside the running process.
+    // Set the password manually, and settle it while etcd-syncer runs.
     const us = clientOf(pair.destination.endpoints, 'syncer', OUR_PASSWORD);
     await us.auth.userChangePassword({ name: 'user-1', password: passwordOf('user-1') });
     const settle = () =>

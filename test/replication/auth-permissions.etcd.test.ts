@@ -31,7 +31,7 @@ const pairs = await releasePairs(
     ['3.5.30', '3.6.14'],
   ],
 );
-/** Of the replicator, while roles change. */
+/** How often etcd-syncer is killed while roles change. */
 const KILLS = RUNS_ALL_LINES ? 8 : 4;
 const same = await releasePairs([['3.5.30', '3.5.30']]);
 
@@ -39,13 +39,13 @@ const pick = <T>(random: () => number, from: readonly T[]): T =>
   from[Math.floor(random() * from.length)] as T;
 
 /**
- * One change of roles and users, of any kind; what the source refuses is part of it. Resolves with whether it was
- * taken.
+ * Makes one random change to users or roles, which may be invalid. Returns whether the source
+ * accepted it.
  */
 async function randomChange(root: Etcd3, random: () => number): Promise<boolean> {
   const [user, role, key] = [pick(random, USERS), pick(random, ROLES), pick(random, KEYS)];
   const name = role;
-  // The key alone, to a later key, or to the end.
+  // A single key, a range up to a later key, or a range to the end of the keyspace.
   const range_end = Buffer.from(pick(random, ['', `${key}z`, 'e', 'f', '\0']));
   const dice = random();
   try {
@@ -73,8 +73,8 @@ async function randomChange(root: Etcd3, random: () => number): Promise<boolean>
 const passwordOf = (user: string): string => `secret-of-${user}`;
 
 /**
- * What a user may do, key by key and over ranges, by asking: writes are in a branch that is never taken, but checked
- * all the same.
+ * Probes what a user may do with single keys and with ranges. The writes are in a branch that is
+ * never taken, but etcd still checks their permissions.
  */
 async function rights(client: Etcd3): Promise<string[]> {
   const answers: string[] = [];
@@ -84,7 +84,7 @@ async function rights(client: Etcd3): Promise<string[]> {
         await attempt();
         answers.push(`${what}: yes`);
       } catch (error) {
-        // A token that is as old as the last change of users.
+        // The token predates the last auth change.
         if (String(error).includes('revision of auth store is old')) return false;
         if (!String(error).includes('permission denied')) throw error;
         answers.push(`${what}: no`);
@@ -106,7 +106,10 @@ async function rights(client: Etcd3): Promise<string[]> {
   return answers;
 }
 
-/** Gives every user one password for the probes, at this cluster alone: a 3.4 source's are not known by its log. */
+/**
+ * Sets each user's probe password at this cluster only. The log of a 3.4 source does not reveal its
+ * passwords.
+ */
 async function giveProbePasswords(admin: Etcd3): Promise<readonly string[]> {
   const { users } = await admin.auth.userList();
   const there = USERS.filter(name => users.includes(name));
@@ -135,20 +138,20 @@ async function confirmed(pair: Awaited<ReturnType<typeof startAuthPair>>, root: 
       try {
         return (await us.get(key).string()) === '1';
       } catch (error) {
-        // Users changed between the request and its answer, or auth is still to be switched on there.
+        // Users changed during the request, or auth is not yet enabled at the destination.
         if (/revision of auth store is old|authentication is not enabled/.test(String(error))) {
           return false;
         }
         throw error;
       }
-    }, 'the destination has it all');
+    }, 'the destination to catch up');
   } finally {
     us.close();
   }
 }
 
 describe.each(pairs)('rights, %s', (_, source, destination) => {
-  test('random roles: lists in the same order, and everybody may read and write the same', async () => {
+  test('after random changes, permissions are listed in the same order and give every user the same access', async () => {
     await using pair = await startAuthPair(source, destination);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -161,7 +164,8 @@ describe.each(pairs)('rights, %s', (_, source, destination) => {
     expect(taken).toBeGreaterThan(100);
     await confirmed(pair, root);
     const us = clientOf(pair.destination.endpoints, 'syncer', OUR_PASSWORD);
-    // Above 12 permissions, members of 3.4 may sort otherwise, by the Go that they were built with: said, then.
+    // With more than 12 permissions, a 3.4 member's order depends on the Go version it was built
+    // with. Such roles are reported as held.
     const held = (await pair.syncer.status()).auth_held.map(({ subject }) => subject);
     const unsure = source.line === '3.4' ? held.filter(subject => subject.startsWith('role:')) : [];
     const isSure = (line: string) =>
@@ -186,7 +190,7 @@ describe.each(pairs)('rights, %s', (_, source, destination) => {
 });
 
 describe.each(same)('changes of users and roles under faults, %s', (_, source, destination) => {
-  test('SIGKILLs in between: users, roles and permissions are equal at the end, entry by entry', async () => {
+  test('users, roles and permissions match exactly after repeated SIGKILLs', async () => {
     await using pair = await startAuthPair(source, destination);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -218,7 +222,7 @@ describe.each(same)('changes of users and roles under faults, %s', (_, source, d
     root.close();
   });
 
-  test('a snapshot over changed roles: users and roles that are gone go, others are as at the source', async () => {
+  test('a snapshot removes deleted users and roles, and updates the others', async () => {
     await using pair = await startAuthPair(source, destination, shortLogFlags(source));
     pair.syncer.start();
     await pair.syncer.caughtUp();

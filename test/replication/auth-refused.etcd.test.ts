@@ -22,8 +22,8 @@ const PASSWORD = 'eve-and-her-password';
 type Calls = Readonly<Record<string, () => Promise<unknown>>>;
 
 /**
- * Each call must be refused with this text, and not before it is in the member's log: what is refused there
- * never comes to us, and would prove nothing.
+ * Asserts that each call fails with this error, and only after it has reached the member's log. A
+ * request that is rejected earlier never reaches etcd-syncer, and would prove nothing.
  */
 async function refused({ dataDir }: EtcdMember, text: string, calls: Calls): Promise<void> {
   for (const [what, call] of Object.entries(calls)) {
@@ -50,8 +50,8 @@ const nested = (...success: (ReturnType<typeof put> | ReturnType<typeof remove>)
   request_txn: { success },
 });
 
-describe.each(pairs)('what the source refused, %s', (_, source, destination) => {
-  test('is absent: no right, no such lease, no space, of each kind of request', async () => {
+describe.each(pairs)('a request that the source rejected, %s', (_, source, destination) => {
+  test('is absent from the destination, whether it lacked a permission, a lease or space', async () => {
     await using pair = await startAuthPair(source, destination);
     const [member] = pair.source.members;
     if (member === undefined) throw new Error('no member');
@@ -116,7 +116,8 @@ describe.each(pairs)('what the source refused, %s', (_, source, destination) => 
       'auth-enable': () => eve.auth.authEnable(),
       'auth-disable': () => eve.auth.authDisable(),
     });
-    // Releases before the mend look at the first level only: what is within is done there, and so here.
+    // Releases without the fix check only the top level, so nested writes succeed at the source and
+    // must be replicated.
     const within: Calls = {
       'put in a nested transaction': () =>
         eve.kv.txn({ success: [put('/a/t'), nested(put('/b/nested'))] }),
@@ -134,10 +135,11 @@ describe.each(pairs)('what the source refused, %s', (_, source, destination) => 
     });
     await root.auth.authDisable();
     const open = new Etcd3({ hosts: pair.source.endpoints });
-    // By hand: a member over its quota refuses before anything is logged.
+    // Raise the alarm manually: a member that is really over its quota rejects requests before
+    // logging them.
     await open.put('/fill').value('1');
     await open.maintenance.alarm({ action: 'Activate', alarm: 'Nospace', memberID: '0' });
-    // A client of its own for each call: the package stops calling after a few failures.
+    // Use a new client for each call, because the etcd3 package stops sending after a few failures.
     const fresh = async (call: (client: Etcd3) => Promise<unknown>): Promise<unknown> => {
       const client = new Etcd3({ hosts: pair.source.endpoints });
       try {
@@ -151,24 +153,24 @@ describe.each(pairs)('what the source refused, %s', (_, source, destination) => 
       transaction: () => fresh(client => client.kv.txn({ success: [put('/n/t')] })),
       'transaction that would not put': () =>
         fresh(client => client.kv.txn({ success: [remove('/a/mine')], failure: [put('/n/t')] })),
-      // Releases before the mend count no put that lies within another transaction.
+      // Releases without the fix ignore puts in nested transactions.
       ...(semanticsOf(source.version).nospaceCountsNestedPuts
         ? { 'nested transaction': () => fresh(c => c.kv.txn({ success: [nested(put('/n/t'))] })) }
         : {}),
       'lease grant': () => fresh(client => client.leaseClient.leaseGrant({ ID: '815', TTL: 600 })),
     });
-    // Allowed all the same, and the last of all.
+    // A delete is still allowed. This is the last write.
     await fresh(client => client.delete().key('/fill').exec());
     const wanted = await readContents(pair.source.endpoints);
     await until(async () => {
       try {
         return differences(wanted, await readContents(pair.destination.endpoints)).length === 0;
       } catch (error) {
-        // Until auth is switched off there, too, it answers nobody without a name.
+        // The destination rejects anonymous requests until auth is disabled there too.
         if (String(error).includes('user name is empty')) return false;
         throw error;
       }
-    }, 'all else is there');
+    }, 'the accepted writes to arrive');
     const keys = [...wanted.keys.keys()].map(key => Buffer.from(key, 'hex').toString());
     expect(keys.filter(key => /^\/(b\/[xt]|l|n)/.test(key))).toEqual([]);
     expect(keys).toContain('/b/kept');

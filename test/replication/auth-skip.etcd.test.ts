@@ -21,7 +21,7 @@ const pairs = await releasePairs(
 const THEIRS = ['user theirs: theirs', 'role theirs: '];
 
 test.each(pairs)(
-  "with --auth=skip the destination's users, roles and switch stay, by the log and by a snapshot, %s",
+  "with --auth=skip, neither the log nor a snapshot changes the destination's auth settings, %s",
   async (_, source, destination) => {
     await using pair = await Pair.start({
       source,
@@ -44,7 +44,7 @@ test.each(pairs)(
       const { auth_held } = await pair.syncer.status();
       expect(auth_held).toEqual([]);
     };
-    // One of a name that both have, and one that goes.
+    // One user whose name exists on both sides, and one that is deleted.
     await root.auth.userAdd({ name: 'theirs', password: 'the-source-says' });
     await root.auth.userAdd({ name: 'gone', password: 'x' });
     await root.auth.userDelete({ name: 'gone' });
@@ -62,7 +62,7 @@ test.each(pairs)(
   },
 );
 
-test('back to --auth=replicate: users and roles come that were left out meanwhile', async () => {
+test('switching back to --auth=replicate copies the users and roles that were skipped', async () => {
   await using pair = await Pair.start(both);
   pair.syncer.start(['--auth=skip']);
   await pair.source.etcdctl(['role', 'add', 'reader']);

@@ -24,8 +24,8 @@ import {
 const PASSWORD = 'a-password-of-root';
 const WRONG = 'another-password';
 
-describe('a destination that cannot be reached', () => {
-  test('at the start: DEST_UNREACHABLE in /status and not ready, then it goes on', async () => {
+describe('an unreachable destination', () => {
+  test('at start-up is reported as DEST_UNREACHABLE and not ready, until it is back', async () => {
     await using pair = await Pair.start(both);
     await pair.destination.members[0]?.stop();
     pair.syncer.start();
@@ -34,10 +34,10 @@ describe('a destination that cannot be reached', () => {
     expect(await pair.syncer.code('/livez')).toBe(200);
     pair.destination.members[0]?.start();
     await pair.syncer.caughtUp();
-    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'it is ready');
+    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'etcd-syncer to be ready');
   });
 
-  longTest('at a start with nothing to write: ready once it is back', async () => {
+  longTest('at a start with nothing to write delays readiness only until it is back', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -46,10 +46,10 @@ describe('a destination that cannot be reached', () => {
     pair.syncer.start();
     await expectReported(pair.syncer, 'DEST_UNREACHABLE');
     pair.destination.members[0]?.start();
-    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'it is ready');
+    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'etcd-syncer to be ready');
   });
 
-  test('during replication: reported, not ready, nothing lost', async () => {
+  test('during replication is reported as not ready, and nothing is lost', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -62,12 +62,12 @@ describe('a destination that cannot be reached', () => {
     pair.destination.members[0]?.start();
     await pair.destination.ready();
     expect(await pair.settledDifferences()).toEqual([]);
-    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'it is ready');
+    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'etcd-syncer to be ready');
   });
 });
 
 describe('a destination with auth', () => {
-  test('a wrong password: DEST_UNAUTHORISED; the right one goes on; no password is shown', async () => {
+  test('stops with DEST_UNAUTHORISED for a wrong password, accepts the right one, and shows neither', async () => {
     await using pair = await Pair.start({
       ...both,
       syncerOptions: { env: { ETCD_SYNCER_DEST_PASSWORD: WRONG } },
@@ -82,14 +82,14 @@ describe('a destination with auth', () => {
     await expectNoSecrets(pair.syncer, [PASSWORD, WRONG, 'the-secret-value']);
   });
 
-  longTest('auth is on and no user is given: DEST_UNAUTHORISED', async () => {
+  longTest('stops with DEST_UNAUTHORISED when no user is given', async () => {
     await using pair = await Pair.start(both);
     await enableAuth(pair.destination);
     pair.syncer.start();
     await expectStop(pair.syncer, 'DEST_UNAUTHORISED');
   });
 
-  test('a user without rights: DEST_PERMISSION, nothing written', async () => {
+  test('stops with DEST_PERMISSION for a user without permissions, and writes nothing', async () => {
     await using pair = await Pair.start({
       ...both,
       syncerOptions: { env: { ETCD_SYNCER_DEST_PASSWORD: WRONG } },
@@ -102,7 +102,7 @@ describe('a destination with auth', () => {
     await expectNoSecrets(pair.syncer, [WRONG]);
   });
 
-  test('tokens that end every two seconds: renewed without a word, nothing lost', async () => {
+  test('renews tokens that expire every two seconds, without errors or loss', async () => {
     await using pair = await Pair.start({
       ...both,
       destinationFlags: ['--auth-token-ttl=2'],
@@ -114,7 +114,7 @@ describe('a destination with auth', () => {
     for (const value of ['first', 'second']) {
       await pair.source.etcdctl(['put', 'renewed', value]);
       await untilThere(pair.destination, 'renewed', value);
-      // Longer than a token lives when nobody uses it.
+      // Longer than the TTL of an idle token.
       await new Promise(resolve => setTimeout(resolve, 4_000));
     }
     expect((await pair.syncer.status()).last_errors).toEqual([]);
@@ -122,7 +122,7 @@ describe('a destination with auth', () => {
     await expectNoSecrets(pair.syncer, [PASSWORD]);
   });
 
-  test('auth is switched on while it runs: DEST_UNAUTHORISED without a user, and a restart with one goes on', async () => {
+  test('stops with DEST_UNAUTHORISED when auth is enabled during replication, and resumes with a user', async () => {
     await using pair = await Pair.start({
       ...both,
       syncerOptions: { env: { ETCD_SYNCER_DEST_PASSWORD: PASSWORD } },
@@ -137,8 +137,8 @@ describe('a destination with auth', () => {
   });
 });
 
-describe('a destination with too little', () => {
-  test('no space: DEST_NOSPACE is reported and retried, it goes on when there is some', async () => {
+describe('a destination with low limits', () => {
+  test('reports DEST_NOSPACE and retries until there is space', async () => {
     await using pair = await Pair.start({
       ...both,
       destinationFlags: ['--quota-backend-bytes=2097152'],
@@ -151,10 +151,10 @@ describe('a destination with too little', () => {
     expect(await pair.syncer.code('/readyz')).toBe(503);
     await makeRoom(pair);
     expect(await pair.settledDifferences()).toEqual([]);
-    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'it is ready');
+    await until(async () => (await pair.syncer.code('/readyz')) === 200, 'etcd-syncer to be ready');
   });
 
-  test('fewer operations in a transaction: DEST_LIMITS names --max-txn-ops, which mends it', async () => {
+  test('stops with DEST_LIMITS and suggests --max-txn-ops, which fixes it', async () => {
     await using pair = await Pair.start({ ...both, destinationFlags: ['--max-txn-ops=8'] });
     await pair.destination.members[0]?.stop();
     await putMany(pair, 300);
@@ -167,7 +167,7 @@ describe('a destination with too little', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  longTest('smaller requests: DEST_LIMITS names --max-request-bytes, which mends it', async () => {
+  longTest('stops with DEST_LIMITS and suggests --max-request-bytes, which fixes it', async () => {
     await using pair = await Pair.start({
       ...both,
       destinationFlags: ['--max-request-bytes=65536'],
@@ -181,7 +181,7 @@ describe('a destination with too little', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('a value that fits into no request: DEST_TOO_LARGE, nothing of it is there or shown', async () => {
+  test('stops with DEST_TOO_LARGE for a value that fits in no request, and neither writes nor logs it', async () => {
     await using pair = await Pair.start({
       ...both,
       destinationFlags: ['--max-request-bytes=65536'],
@@ -195,7 +195,7 @@ describe('a destination with too little', () => {
   });
 });
 
-test('a destination that is the source: SAME_CLUSTER before anything is written, whatever it is asked for', async () => {
+test('every command stops with SAME_CLUSTER before writing if the destination is the source', async () => {
   await using pair = await Pair.start(both);
   const { source, syncer } = pair;
   await source.etcdctl(['put', 'a', '1']);
@@ -208,7 +208,7 @@ test('a destination that is the source: SAME_CLUSTER before anything is written,
   try {
     syncer.start([...endpoints, '--on-nonempty=prune']);
     await expectStop(syncer, 'SAME_CLUSTER');
-    // It lists itself as the only member.
+    // The proxy lists itself as the only member.
     await using proxy = await GrpcProxy.start({ programs: release, endpoints: source.endpoints });
     syncer.output = '';
     syncer.start([...endpoints, `--dest-endpoints=${proxy.url}`, '--dest-prefix=copy/']);
@@ -227,7 +227,7 @@ test('a destination that is the source: SAME_CLUSTER before anything is written,
   }
 });
 
-test("a standby that was set up as the source was has its cluster ID, and is taken all the same: our seat isn't there", async () => {
+test("accepts a standby with the source's cluster ID, because the learner is not among its members", async () => {
   const flags = ['--initial-cluster-token=etcd-cluster'];
   await using source = await EtcdCluster.start({ programs: release, flags });
   const [member] = source.members;
@@ -241,7 +241,7 @@ test("a standby that was set up as the source was has its cluster ID, and is tak
         () => true,
         () => false,
       ),
-    'the seat is added',
+    'the learner to be added',
   );
   syncer.start();
   await source.etcdctl(['put', 'a', '1']);
@@ -252,7 +252,7 @@ test("a standby that was set up as the source was has its cluster ID, and is tak
     expect(await check.exited(), check.stderr).toBe(0);
   };
   await expectEqual();
-  // The source was a standby itself, and has the mark of its promotion.
+  // The source was once a standby itself, and still has its promotion record.
   const { source: followed } = await syncer.status();
   const key = `__etcd_syncer__/${followed.cluster_id}`;
   const checkpoint = await standby.etcdctl(['get', key, '--print-value-only']);
@@ -269,8 +269,8 @@ test("a standby that was set up as the source was has its cluster ID, and is tak
   expect(ours).toBe(theirs);
 });
 
-describe('a destination with a past', () => {
-  test('keys of somebody else: DEST_NOT_EMPTY; merge keeps them, also when a later start compares', async () => {
+describe('a destination with existing data', () => {
+  test('foreign keys stop with DEST_NOT_EMPTY; merge keeps them, also when a later start compares keys', async () => {
     await using pair = await Pair.start(both);
     await pair.destination.etcdctl(['put', 'foreign', 'key']);
     pair.syncer.start();
@@ -282,13 +282,13 @@ describe('a destination with a past', () => {
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    await until(() => pair.syncer.output.includes('"msg":"seeded"'), 'it has compared');
+    await until(() => pair.syncer.output.includes('"msg":"seeded"'), 'the comparison to finish');
     await untilThere(pair.destination, 'foreign', 'key');
     const { code, report } = await checkPair(pair);
     expect([code, report.foreign.keys]).toEqual([0, 1]);
   });
 
-  longTest('prune deletes them', async () => {
+  longTest('prune deletes foreign keys', async () => {
     await using pair = await Pair.start(both);
     await pair.destination.etcdctl(['put', 'foreign', 'key']);
     pair.syncer.start(['--on-nonempty=prune']);
@@ -298,7 +298,7 @@ describe('a destination with a past', () => {
     );
   });
 
-  test('keys that another filter chose: DEST_NOT_EMPTY; prune compares, and brings what is new to it', async () => {
+  test('keys from a different filter stop with DEST_NOT_EMPTY; prune adds the newly included keys', async () => {
     await using pair = await Pair.start(both);
     await pair.source.etcdctl(['put', 'a/1', 'old']);
     await pair.source.etcdctl(['put', 'b/1', 'old']);
@@ -317,7 +317,7 @@ describe('a destination with a past', () => {
     await untilThere(pair.destination, 'b/1', 'new');
   });
 
-  test('what another source has written there: DEST_NOT_EMPTY, its keys and checkpoint stay', async () => {
+  test("another source's data stops with DEST_NOT_EMPTY, and its keys and checkpoint are kept", async () => {
     await using first = await Pair.start(both);
     await using second = await EtcdCluster.start({ programs: release });
     first.syncer.start();
@@ -334,7 +334,7 @@ describe('a destination with a past', () => {
     await untilThere(first.destination, 'a', 'again');
   });
 
-  test('a checkpoint of another history, older or of a later format: each has its code, nothing is written', async () => {
+  test('a foreign, older or newer-format checkpoint stops with its own code, and nothing is written', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.source.etcdctl(['put', 'a', 'b']);
@@ -367,7 +367,7 @@ async function enableAuth(cluster: EtcdCluster): Promise<void> {
   cluster.ctlFlags = [`--user=root:${PASSWORD}`];
 }
 
-/** Compaction, defragmentation and the end of the alarm, as an operator does it. */
+/** Compacts, defragments and disarms the alarm, as an operator would. */
 async function makeRoom({ destination }: Pair): Promise<void> {
   const status = await destination.etcdctl(['endpoint', 'status', '-w', 'fields']);
   const revision = /"Revision" : (\d+)/.exec(status)?.[1] ?? '';

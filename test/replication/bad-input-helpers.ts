@@ -11,16 +11,19 @@ import { until } from '../kit/until.ts';
 
 const releases = await availableReleases();
 
-/** The release that bad surroundings are tried with. */
+/** The etcd release that the bad-input tests use. */
 export const release: EtcdBinaries = (() => {
   const found = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-  if (found === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+  if (found === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
   return found;
 })();
 
 export const both = { source: release, destination: release };
 
-/** The process ends with exit code 3, names `code` on stderr and in the log, and the catalogue says that it stops. */
+/**
+ * Asserts that the process exits with status 3, reports `code` on stderr and in the log, and that
+ * the catalogue lists the code as fatal.
+ */
 export async function expectStop(syncer: Syncer, code: ErrorCode): Promise<void> {
   expect(await syncer.exited(), syncer.output.slice(-3_000)).toBe(3);
   expect(syncer.output).toContain(`\n${code}: `);
@@ -28,7 +31,10 @@ export async function expectStop(syncer: Syncer, code: ErrorCode): Promise<void>
   expect(ERROR_CODES[code].effect).toBe('stops');
 }
 
-/** `code` turns up in /status and the log while the process goes on, and the catalogue says that it does. */
+/**
+ * Asserts that `code` appears in /status and the log while the process keeps running, and that the
+ * catalogue lists the code as not fatal.
+ */
 export async function expectReported(syncer: Syncer, code: ErrorCode): Promise<void> {
   await syncer.until(status => status.last_errors.some(error => error.code === code));
   expect(syncer.output).toContain(`"code":"${code}"`);
@@ -40,11 +46,14 @@ export async function expectReported(syncer: Syncer, code: ErrorCode): Promise<v
 export async function untilThere(cluster: EtcdCluster, key: string, value: string): Promise<void> {
   await until(
     async () => (await cluster.etcdctl(['get', key, '--print-value-only'])).trim() === value,
-    `${key} is there`,
+    `${key} to arrive`,
   );
 }
 
-/** Everything that the program shows: its log of all runs, and what its HTTP port answers now. */
+/**
+ * Returns everything that the process exposes: the log of all its runs, and its current HTTP
+ * responses.
+ */
 export async function shown(syncer: Syncer): Promise<string> {
   const pages = await Promise.all(
     ['/status', '/metrics', '/readyz'].map(path => syncer.get(path).catch(() => '')),
@@ -52,12 +61,14 @@ export async function shown(syncer: Syncer): Promise<string> {
   return [syncer.output, ...pages].join('\n');
 }
 
-/** None of the secrets is in anything that is shown; a key's PEM counts with every line of its body. */
+/**
+ * Asserts that the process exposes none of the secrets. For a PEM key, pass each line of its body.
+ */
 export async function expectNoSecrets(syncer: Syncer, secrets: readonly string[]): Promise<void> {
   const text = await shown(syncer);
   for (const secret of secrets) {
     expect(secret.length).toBeGreaterThan(5);
-    expect(text.includes(secret), `a secret of ${secret.length} characters is shown`).toBe(false);
+    expect(text.includes(secret), `a secret of ${secret.length} characters was exposed`).toBe(false);
     expect(text.includes(Buffer.from(secret).toString('base64'))).toBe(false);
   }
 }
@@ -76,7 +87,7 @@ export function digests(folder: string): Map<string, string> {
   return found;
 }
 
-/** ID of our seat at the source, as etcdctl writes it. */
+/** Returns the learner's member ID at the source, as etcdctl prints it. */
 export async function seatId(source: EtcdCluster, peerUrl: string): Promise<string> {
   const list = await source.etcdctl(['member', 'list']);
   const id = list
@@ -84,6 +95,6 @@ export async function seatId(source: EtcdCluster, peerUrl: string): Promise<stri
     .find(row => row.includes(peerUrl))
     ?.split(',')[0]
     ?.trim();
-  if (id === undefined) throw new Error(`our seat is not in: ${list}`);
+  if (id === undefined) throw new Error(`the learner is not in the member list: ${list}`);
   return id;
 }

@@ -24,7 +24,7 @@ import {
 } from './bad-input-helpers.ts';
 
 describe('the data directory', () => {
-  test('it is in use by a second process: LOG_LOCKED, the first one goes on', async () => {
+  test('a second process stops with LOG_LOCKED, and the first one continues', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -40,7 +40,7 @@ describe('the data directory', () => {
     await untilThere(pair.destination, 'after', 'the second');
   });
 
-  test('it belongs to another source: SOURCE_CLUSTER_MISMATCH, nothing changed', async () => {
+  test('stops with SOURCE_CLUSTER_MISMATCH if it belongs to another source, and changes nothing', async () => {
     await using first = await Pair.start(both);
     await using other = await Pair.start(both);
     first.syncer.start();
@@ -48,7 +48,7 @@ describe('the data directory', () => {
     await untilThere(first.destination, 'a', 'b');
     expect(await first.syncer.kill('SIGTERM')).toBe(0);
     const { dataDir } = first.syncer;
-    // The files of log and state note each time that they are opened; what they hold must stay.
+    // Opening the log and state files modifies them, so compare their contents instead.
     const held = async (): Promise<string> => {
       await using dump = new Program(['log', 'dump', `--data-dir=${dataDir}`]);
       expect(await dump.exited(), dump.stderr).toBe(0);
@@ -73,8 +73,8 @@ describe('the data directory', () => {
 
   test.each([
     { what: 'alone', flags: [] },
-    { what: 'one of several replicas', flags: ['--ha', '--http-token-file=TOKEN'] },
-  ])('the same with --join, $what: the other source gets no learner', async ({ flags }) => {
+    { what: 'with --ha', flags: ['--ha', '--http-token-file=TOKEN'] },
+  ])('adds no learner to another source despite --join ($what)', async ({ flags }) => {
     await using first = await Pair.start(both);
     await using other = await EtcdCluster.start({ programs: release });
     const { syncer } = first;
@@ -92,7 +92,7 @@ describe('the data directory', () => {
     expect(await other.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
   });
 
-  test('it is a file: DATA_DIR', async () => {
+  test('stops with DATA_DIR if it is a file', async () => {
     await using syncer = await nowhere();
     rmSync(syncer.dataDir, { recursive: true });
     writeFileSync(syncer.dataDir, 'not a directory');
@@ -101,7 +101,7 @@ describe('the data directory', () => {
     expect(syncer.output).toContain(syncer.dataDir);
   });
 
-  test('it may not be written: DATA_DIR, and it goes on once it may', async () => {
+  test('stops with DATA_DIR if it is read-only, and starts once it is writable', async () => {
     await using pair = await Pair.start({ ...both, syncerOptions: { launcher: unprivileged() } });
     chmodSync(pair.syncer.dataDir, 0o555);
     pair.syncer.start();
@@ -111,7 +111,7 @@ describe('the data directory', () => {
     await pair.syncer.caughtUp();
   });
 
-  longTest('it is for its owner only', async () => {
+  longTest('is accessible only to its owner', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -126,7 +126,7 @@ describe('the data directory', () => {
     expect(readable).toEqual([]);
   });
 
-  test('what is in it is not ours: DATA_DIR for the identity, LOG_FORMAT for the log', async () => {
+  test('stops with DATA_DIR for an invalid identity file, and with LOG_FORMAT for a foreign log', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -144,7 +144,7 @@ describe('the data directory', () => {
   });
 });
 
-test('ports in use: LISTEN_FAILED, HTTP_LISTEN, and it goes on when they are free', async () => {
+test('stops with LISTEN_FAILED or HTTP_LISTEN if a port is in use, and starts once it is free', async () => {
   await using pair = await Pair.start(both);
   const holder = createServer();
   const port = await freePort();
@@ -163,7 +163,7 @@ test('ports in use: LISTEN_FAILED, HTTP_LISTEN, and it goes on when they are fre
 });
 
 describe('damage', () => {
-  test('a byte in the middle of the log: LOG_DAMAGED with file and offset, nothing changed', async () => {
+  test('a flipped byte in the log stops with LOG_DAMAGED, names the file and offset, and changes nothing', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await putMany(pair, 200);
@@ -185,7 +185,7 @@ describe('damage', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('the state is emptied of its format, cut short, overwritten: STATE_DAMAGED, nothing changed at the destination', async () => {
+  test('a zeroed, truncated or overwritten state stops with STATE_DAMAGED, and leaves the destination unchanged', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await putMany(pair, 200);
@@ -204,23 +204,23 @@ describe('damage', () => {
   });
 });
 
-describe('no room', () => {
+describe('running out of space', () => {
   const mountFault = SmallDisk.fault();
   if (mountFault !== undefined) {
     test(`not run: a full disk (${mountFault})`, () => expect(SmallDisk.fault()).toBe(mountFault));
   } else {
-    test('the disk is full: LOG_WRITE, nothing lost, it goes on when there is room', async () => {
+    test('a full disk stops with LOG_WRITE, and replication resumes without loss once there is space', async () => {
       using disk = SmallDisk.mount(8);
       await using pair = await Pair.start({ ...both, syncerOptions: { dataDir: disk.dataDir } });
       pair.syncer.start();
       await pair.syncer.caughtUp();
-      // The destination is away, so that everything has to wait in the log.
+      // With the destination down, all entries accumulate in the log.
       await pair.destination.members[0]?.stop();
       await putLarge(pair, 12);
       expect(await pair.syncer.exited(), pair.syncer.output.slice(-2_000)).toBe(3);
       expect(pair.syncer.output).toMatch(/\n(LOG_WRITE|STATE_WRITE): /);
       expect(pair.syncer.output).toContain('ENOSPC');
-      // The leader may not count on more than the disk holds.
+      // No entry may have been acknowledged to the leader unless it is on disk.
       pair.destination.members[0]?.start();
       await pair.destination.ready();
       disk.resize(128);
@@ -230,7 +230,7 @@ describe('no room', () => {
       expect(await pair.settledDifferences()).toEqual([]);
     });
 
-    test('the disk is full, and somebody has promoted the seat: the source is rid of it all the same', async () => {
+    test('a learner that was promoted to voter removes itself even when the disk is full', async () => {
       using disk = SmallDisk.mount(8);
       const syncerOptions = { dataDir: disk.dataDir };
       await using pair = await Pair.start({ ...both, sourceSize: 3, syncerOptions });
@@ -241,7 +241,8 @@ describe('no room', () => {
       await source.etcdctl(['member', 'promote', await memberId(pair)]);
       await pair.destination.members[0]?.stop();
       await putLarge(pair, 12);
-      // So little that the first append fills it: the source may let us go soon after.
+      // So small that the first append fills it, since the source may remove the member soon
+      // afterwards.
       disk.resize(1);
       syncer.start();
       expect(await syncer.exited(), syncer.output.slice(-2_000)).toBe(3);
@@ -249,21 +250,22 @@ describe('no room', () => {
       expect(syncer.output).toMatch(/ENOSPC|has removed itself/);
       const isGone = async () =>
         !(await source.etcdctl(['member', 'list'])).includes(syncer.peerUrl);
-      await until(isGone, 'the member that is asked to have applied the removal');
+      await until(isGone, 'the queried member to apply the removal');
     });
   }
 
-  test('the log has reached --log-max-size: LOG_FULL, the source is not slowed, it goes on when the destination is back', async () => {
+  test('reaching --log-max-size reports LOG_FULL, does not slow the source, and clears when the destination is back', async () => {
     await using pair = await Pair.start({ ...both, syncerArgs: ['--log-max-size=2MiB'] });
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await pair.destination.members[0]?.stop();
     await putLarge(pair, 9);
     await expectReported(pair.syncer, 'LOG_FULL');
-    // Nothing of it is taken, and it costs the source nothing: no member waits for a learner.
+    // These entries are dropped. That costs the source nothing, since no member waits for a
+    // learner.
     await putLarge(pair, 3);
     expect((await pair.syncer.status()).log_bytes).toBeLessThan(4 * 1024 * 1024);
-    // Nor is it sent with each heartbeat again.
+    // The leader does not resend them with every heartbeat either.
     const dropped = await metric(pair, 'log_dropped_appends_total');
     const received = await metric(pair, 'peer_received_bytes_total');
     const isAsked = async () => (await metric(pair, 'log_dropped_appends_total')) >= dropped + 20;
@@ -276,7 +278,7 @@ describe('no room', () => {
   });
 
   longTest(
-    'nothing can be written from the start: DATA_DIR, and it goes on when it can',
+    'stops with DATA_DIR if no file can be written at start-up, and starts once that is fixed',
     async () => {
       await using pair = await Pair.start({
         ...both,
@@ -298,7 +300,7 @@ describe('no room', () => {
   );
 
   longTest(
-    'files may not grow any further: LOG_WRITE, nothing lost, it goes on when they may',
+    'a file size limit stops with LOG_WRITE, and replication resumes without loss once it is lifted',
     async () => {
       await using pair = await Pair.start(both);
       pair.syncer.start();
@@ -315,7 +317,7 @@ describe('no room', () => {
   );
 });
 
-/** A program whose surroundings never let it reach a source. */
+/** Creates an instance whose source and destination are unreachable. */
 async function nowhere(): Promise<Syncer> {
   return await Syncer.create([
     '--source-peers=http://127.0.0.1:1',
@@ -323,7 +325,7 @@ async function nowhere(): Promise<Syncer> {
   ]);
 }
 
-/** Root may write everywhere; nobody may not. */
+/** Returns a launcher that runs as the user `nobody`, because root ignores file permissions. */
 function unprivileged(): string[] {
   return process.getuid?.() === 0
     ? ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups']
@@ -360,7 +362,7 @@ async function damageState(dataDir: string, how: string): Promise<void> {
   await file.close();
 }
 
-/** Puts k0.. with v0.. */
+/** Puts the keys k0, k1, ... with the values v0, v1, ... */
 async function putMany({ source }: Pair, count: number): Promise<void> {
   const client = new Etcd3({ hosts: source.endpoints });
   try {
@@ -370,7 +372,7 @@ async function putMany({ source }: Pair, count: number): Promise<void> {
   }
 }
 
-/** Puts values of a mebibyte, over three keys again and again. */
+/** Puts 1 MiB values, cycling through three keys. */
 async function putLarge({ source }: Pair, count: number): Promise<void> {
   const client = new Etcd3({ hosts: source.endpoints });
   try {

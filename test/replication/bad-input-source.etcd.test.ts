@@ -25,7 +25,7 @@ const results = await ensureAllBinaries();
 const PASSWORD = 'a-password-of-root';
 const WRONG = 'another-password';
 
-describe('the lines of etcd', () => {
+describe("etcd's minor versions", () => {
   test.each(
     results.map(result => {
       const { line, version } = result.wanted;
@@ -35,8 +35,8 @@ describe('the lines of etcd', () => {
   )('%s', title => expect(title).toMatch(/^(not run: )?\d+\.\d+/));
 });
 
-describe('a source that cannot be reached', () => {
-  test('at the start: SOURCE_UNREACHABLE in /status and not ready, then it goes on', async () => {
+describe('an unreachable source', () => {
+  test('at start-up is reported as SOURCE_UNREACHABLE and not ready, until it is back', async () => {
     await using pair = await Pair.start(both);
     await pair.source.members[0]?.stop();
     pair.syncer.start();
@@ -46,7 +46,7 @@ describe('a source that cannot be reached', () => {
     await pair.syncer.caughtUp();
   });
 
-  test('by its peer URLs: SOURCE_UNREACHABLE names each', async () => {
+  test('is reported as SOURCE_UNREACHABLE with each of its peer URLs', async () => {
     const url = `http://127.0.0.1:${await freePort()}`;
     await using syncer = await Syncer.create([
       `--source-peers=${url}`,
@@ -59,8 +59,8 @@ describe('a source that cannot be reached', () => {
   });
 });
 
-describe('a source that is not what it was', () => {
-  test('its log contradicts what it had committed: SOURCE_HISTORY_DIVERGED', async () => {
+describe('a source with a different history', () => {
+  test('stops with SOURCE_HISTORY_DIVERGED when its log contradicts committed entries', async () => {
     const [leaderId, seatId] = [0xa1n, 0x5ea7n];
     await using leader = await FakePeer.start({ id: leaderId, clusterId: 0xc1n });
     await using destination = await EtcdCluster.start({ programs: release });
@@ -70,7 +70,7 @@ describe('a source that is not what it was', () => {
     ]);
     leader.seat = { id: seatId, url: syncer.peerUrl };
     syncer.start();
-    await until(async () => leader.isDialed, 'the seat dials');
+    await until(async () => leader.isDialed, 'the learner to connect');
     /** Two empty entries, committed, as a leader of this term sends them. */
     const append = (term: number) =>
       message({
@@ -85,15 +85,15 @@ describe('a source that is not what it was', () => {
     leader.sendAppend(append(7));
     await until(
       async () => leader.named('MsgAppResp').some(({ index, reject }) => index === 2 && !reject),
-      'both are acknowledged',
+      'both entries to be acknowledged',
     );
     leader.sendAppend(append(8));
     await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
   });
 });
 
-describe('the seat', () => {
-  test('there is none: SEAT_MISSING with the command, which mends it word for word', async () => {
+describe('the learner', () => {
+  test('stops with SEAT_MISSING if it does not exist, and prints a command that adds it', async () => {
     await using source = await EtcdCluster.start({ programs: release });
     await using destination = await EtcdCluster.start({ programs: release });
     await using syncer = await Syncer.create([
@@ -106,12 +106,12 @@ describe('the seat', () => {
     await until(async () => {
       await source.etcdctl(command.split(' '));
       return true;
-    }, 'the seat is added');
+    }, 'the learner to be added');
     syncer.start();
     await syncer.caughtUp();
   });
 
-  test("a voter's peer URL given for ours: CONFIG_INVALID, and the voter stays", async () => {
+  test("stops with CONFIG_INVALID if it is given a voter's peer URL, and the voter stays", async () => {
     await using source = await EtcdCluster.start({ programs: release, size: 3 });
     await using destination = await EtcdCluster.start({ programs: release });
     await using syncer = await Syncer.create([
@@ -126,7 +126,7 @@ describe('the seat', () => {
     expect(await source.etcdctl(['member', 'list'])).toBe(before);
   });
 
-  test('with options that cannot work --join adds no member', async () => {
+  test('is not added by --join if the options are invalid', async () => {
     await using source = await EtcdCluster.start({ programs: release });
     const before = await source.etcdctl(['member', 'list']);
     for (const [code, ...flags] of [
@@ -147,7 +147,7 @@ describe('the seat', () => {
     }
   });
 
-  test('all slots for learners are taken: SEAT_SLOT_TAKEN', async () => {
+  test('stops with SEAT_SLOT_TAKEN if the source has reached its learner limit', async () => {
     await using pair = await Pair.start(both);
     await using second = await Syncer.create([
       `--source-endpoints=${pair.source.endpoints.join(',')}`,
@@ -158,7 +158,7 @@ describe('the seat', () => {
     await expectStop(second, 'SEAT_SLOT_TAKEN');
   });
 
-  test('removed while it was away: SEAT_MISSING, and a new seat goes on from the checkpoint', async () => {
+  test('stops with SEAT_MISSING if it was removed while stopped, and a new one resumes from the checkpoint', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.source.etcdctl(['put', 'a', 'b']);
@@ -173,7 +173,7 @@ describe('the seat', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('two processes with data directories of their own: SEAT_STOLEN, one writer is left, the source is unharmed', async () => {
+  test('reports SEAT_STOLEN if two processes share it; one is fenced, and the source is unharmed', async () => {
     await using pair = await Pair.start({ ...both, sourceSize: 3 });
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -187,13 +187,13 @@ describe('the seat', () => {
     const processes = [pair.syncer, second];
     await until(
       async () => processes.some(({ output }) => output.includes('"code":"SEAT_STOLEN"')),
-      'the theft is reported',
+      'SEAT_STOLEN to be reported',
     );
-    // The newer one has claimed the checkpoint: the older one ends with its next batch.
+    // The newer process has claimed the checkpoint, so the older one exits at its next batch.
     await using load = new Load({ endpoints: pair.source.endpoints, seed: 12, pauseMs: PAUSE_MS });
     await until(
       async () => processes.some(({ output }) => output.includes('DEST_FENCED')),
-      'one is fenced',
+      'one process to be fenced',
     );
     await load.stop();
     // A registration whose lease another worker has just revoked fails at any source.
@@ -206,7 +206,7 @@ describe('the seat', () => {
 });
 
 describe('a source with auth', () => {
-  test('a wrong password: SOURCE_UNAUTHORISED; the right one adds the seat; no password is shown', async () => {
+  test('stops with SOURCE_UNAUTHORISED for a wrong password, joins with the right one, and shows neither', async () => {
     await using rig = await SeatlessRig.start();
     await rig.enableAuth();
     rig.syncer.start([`--source-user=root:${WRONG}`]);
@@ -216,14 +216,14 @@ describe('a source with auth', () => {
     await expectNoSecrets(rig.syncer, [PASSWORD, WRONG]);
   });
 
-  longTest('no user is given to add the seat: SOURCE_UNAUTHORISED', async () => {
+  longTest('stops with SOURCE_UNAUTHORISED when no user is given to add the learner', async () => {
     await using rig = await SeatlessRig.start();
     await rig.enableAuth();
     rig.syncer.start();
     await expectStop(rig.syncer, 'SOURCE_UNAUTHORISED');
   });
 
-  test('a user without rights: SOURCE_PERMISSION', async () => {
+  test('stops with SOURCE_PERMISSION for a user without permissions', async () => {
     await using rig = await SeatlessRig.start();
     await rig.source.etcdctl(['user', 'add', `weak:${WRONG}`]);
     await rig.enableAuth();
@@ -234,12 +234,12 @@ describe('a source with auth', () => {
 });
 
 describe('signals', () => {
-  test('SIGTERM drains and ends with 0, also under load; a restart resumes', async () => {
+  test('SIGTERM drains and exits with 0 under load, and a restart resumes', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
     await using load = new Load({ endpoints: pair.source.endpoints, seed: 13, pauseMs: PAUSE_MS });
-    await until(async () => load.done > 100, 'there is load');
+    await until(async () => load.done > 100, 'the load to start');
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
     expect(pair.syncer.output).toContain('"drained":true');
     await load.stop();
@@ -248,16 +248,16 @@ describe('signals', () => {
     expect((await pair.syncer.status()).destination.guard_failures).toBe(0);
   });
 
-  test('a second SIGTERM ends the drain at once with 3; a restart resumes', async () => {
+  test('a second SIGTERM aborts the drain and exits with 3, and a restart resumes', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
-    // With a destination that does not answer, the drain would take its ten seconds.
+    // With an unresponsive destination, the drain would take its full ten seconds.
     pair.destination.members[0]?.signal('SIGSTOP');
     for (let i = 0; i < 20; i += 1) await pair.source.etcdctl(['put', `k${i}`, 'v']);
     await pair.syncer.until(status => status.lag.entries >= 20);
     pair.syncer.signal('SIGTERM');
-    await until(async () => pair.syncer.output.includes('draining'), 'it drains');
+    await until(async () => pair.syncer.output.includes('draining'), 'the drain to start');
     expect(await pair.syncer.kill('SIGTERM')).toBe(3);
     expect(pair.syncer.output).not.toContain('"msg":"stopped"');
     pair.destination.members[0]?.signal('SIGCONT');
@@ -266,7 +266,7 @@ describe('signals', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('SIGTERM while it waits for the source ends with 0', async () => {
+  test('SIGTERM exits with 0 while waiting for the source', async () => {
     await using pair = await Pair.start(both);
     await pair.source.members[0]?.stop();
     pair.syncer.start();
@@ -274,7 +274,7 @@ describe('signals', () => {
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
   });
 
-  longTest('SIGTERM while it waits for the destination ends with 0', async () => {
+  longTest('SIGTERM exits with 0 while waiting for the destination', async () => {
     await using pair = await Pair.start(both);
     await pair.destination.members[0]?.stop();
     pair.syncer.start();
@@ -283,13 +283,13 @@ describe('signals', () => {
   });
 });
 
-/** Raft term by member, to see elections. */
+/** Returns each member's raft term, to detect elections. */
 async function terms(source: EtcdCluster): Promise<string[]> {
   const status = await source.etcdctl(['endpoint', 'status', '-w', 'fields']);
   return [...status.matchAll(/"RaftTerm" : (\d+)/g)].map(([, term]) => term ?? '');
 }
 
-/** A source without our seat, and a syncer that wants to add it. */
+/** A source without a learner, and an instance that runs with --join. */
 class SeatlessRig {
   readonly source: EtcdCluster;
   readonly destination: EtcdCluster;

@@ -23,7 +23,7 @@ import {
 } from './snapshot-helpers.ts';
 
 const releases = (await releasesForLongSuites(1)).filter(({ version }) => version !== '3.5.16');
-/** So many that something can be done while they are loaded and written. */
+/** Enough keys for a test to intervene while they are loaded and written. */
 const MANY_KEYS = RUNS_ALL_LINES ? 200_000 : 100_000;
 const PENDING = 'a snapshot of the leader is pending';
 
@@ -74,14 +74,14 @@ async function fillMixed({ source }: Pair, keys: number): Promise<void> {
   await source.etcdctl(['user', 'add', 'ann:secret']);
 }
 
-/** All keys of a cluster with their revisions, checkpoint and all. */
+/** Returns all keys of a cluster with their revisions, including the checkpoint. */
 const everything = (cluster: EtcdCluster): Promise<string> =>
   cluster.etcdctl(['get', '', '--prefix', '-w', 'json']);
 
 describe.each(releases.map(programs => [programs.version, programs] as const))(
   'a backup file of %s',
   (_, source) => {
-    test('run goes on behind it by the log while the source has it, and by a snapshot after', async () => {
+    test('`run` continues from the log while the source still has it, and from a snapshot otherwise', async () => {
       using folder = new Folder();
       await using pair = await Pair.start({
         source,
@@ -110,15 +110,15 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
       expect((await pair.syncer.status()).destination.operations).toBeLessThan(20);
       await pair.syncer.kill('SIGTERM');
 
-      // The state began with this file and stands behind it by now.
+      // The state was created from this file, and has moved past it since.
       const preview = await bootstrap(pair, `--snapshot=${file}`, '--dry-run');
       expect(preview.code, preview.output).toBe(0);
       expect(preview.output).toContain('; 0 puts and deletes were made.');
-      // Nor would a new data directory take the destination back to the file.
+      // A new data directory would not roll the destination back to the file either.
       const anew = [`--snapshot=${file}`, '--dry-run', `--data-dir=${folder.file('anew')}`];
       expect((await bootstrap(pair, ...anew)).output).toContain('; 0 puts and deletes were made.');
 
-      // Another seat's data directory, seeded from the same old file.
+      // The source discards the entries that the learner needs, so it has to send a snapshot.
       await restartSource(pair.source);
       await outgrowLog(pair.source, source);
       pair.syncer.start();
@@ -130,8 +130,8 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
   },
 );
 
-describe('what a file can be', () => {
-  test('of another cluster: SNAPSHOT_FOREIGN; damaged: its code; nothing is written', async () => {
+describe('bootstrap from a file', () => {
+  test('rejects a foreign or damaged file with the matching code, and writes nothing', async () => {
     using folder = new Folder();
     await using pair = await Pair.start(both);
     await using other = await EtcdCluster.start({ programs: release });
@@ -148,9 +148,9 @@ describe('what a file can be', () => {
     hash[hash.length >> 1] = (hash[hash.length >> 1] ?? 0) ^ 1;
     writeFileSync(folder.file('hash.db'), hash);
     writeFileSync(folder.file('short.db'), bytes.subarray(0, 8_192));
-    // Without the hash behind it, so that the pages themselves are looked at.
+    // Drop the trailing hash, so that the pages themselves are validated.
     const pages = Buffer.from(bytes.subarray(0, -32));
-    // Each page that has this value: a free one may have it, too, and is never read.
+    // Damage every page with this value, since one may be a free page that is never read.
     for (let at = pages.indexOf('value 2500'); at >= 0; at = pages.indexOf('value 2500')) {
       pages.fill(0xff, at - (at % 4_096), at - (at % 4_096) + 4_096);
     }
@@ -169,17 +169,17 @@ describe('what a file can be', () => {
     }
     expect(await pair.destination.etcdctl(['get', '', '--prefix', '--keys-only'])).toBe('');
     expect(watch.puts).toBe(0);
-    // The right one still goes in.
+    // The intact file still loads.
     expect((await bootstrap(pair, `--snapshot=${file}`)).code).toBe(0);
   });
 
-  test('--dry-run counts and writes nothing; what it says comes true', async () => {
+  test('--dry-run writes nothing, and its counts match the real run', async () => {
     using folder = new Folder();
     await using pair = await Pair.start(both);
     await fillMixed(pair, 1_000);
     const file = folder.file('backup.db');
     await pair.source.etcdctl(['snapshot', 'save', file]);
-    // 500 alike, 100 others, 3 that the source lacks.
+    // 500 equal keys, 100 with different values, and 3 that the source lacks.
     await fill({ endpoints: pair.destination.endpoints, from: 400, to: 1_000 }, number =>
       number < 900 ? `value ${number}` : 'another',
     );
@@ -216,7 +216,7 @@ describe('what a file can be', () => {
     expect(found).toEqual([]);
   });
 
-  test('merge writes what --dry-run said, and no key that is there already', async () => {
+  test('merge writes what --dry-run predicted, and skips keys that are already equal', async () => {
     using folder = new Folder();
     await using pair = await Pair.start(both);
     const { source, destination } = pair;
@@ -234,7 +234,7 @@ describe('what a file can be', () => {
     expect([...keys.keys()]).toEqual(
       ['a', 'b', 'c', 'x'].map(key => Buffer.from(key).toString('hex')),
     );
-    // What is foreign goes with the next `run`; compared with this file, newer keys would go as well.
+    // The next `run` prunes foreign keys. Pruning against this file would delete newer keys too.
     const prune = [`--snapshot=${file}`, '--on-nonempty=prune'];
     const foretold = await bootstrap(pair, ...prune, '--dry-run');
     expect([foretold.code, foretold.stdout], foretold.output).toEqual([
@@ -249,7 +249,7 @@ describe('what a file can be', () => {
     ]);
   });
 
-  longTest('SIGTERM in the middle: INTERRUPTED; SIGKILL; the same command goes on', async () => {
+  longTest('the same command resumes after SIGTERM (INTERRUPTED) or SIGKILL', async () => {
     using folder = new Folder();
     await using pair = await Pair.start(both);
     await fill(
@@ -268,7 +268,7 @@ describe('what a file can be', () => {
       await using program = await started(pair, [`--snapshot=${file}`]);
       await until(
         async () => Promise.resolve((program.stdout + program.stderr).includes(message)),
-        `it says ${message}`,
+        `the output to contain ${message}`,
       );
       codes = [...codes, await program.kill(signal)];
       if (signal === 'SIGTERM')
@@ -285,7 +285,7 @@ describe('what a file can be', () => {
     expect(found).toEqual([]);
   });
 
-  test('progress is told by lines of the log, /status and /metrics', async () => {
+  test('reports progress in the log, /status and /metrics', async () => {
     using folder = new Folder();
     await using pair = await Pair.start(both);
     await fill(
@@ -304,8 +304,8 @@ describe('what a file can be', () => {
       expect(phase).toBe('bootstrapping');
       if (progress?.step === 'loading' && progress.writes > 0) loading = progress;
       return loading !== undefined;
-    }, 'keys are written while they are loaded');
-    // A destination that does not answer: time enough to look, and for a line of the log.
+    }, 'keys to be written while the file is loading');
+    // Pause the destination, to leave time for the checks and for a progress line in the log.
     pair.destination.members[0]?.signal('SIGSTOP');
     expect(loading).toMatchObject({ step: 'loading', total: MANY_KEYS });
     expect(loading?.done).toBeGreaterThanOrEqual(loading?.writes ?? 0);
@@ -313,7 +313,7 @@ describe('what a file can be', () => {
     expect(metrics).toMatch(/^etcd_syncer_bootstrap_[a-z_]+(\{[^}]*\})? [0-9.e+]+$/m);
     await until(
       async () => program.stderr.includes('bootstrapping: '),
-      'progress stands in the log',
+      'a progress line in the log',
     );
     pair.destination.members[0]?.signal('SIGCONT');
     expect(await program.exited()).toBe(0);
@@ -321,7 +321,7 @@ describe('what a file can be', () => {
   });
 });
 
-test('of before a snapshot that waits to be loaded: what the leader was told of stays in the log', async () => {
+test('bootstrap from a file older than a pending snapshot keeps the acknowledged entries in the log', async () => {
   using folder = new Folder();
   await using pair = await Pair.start({ ...both, sourceFlags: shortLog(release) });
   const { source, destination, syncer } = pair;
@@ -331,7 +331,7 @@ test('of before a snapshot that waits to be loaded: what the leader was told of 
   await outgrowLog(source, release);
   await destination.members[0]?.stop();
   syncer.start();
-  await until(async () => Promise.resolve(syncer.output.includes(PENDING)), 'it has a snapshot');
+  await until(async () => Promise.resolve(syncer.output.includes(PENDING)), 'a snapshot to arrive');
   await source.etcdctl(['put', 'behind', 'the snapshot']);
   await syncer.until(
     ({ positions }) => positions.committed > 0 && positions.durable === positions.committed,
@@ -349,7 +349,7 @@ test('of before a snapshot that waits to be loaded: what the leader was told of 
 });
 
 describe('--from-source', () => {
-  test('with the log: it ends when it has caught up, and says that there is no backup', async () => {
+  test('from the log: exits once it has caught up, and reports that no backup was written', async () => {
     using folder = new Folder();
     await using pair = await Pair.start(both);
     await fillMixed(pair, 500);
@@ -370,7 +370,7 @@ describe('--from-source', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('a backup that cannot be written ends it: the leader would send its snapshot for ever', async () => {
+  test('exits if the backup cannot be written, since the leader would resend its snapshot forever', async () => {
     using folder = new Folder();
     await using pair = await Pair.start({ ...both, sourceFlags: shortLog(release) });
     await outgrowLog(pair.source, release);
@@ -379,7 +379,8 @@ describe('--from-source', () => {
     const unasked = await keepAs('none/kept.db');
     expect([unasked.code, unasked.output.includes('SNAPSHOT_WRITE: ')]).toEqual([3, true]);
     expect(unasked.output).not.toContain('took the seat');
-    // Short enough for a file, and too long with what is added to it until the file is whole: the folder does not tell.
+    // The name is valid, but too long with its temporary suffix. Checking the directory does not
+    // reveal that.
     const ended = await keepAs('x'.repeat(250));
     expect([ended.code, ended.output.includes('\nSNAPSHOT_WRITE: ')], ended.output).toEqual([
       3,
@@ -389,7 +390,7 @@ describe('--from-source', () => {
   });
 
   test.each(releases.map(programs => [programs.version, programs] as const))(
-    'with a snapshot of %s: kept as a backup that its own tool restores',
+    "from a snapshot of %s: saves a backup that the same release's tool can restore",
     async (_, source) => {
       using folder = new Folder();
       await using pair = await Pair.start({
@@ -410,8 +411,9 @@ describe('--from-source', () => {
       await until(async () => {
         const { keys } = await readContents([restored.member.clientUrl]);
         return differences({ keys, leases: contents.leases }, contents).length === 0;
-      }, 'the restored member serves');
-      // It would keep the leader sending: it is said before anything is asked for.
+      }, 'the restored member to serve the data');
+      // The existing file is reported before a snapshot is requested, or the leader would keep
+      // resending it.
       const again = await bootstrap(pair, '--from-source', `--snapshot-out=${file}`);
       expect([again.code, again.output.includes('SNAPSHOT_WRITE: ')]).toEqual([3, true]);
       pair.syncer.start();

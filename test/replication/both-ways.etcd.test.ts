@@ -10,7 +10,7 @@ import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 
 const [release] = await releasesForLongSuites(1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const programs = release;
 
 interface Side {
@@ -25,7 +25,7 @@ async function direction(from: Side, to: Side, ...flags: string[]): Promise<Sync
   return await Syncer.create([...clusters, '--join', '--auth=skip', ...flags]);
 }
 
-/** Whatever is written there changes it; keepalives do not. */
+/** Returns a dump of the cluster that changes with any write, but not with keepalives. */
 async function picture(cluster: EtcdCluster): Promise<string> {
   const json = await cluster.etcdctl(['get', '', '--prefix', '-w', 'json']);
   return json + (await cluster.etcdctl(['member', 'list']));
@@ -38,7 +38,7 @@ async function refused(syncer: Syncer): Promise<string> {
   return syncer.output;
 }
 
-test('the way back is refused before anything is written, and a chain goes on until it would close', async () => {
+test('a reverse pair is refused before it writes, and a chain is allowed unless it closes a loop', async () => {
   await using east = await EtcdCluster.start({ programs });
   await using west = await EtcdCluster.start({ programs });
   await using there = await direction(east, west, '--prefix=east/');
@@ -88,7 +88,7 @@ test('the way back is refused before anything is written, and a chain goes on un
     await until(
       async () =>
         /"upstream":\["/.test(await north.etcdctl(['get', '__etcd_syncer__/', '--prefix'])),
-      'north to know of east',
+      "north's checkpoint to list east as upstream",
     );
     await using closing = await direction(north, east, '--on-nonempty=merge');
     expect(await refused(closing)).toContain('through cluster');
@@ -101,7 +101,7 @@ test('the way back is refused before anything is written, and a chain goes on un
   }
 });
 
-test('one with another --checkpoint-prefix is known by the log', async () => {
+test('a reverse pair with a different --checkpoint-prefix is detected from the log', async () => {
   await using east = await EtcdCluster.start({ programs });
   await using west = await EtcdCluster.start({ programs });
   await using there = await direction(east, west, '--prefix=east/');
@@ -109,16 +109,16 @@ test('one with another --checkpoint-prefix is known by the log', async () => {
   await there.caughtUp();
   await using back = await direction(west, east, '--prefix=west/', '--checkpoint-prefix=other/');
   back.start();
-  await until(async () => (await east.etcdctl(['get', 'other/', '--prefix'])) !== '', 'its claim');
+  await until(async () => (await east.etcdctl(['get', 'other/', '--prefix'])) !== '', 'the reverse pair to claim its checkpoint');
   await east.etcdctl(['put', 'east/a', '1']);
   expect(await back.exited(), back.output).toBe(3);
   expect(back.output).toContain('PAIR_REVERSED');
-  // It has taken its claim back, and the one that was there before goes on.
+  // The reverse pair has withdrawn its claim, and the original pair continues.
   expect(await east.etcdctl(['get', 'other/', '--prefix'])).toBe('');
   await until(async () => (await west.etcdctl(['get', 'east/a'])) !== '', 'the key');
 });
 
-test('of two that begin at one moment one at least is refused', async () => {
+test('at least one of two opposite pairs that start together is refused', async () => {
   await using one = await EtcdCluster.start({ programs });
   await using other = await EtcdCluster.start({ programs });
   await using there = await direction(one, other, '--prefix=one/');

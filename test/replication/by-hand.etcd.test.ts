@@ -4,9 +4,9 @@ import { availableReleases } from '../kit/binaries.ts';
 import { Pair } from '../kit/pair.ts';
 
 const [release] = await availableReleases();
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 
-test('used by hand, as docs/cut-over.md has it: no etcd-syncer writes there when the source is back', async () => {
+test('after the documented manual promotion, no instance writes to the destination when the source is back', async () => {
   await using pair = await Pair.start({ source: release, destination: release });
   const { source, destination, syncer } = pair;
   syncer.start();

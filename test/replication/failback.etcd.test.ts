@@ -12,9 +12,9 @@ import { until } from '../kit/until.ts';
 import { OperatorToken } from '../mirror/check/operator-token.ts';
 import { runCheck } from '../mirror/check/run-check.ts';
 
-// The newest: a cluster of 3.4 takes no hash of a password that is changed.
+// Use the newest release: etcd 3.4 does not accept a hash when a password is changed.
 const release = (await releasesForLongSuites(1)).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const programs = release;
 
 const ROOT = { username: 'root', password: 'pw' };
@@ -22,8 +22,8 @@ const USERS = ['--source-user=root:pw', '--dest-user=root:pw'];
 const PATIENCE_MS = 60_000;
 
 /**
- * Replication of one cluster into another, with a data directory of its own: what `docs/cut-over.md` has people
- * type.
+ * Replicates one cluster into another with its own data directory, using the commands from
+ * `docs/cut-over.md`.
  */
 class Direction {
   readonly syncer: Syncer;
@@ -68,7 +68,10 @@ async function clusterWithAuth(): Promise<EtcdCluster> {
   return cluster;
 }
 
-/** Starts it, and waits until both sides hold the same for an independent client and for `check`. */
+/**
+ * Starts replication, and waits until both an independent client and `check` find the two sides
+ * equal.
+ */
 async function replicate(
   { syncer }: Direction,
   from: EtcdCluster,
@@ -85,7 +88,7 @@ async function replicate(
   expect(code, stdout + stderr).toBe(0);
 }
 
-/** What is done by hand: the seat that a dead cluster was left with. */
+/** Removes the learner that a dead cluster was left with, as an operator would. */
 async function removeSeat(cluster: EtcdCluster): Promise<void> {
   const members = await cluster.etcdctl(['member', 'list']);
   const seat = /^([0-9a-f]+),.* true$/m.exec(members)?.[1];
@@ -93,7 +96,7 @@ async function removeSeat(cluster: EtcdCluster): Promise<void> {
   await cluster.etcdctl(['member', 'remove', seat]);
 }
 
-test('the way back: the old primary is seeded from the new one, and the roles are reversed, twice', async () => {
+test('failback seeds the old source from the promoted standby, and the roles can be reversed twice', async () => {
   using token = new OperatorToken();
   await using a = await clusterWithAuth();
   await using b = await clusterWithAuth();
@@ -103,7 +106,7 @@ test('the way back: the old primary is seeded from the new one, and the roles ar
   await using back = await Direction.create(b, a, token);
   await using again = await Direction.create(a, b, token);
   try {
-    // A replicates to B and dies with something that it never sent; B is cut over to.
+    // A replicates to B, and dies with a write that it never sent. B is promoted.
     for (let i = 0; i < 40; i += 1) await toA.put(`key/${i}`).value(`of a ${i}`);
     await toA.lease(3_600).put('leased').value('a');
     await a.etcdctl(['user', 'add', 'alice:alice']);
@@ -118,7 +121,7 @@ test('the way back: the old primary is seeded from the new one, and the roles ar
     await toB.user('alice').setPassword('bob');
     await b.etcdctl(['user', 'add', 'carol:carol']);
 
-    // A is brought up; what it alone has is listed, and goes when it is seeded from B.
+    // A comes back. The write that only A has is listed, then deleted when A is seeded from B.
     a.members[0]?.start();
     await a.ready();
     await removeSeat(a);
@@ -133,7 +136,7 @@ test('the way back: the old primary is seeded from the new one, and the roles ar
     await back.promote(['--leases-in-background']);
     await back.syncer.kill('SIGTERM');
 
-    // A is the primary again. B has a mark that ends replication into it, until it is deleted.
+    // A is the source again. B's promotion record blocks replication into B until it is deleted.
     for (let i = 45; i < 60; i += 1) await toA.put(`key/${i}`).value(`of a again ${i}`);
     again.syncer.start(['--on-nonempty=prune']);
     expect(await again.syncer.exited()).toBe(3);

@@ -11,21 +11,21 @@ import { expectReported, expectStop } from './bad-input-helpers.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
-/** `npm run drills` makes fifty. */
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
+/** `npm run drills` does fifty kills. */
 const KILLS = RUNS_ALL_LINES ? 10 : 5;
 const MOVES = RUNS_ALL_LINES ? 3 : 2;
 const both = { source: release, destination: release };
 
 describe('faults under load', () => {
-  test('SIGKILL of the replicator: equal, exactly once, positions never go back', async () => {
+  test('after SIGKILLs of etcd-syncer, each write is applied exactly once and positions never go back', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await using load = new Load({ endpoints: pair.source.endpoints, seed: 2, pauseMs: PAUSE_MS });
     const random = seededRandom(3);
     let checkpoint = 0;
     for (let round = 0; round < KILLS; round += 1) {
-      // Every other one has written before it is killed; the others may still be starting.
+      // Every second process has written before it is killed. The others may still be starting.
       const before = checkpoint;
       if (round % 2 === 0) {
         await pair.syncer.until(({ positions }) => positions.checkpoint > before);
@@ -43,7 +43,8 @@ describe('faults under load', () => {
     expect(checkpoint).toBeGreaterThan(0);
     await load.stop();
     expect(await pair.settledDifferences()).toEqual([]);
-    // A key that is deleted and put again within one batch keeps counting; keys that are only put must not.
+    // A key that is deleted and recreated within one batch keeps its version count. Keys that are
+    // only put must not exceed the source's version.
     const onlyPut = Buffer.from('/registry/').toString('hex');
     const source = await readVersions(pair.source.endpoints);
     for (const [key, version] of await readVersions(pair.destination.endpoints)) {
@@ -51,7 +52,7 @@ describe('faults under load', () => {
     }
   });
 
-  test("the source's leader is killed and comes back, again and again", async () => {
+  test("replication survives repeated kills of the source's leader", async () => {
     await using pair = await Pair.start({ ...both, sourceSize: 3 });
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -68,7 +69,7 @@ describe('faults under load', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('the destination is away for a while: memory stays, it catches up alone', async () => {
+  test('catches up by itself after an outage of the destination', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -83,8 +84,8 @@ describe('faults under load', () => {
   });
 });
 
-describe('the end of a seat', () => {
-  test.each([1, 3])('removed from a source of %i: exit 3 with its code', async sourceSize => {
+describe('a learner that is removed or promoted', () => {
+  test.each([1, 3])('removed from a source of %i: exits with 3 and SEAT_REMOVED', async sourceSize => {
     await using pair = await Pair.start({ ...both, sourceSize });
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -94,7 +95,7 @@ describe('the end of a seat', () => {
   });
 
   test.each([1, 3])(
-    'promoted in a source of %i: removes itself, the source goes on',
+    'promoted in a source of %i: removes itself, and the source stays available',
     async sourceSize => {
       await using pair = await Pair.start({ ...both, sourceSize });
       pair.syncer.start();
@@ -107,7 +108,7 @@ describe('the end of a seat', () => {
     },
   );
 
-  test('promoted while it drains: removes itself all the same, and ends', async () => {
+  test('promoted while draining: still removes itself, and exits', async () => {
     await using pair = await Pair.start(both);
     const { source, destination, syncer } = pair;
     syncer.start();
@@ -122,7 +123,7 @@ describe('the end of a seat', () => {
     expect(await source.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
   });
 
-  test('promoted while it was away: the source has no leader without it, and is found all the same', async () => {
+  test('promoted while stopped: finds the source although it has no leader, and removes itself', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await promoteStopped(pair);
@@ -133,7 +134,7 @@ describe('the end of a seat', () => {
     expect(await pair.source.etcdctl(['member', 'list'])).not.toContain(pair.syncer.peerUrl);
   });
 
-  test('the same where the destination refuses us: it does not end before the source can do without it', async () => {
+  test('promoted while stopped: removes itself before exiting, even if the destination rejects its login', async () => {
     await using pair = await Pair.start(both);
     const { source, destination, syncer } = pair;
     pair.syncer.start();
@@ -147,13 +148,13 @@ describe('the end of a seat', () => {
     expect(await source.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
   });
 
-  test('promoted while its log is full: the source is not held up, and the seat removes itself', async () => {
+  test('promoted while its log is full: removes itself without blocking the source', async () => {
     await using pair = await Pair.start({ ...both, syncerArgs: ['--log-max-size=2MiB'] });
     const { source, destination, syncer } = pair;
     const { endpoints } = source;
     syncer.start();
     await syncer.caughtUp();
-    // Only a learner that has nine entries of ten can be promoted.
+    // etcd promotes only a learner that has 90% of the leader's entries.
     await forEachKey({ endpoints, from: 0, to: 300 }, client =>
       client.put('small').value('v').exec(),
     );
@@ -172,8 +173,8 @@ describe('the end of a seat', () => {
   });
 });
 
-describe('what is refused at the start', () => {
-  test('a checkpoint that was deleted', async () => {
+describe('start-up', () => {
+  test('is refused if the checkpoint was deleted', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();

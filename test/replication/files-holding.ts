@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Which of the texts lie in which file below the directory; sockets and the like are passed over. */
+/** Lists which of the texts occur in which regular files under the directory. */
 export function filesHolding(dir: string, texts: readonly string[]): string[] {
   const found: string[] = [];
   for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true })) {

@@ -4,10 +4,10 @@ import { GrpcProxy } from '../kit/grpc-proxy.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 import { both } from './bad-input-helpers.ts';
 
-/** A third of it is longer than the test has. */
+/** Even a third of this TTL is longer than the test's timeout. */
 const TTL_SECONDS = 3_600;
 
-/** The services reach their etcd through `etcd grpc-proxy`, and so does etcd-syncer. */
+/** Applications reach their etcd through `etcd grpc-proxy`, and so does etcd-syncer. */
 describe('a destination behind grpc-proxy', () => {
   let promote: PromotePair;
   let proxy: GrpcProxy;
@@ -24,7 +24,7 @@ describe('a destination behind grpc-proxy', () => {
     await proxy?.[Symbol.asyncDispose]();
   });
 
-  test('without a quorum for some seconds, under load: it goes on', async () => {
+  test('replication under load survives a few seconds without quorum', async () => {
     const { source, destination, syncer } = promote.pair;
     let isOver = false;
     const writing = (async () => {
@@ -43,7 +43,7 @@ describe('a destination behind grpc-proxy', () => {
     expect(await promote.pair.settledDifferences()).toEqual([]);
   });
 
-  test('a cut-over renews the leases at once, though the proxy has its own time for it', async () => {
+  test('a promotion renews the leases at once, although the proxy sends keepalives on its own schedule', async () => {
     const { source, destination, syncer } = promote.pair;
     const granted: string[] = [];
     for (let i = 0; i < 5; i += 1) {
@@ -54,7 +54,7 @@ describe('a destination behind grpc-proxy', () => {
       await source.etcdctl(['put', `leased/${i}`, 'v', `--lease=${id}`]);
     }
     await syncer.caughtUp();
-    // Taken over by a start: each has had its first keepalive then.
+    // After a restart, each lease has had its first keepalive.
     await syncer.kill('SIGTERM');
     syncer.start([`--dest-endpoints=${proxy.url}`]);
     await syncer.caughtUp();

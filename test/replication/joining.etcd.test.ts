@@ -9,10 +9,10 @@ import { freePort } from '../kit/ports.ts';
 import { until } from '../kit/until.ts';
 
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 
-test('a member that is added and started at once joins, though it asks the seat first who there is', async () => {
-  // Members are asked in the order of their URLs.
+test('a new member that starts at once can join, although it asks the learner first for the member list', async () => {
+  // A joining member queries its peers in the order of their URLs.
   const peerUrl = `http://127.0.0.1:${await freePort()}`;
   const both = { source: release, destination: release };
   await using pair = await Pair.start({ ...both, syncerOptions: { peerUrl } });
@@ -30,7 +30,7 @@ test('a member that is added and started at once joins, though it asks the seat 
     member.start();
     await until(
       async () => (await source.etcdctl(['member', 'list'])).includes('started, m1'),
-      'it has joined',
+      'the member to join',
     );
     expect(await pair.settledDifferences()).toEqual([]);
   } finally {

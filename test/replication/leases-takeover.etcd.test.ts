@@ -38,7 +38,7 @@ class Owner {
   }
 }
 
-/** Watches the leases' keys at the destination: a delete is an expiry. */
+/** Watches the leased keys at the destination, where a delete means that a lease expired. */
 async function watchDeletes(client: Etcd3): Promise<string[]> {
   const deleted: string[] = [];
   const watcher = await client.watch().prefix('leased/').create();
@@ -48,7 +48,7 @@ async function watchDeletes(client: Etcd3): Promise<string[]> {
 
 describe.each(pairs)('leases with the TTL of the source, %s', (_, source, destination) => {
   longTest(
-    'nothing that lives at the source expires while the destination changes its leader; what ends there ends here',
+    'no live lease expires while the destination changes its leader, and revoked leases are removed',
     async () => {
       await using from = await EtcdCluster.start({ programs: source });
       await using to = await EtcdCluster.start({ programs: destination, size: 3 });
@@ -72,34 +72,34 @@ describe.each(pairs)('leases with the TTL of the source, %s', (_, source, destin
       await until(async () => {
         const { leases } = await reader.leaseClient.leaseLeases();
         return leases.length === LEASES;
-      }, 'the leases are there');
+      }, 'the leases to arrive');
       await syncer.caughtUp();
       const keys = await reader.getAll().prefix('leased/').count();
       expect(keys).toBe((LEASES * 3) / 4);
       const deleted = await watchDeletes(reader);
-      // The leader dies, and comes back after another has taken over.
+      // Kill the leader, and restart it after another member has been elected.
       const leader = await to.leader();
       await leader.stop('SIGKILL');
       await sleep(8_000);
       leader.start();
       await to.ready();
-      // One that answers nothing, though its connections stand.
+      // Freeze a member: its connections stay open, but it does not respond.
       const frozen = to.members[0];
       frozen?.signal('SIGSTOP');
       await sleep(8_000);
       frozen?.signal('SIGCONT');
-      await until(async () => (await syncer.status()).lag.entries === 0, 'all is calm');
+      await until(async () => (await syncer.status()).lag.entries === 0, 'the lag to reach zero');
       const { leases } = await reader.leaseClient.leaseLeases();
       expect(leases.map(({ ID }) => ID).sort()).toEqual([...ids].sort());
       expect(await reader.getAll().prefix('leased/').count()).toBe(keys);
       expect(deleted).toEqual([]);
       expect(syncer.output).not.toContain('DEST_LEASE_LOST');
 
-      // Revoked there, and expired there: gone here.
+      // Leases that are revoked at the source disappear from the destination.
       for (const ID of ids.slice(0, LEASES / 2)) await owner.leaseClient.leaseRevoke({ ID });
       await until(async () => {
         return (await reader.leaseClient.leaseLeases()).leases.length === LEASES / 2;
-      }, 'half of them are gone');
+      }, 'half of the leases to be revoked');
       expect(await reader.getAll().prefix('leased/').count()).toBe(keys / 2);
       await renewal.stop();
       owner.close();

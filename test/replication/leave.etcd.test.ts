@@ -5,10 +5,10 @@ import { Program } from '../kit/program.ts';
 import { expectStop } from './bad-input-helpers.ts';
 
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const both = { source: release, destination: release };
 
-test('a seat that was given up is not added anew by whoever starts the program again', async () => {
+test('after `leave`, a restart with --join does not add the learner again', async () => {
   await using pair = await Pair.start(both);
   const { source, destination, syncer } = pair;
   syncer.start();
@@ -21,9 +21,10 @@ test('a seat that was given up is not added anew by whoever starts the program a
   expect(await elsewhere.exited()).toBe(3);
   expect(elsewhere.stderr).toContain('SOURCE_CLUSTER_MISMATCH');
   const args = [`--source-endpoints=${source.endpoints.join(',')}`, `--data-dir=${syncer.dataDir}`];
-  // The second time there is nothing left to remove, as where another replica has taken a newer seat.
+  // The second run finds nothing to remove, as it would if another instance had added a newer
+  // learner.
   for (const said of ['is given up', 'The source has no seat']) {
-    // No peer port is needed for it.
+    // `leave` does not need the peer port.
     await using leave = new Program(['leave', ...args, '--peer-trusted-ca-file=/gone']);
     expect(await leave.exited(), leave.stderr).toBe(0);
     expect(leave.stdout).toContain(said);
@@ -32,7 +33,7 @@ test('a seat that was given up is not added anew by whoever starts the program a
   syncer.start(['--join']);
   await expectStop(syncer, 'SEAT_LEFT');
   expect((await source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
-  // Who adds one by hand wants it.
+  // Adding a learner manually shows that the operator wants one.
   await pair.addSeat();
   syncer.start();
   await syncer.caughtUp();

@@ -9,12 +9,12 @@ import { runCommand } from '../kit/run-command.ts';
 import { checkPair, endpointsOf } from '../mirror/check/run-check.ts';
 import { both, untilThere } from './bad-input-helpers.ts';
 
-/** What no source comes to. */
+/** A revision that no source ever reaches. */
 const HIGH = 1e12;
 
 vi.setConfig({ testTimeout: 300_000 });
 
-/** One and three members by turns. */
+/** Alternates between three members and one. */
 const cases = (await releasesForLongSuites()).map((release, i) => ({
   release,
   version: release.version,
@@ -30,14 +30,14 @@ async function revisionOf(cluster: EtcdCluster, key: string): Promise<number> {
   return Number(/"ModRevision" : (\d+)/.exec(fields)?.[1]);
 }
 
-/** Whether a client that knows the key by this revision may change it. */
+/** Whether a compare-and-swap on this mod revision succeeds. */
 async function mayChange(cluster: EtcdCluster, key: string, revision: number): Promise<boolean> {
   const compare = `mod("${key}") = "${revision}"\n\n\n\n`;
   return (await cluster.etcdctl(['txn'], compare)).includes('SUCCESS');
 }
 
 describe.each(cases)('a standby of $version with $size members', ({ release, size }) => {
-  test('is lifted by the printed commands: replication goes on, and old revisions are refused', async () => {
+  test('is lifted by the printed commands; replication resumes, and old revisions are rejected', async () => {
     await using promotion = await PromotePair.start({
       source: release,
       destination: release,
@@ -73,14 +73,14 @@ describe.each(cases)('a standby of $version with $size members', ({ release, siz
     const again = await runCommand(process.execPath, [MAIN, 'lift', ...endpointsOf(pair)]);
     expect(again).toMatch(/^Nothing is to be done: .* is far above the source's/);
     expect(syncer.output).not.toContain('DEST_REVISION_LOW');
-    // Not seeded anew: what was not written since has its revision of before.
+    // The standby was not seeded again, so a key that was not rewritten keeps its old revision.
     expect(await revisionOf(destination, 'kept')).toBe(kept);
     expect(await revisionOf(destination, 'written')).toBeGreaterThan(HIGH);
     expect(await mayChange(destination, 'written', written)).toBe(false);
     await expect(destination.etcdctl(['watch', 'kept', `--rev=${kept}`])).rejects.toThrow(
       'required revision has been compacted',
     );
-    // The cut-over does the rest.
+    // The promotion rewrites the remaining keys.
     const { code } = await promotion.promote(['--bump-revision', '--leases-in-background']);
     expect(code).toBe(0);
     expect(await mayChange(destination, 'kept', kept)).toBe(false);
@@ -88,7 +88,7 @@ describe.each(cases)('a standby of $version with $size members', ({ release, siz
   });
 });
 
-test('with auth, and two replicas: both go on with the new cluster', async () => {
+test('with auth and --ha, both instances continue with the lifted cluster', async () => {
   const login = ['--dest-user=root:root-password', '--auth=skip'];
   await using replicas = await Replicas.start({ ...both, syncerArgs: login });
   const { source, destination } = replicas;
@@ -105,14 +105,14 @@ test('with auth, and two replicas: both go on with the new cluster', async () =>
   await replicas.at(1).until(isWarm, 90_000);
   await source.etcdctl(['put', 'key', 'before']);
   await untilThere(destination, 'key', 'before');
-  // As a host that is lost: the leader's key stays, and is restored with the rest.
+  // Simulate a lost host: the election key stays, and is restored with the other data.
   for (const syncer of replicas.syncers) await syncer.kill('SIGKILL');
   const ends = [
     `--source-endpoints=${source.endpoints.join()}`,
     `--dest-endpoints=${destination.endpoints.join()}`,
   ];
   await lift(destination, [...ends, ...login], 'root-password');
-  // The one that had no seat leads first, and has to find that of the other one.
+  // The instance that had no learner becomes active first, and has to find the other one's learner.
   replicas.at(1).start();
   await replicas.at(1).until(isWriting, 90_000);
   writer.start();

@@ -9,17 +9,17 @@ import { expectReported, seatId } from './bad-input-helpers.ts';
 
 const releases = await availableReleases();
 
-/** One line whose leaders go back to where our log ends, and one whose leaders never do. */
+/** A 3.5 leader rewinds to the end of the learner's log. A 3.7 leader never does. */
 const lines = ['3.5.30', '3.7.1'].flatMap(version => {
   const release = releases.find(found => found.version === version);
   return release === undefined ? [] : [[version, release] as const];
 });
-if (lines.length === 0) throw new Error('no etcd could be had: see `npm run etcd`');
+if (lines.length === 0) throw new Error('no etcd binary is available: see `npm run etcd`');
 
 describe.each(lines)(
-  'the data directory is lost, the destination has the checkpoint: %s',
+  'the data directory is lost, and the destination has the checkpoint: %s',
   (version, release) => {
-    test('the seat goes on, or a new one is taken; what is at the destination is not sent again', async () => {
+    test('the learner continues or is replaced, and existing data is not written again', async () => {
       const syncerArgs = ['--join'];
       await using pair = await Pair.start({ source: release, destination: release, syncerArgs });
       const { endpoints } = pair.source;
@@ -35,7 +35,7 @@ describe.each(lines)(
       await pair.syncer.caughtUp(60_000);
       expect(await pair.settledDifferences()).toEqual([]);
       const { source, destination } = await pair.syncer.status();
-      // 200 keys, and the one that settles.
+      // 200 keys, plus the marker that `settledDifferences` writes.
       expect(destination.operations).toBeLessThan(250);
       expect(pair.syncer.output).toContain('LOG_LOST');
       expect(source.member_id === before).toBe(version.startsWith('3.5'));
@@ -45,8 +45,8 @@ describe.each(lines)(
   },
 );
 
-test('a peer URL at which nobody listens: PEER_NOT_DIALED, and the seat is kept though its log is lost', async () => {
-  // Its leaders never go back to where our log ends.
+test('an unreachable peer URL reports PEER_NOT_DIALED, and the learner is kept although its log is lost', async () => {
+  // A leader of this release never rewinds to the end of the learner's log.
   const [, release] = lines.at(-1) ?? [];
   if (release === undefined) throw new Error('no release');
   await using pair = await Pair.start({
@@ -70,7 +70,7 @@ test('a peer URL at which nobody listens: PEER_NOT_DIALED, and the seat is kept 
   expect(await source.etcdctl(['member', 'list'])).toBe(members);
 });
 
-test('on a source that nobody writes to it has caught up as soon as it stands where the destination does', async () => {
+test("with an idle source, it has caught up as soon as it reaches the destination's checkpoint", async () => {
   const [, release] = lines[0] ?? [];
   if (release === undefined) throw new Error('no release');
   await using pair = await Pair.start({
@@ -85,12 +85,12 @@ test('on a source that nobody writes to it has caught up as soon as it stands wh
   expect(await pair.settledDifferences()).toEqual([]);
   await syncer.caughtUp();
   await syncer.kill('SIGKILL');
-  // As if none of what the destination confirmed had been noted here.
+  // As if none of the destination's confirmations had been recorded locally.
   rmSync(join(syncer.dataDir, 'state'), { recursive: true });
   const [member] = destination.members;
   member?.signal('SIGSTOP');
   syncer.start();
-  // The source has said where it stands long before the destination answers.
+  // The source reports its position long before the destination responds.
   await syncer.until(
     ({ source: { leader }, uptime_seconds }) => leader !== '0' && uptime_seconds > 4,
     60_000,

@@ -13,18 +13,21 @@ import { Syncer } from '../kit/syncer.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ line }) => line === '3.5') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const programs = release;
 
-/** More versions than the destination has revisions: its own for the key was that of an older version at the source. */
+/**
+ * More versions than the destination has revisions, so the key's revision there equals that of an
+ * older version at the source.
+ */
 const VERSIONS = 150;
 const LEASE_TTL = '60';
 const LOSS = ['--accept-loss'];
 
-/** One source for all: a cut-over leaves it as it is. */
+/** All tests share one source, since a promotion does not change it. */
 let source: EtcdCluster;
 let client: Etcd3;
-/** Revisions of the source at which the object had another value than it has now. */
+/** Source revisions at which the object had an older value. */
 const old: number[] = [];
 
 beforeAll(async () => {
@@ -40,7 +43,7 @@ afterAll(async () => {
   await source?.[Symbol.asyncDispose]();
 });
 
-/** Ways to a standby: each returns it, with what is in the data directory by then. */
+/** The ways to create a standby. Each returns the cluster, and may prepare the data directory. */
 const ways: Readonly<Record<string, (dataDir: string) => Promise<EtcdCluster>>> = {
   'written into an empty one': () => EtcdCluster.start({ programs }),
   'merged into one that has keys': async () => {
@@ -82,7 +85,7 @@ const cases = Object.keys(ways).flatMap(way => [
 ]);
 
 test.each(cases)(
-  '$way, $cutOver: who comes with what it knew of the source is not misled',
+  '$way, $cutOver: clients that bring revisions of the source are not misled',
   async ({ way, isPlanned }) => {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-moved-'));
     onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
@@ -106,7 +109,7 @@ test.each(cases)(
     const status = reportOf(program, await program.exited());
     expect(status, program.stdout).toMatchObject({ complete: isPlanned, hindrances: [] });
     expect(program.stderr).toContain('Clients may come now.');
-    // What a source gave out last, and never sent, is left out.
+    // The promotion skips the revisions that the source issued last and never sent.
     const least = status.highest_revision + (isPlanned ? 0 : 1_000);
     expect(status.destination_revision).toBeGreaterThan(least);
     const moved = new Etcd3({ hosts: destination.endpoints });
@@ -123,7 +126,9 @@ test.each(cases)(
   180_000,
 );
 
-/** Swaps by what it knows of older versions, and watches from there. */
+/**
+ * Asserts that compare-and-swaps and watches based on the source's old revisions do not succeed.
+ */
 async function expectNotMisled(moved: Etcd3, latest: number): Promise<void> {
   const swaps = old.map(revision =>
     moved
@@ -138,7 +143,7 @@ async function expectNotMisled(moved: Etcd3, latest: number): Promise<void> {
   }
 }
 
-/** The source, without the seat that it could not be asked to remove. */
+/** Restarts the source, and removes the learner that the promotion could not remove. */
 async function bringBack(seat = ''): Promise<void> {
   source.members[0]?.start();
   await source.ready();

@@ -8,9 +8,9 @@ import { until } from '../kit/until.ts';
 import { untilThere } from './bad-input-helpers.ts';
 
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 
-test('the only member moves to another URL while it is not heard: it is found by its endpoints', async () => {
+test('finds the only member through its client endpoints after missing a change of its peer URL', async () => {
   const link = await FaultLink.start();
   const advertisePeer = async (url: string): Promise<string> => {
     link.target = url;
@@ -27,13 +27,13 @@ test('the only member moves to another URL while it is not heard: it is found by
   await syncer.caughtUp();
   const [member] = source.members;
   const id = /^([0-9a-f]+), started/m.exec(await source.etcdctl(['member', 'list']))?.[1] ?? '';
-  // What tells us of it is lost with the connections.
+  // The entry with the new URL is lost along with the connections.
   link.set({ holds: 'both' });
   await source.etcdctl(['member', 'update', id, `--peer-urls=${member?.peerUrl}`]);
   await link[Symbol.asyncDispose]();
   await source.etcdctl(['put', 'after', 'the move']);
   await untilThere(destination, 'after', 'the move');
-  // The next start may have nobody else to ask.
+  // The next start may have no other way to find the source.
   const isKept = async () =>
     (await new DataDir(syncer.dataDir).identity.read())?.sourcePeers?.includes(
       member?.peerUrl ?? '',

@@ -39,7 +39,7 @@ async function rowOf(cluster: EtcdCluster, key: string): Promise<Row> {
   return kvs[0];
 }
 
-/** Whether a client may write that knows the key by this revision. */
+/** Whether a compare-and-swap on this mod revision succeeds. */
 async function swaps(cluster: EtcdCluster, key: string, modRevision: number): Promise<boolean> {
   const printed = await cluster.etcdctl(
     ['txn'],
@@ -66,9 +66,9 @@ class LeaseHolder {
 }
 
 describe.each(releases.map(programs => [programs.version, programs] as const))(
-  'a standby of %s that is made of a file',
+  'a standby of %s that is created from a snapshot file',
   (_, programs) => {
-    test('has all members alike, refuses what is old, and run goes on behind it', async () => {
+    test('has identical members and rejects old revisions, and `run` continues from the snapshot', async () => {
       using folder = new Folder();
       await using source = await EtcdCluster.start({ programs: release });
       const lease = leaseIdOf(await source.etcdctl(['lease', 'grant', '20']));
@@ -118,8 +118,8 @@ describe.each(releases.map(programs => [programs.version, programs] as const))(
   },
 );
 
-describe('a standby that is made of a file', () => {
-  test('has auth on from its first moment, our own password, and the passwords of the source', async () => {
+describe('a standby that is created from a snapshot file', () => {
+  test("starts with auth enabled, with the passwords of etcd-syncer and of the source's users", async () => {
     using folder = new Folder();
     await using source = await EtcdCluster.start({ programs: release, flags: ['--bcrypt-cost=4'] });
     for (const args of [
@@ -169,13 +169,13 @@ describe('a standby that is made of a file', () => {
     standby.ctlFlags = [`--user=syncer:${OUR_PASSWORD}`];
     await until(
       async () => (await standby.etcdctl(['user', 'list'])) === 'ann\nben\nroot\nsyncer\n',
-      'the later user is there',
+      'the new user to arrive',
     );
     expect((await syncer.status()).auth_held).toEqual([]);
     expect(syncer.output).not.toContain('seeding');
   });
 
-  test('is waited for by run, which keeps the log meanwhile; a standby of the standby is higher still', async () => {
+  test('is awaited by `run`, which keeps the log meanwhile; a standby of the standby gets a higher revision', async () => {
     const flags = shortLog(release);
     await using source = await EtcdCluster.start({ programs: release, flags });
     await source.etcdctl(['put', 'k', 'v']);
@@ -201,7 +201,7 @@ describe('a standby that is made of a file', () => {
     expect(syncer.output).not.toContain('a snapshot of the leader is pending');
     expect(await settledDifferences(source, standby)).toEqual([]);
 
-    // With a data directory of its own, which knows nothing of how the second one was made.
+    // Use a separate data directory, which has no record of how the first standby was created.
     using folder = new Folder();
     const second = [`--source-endpoints=${standby.endpoints.join()}`, '--from-source'];
     await using next = await Syncer.create([second[0] ?? '', '--join']);
@@ -218,7 +218,7 @@ describe('a standby that is made of a file', () => {
     expect(await rowOf(behind.standby, 'k')).toEqual(before);
   });
 
-  test('that was started long before run gets back the leases that have ended there', async () => {
+  test('gets back the leases that expired there before `run` started', async () => {
     using folder = new Folder();
     await using source = await EtcdCluster.start({ programs: release });
     using client = new LeaseHolder(source.endpoints);
@@ -235,7 +235,7 @@ describe('a standby that is made of a file', () => {
     await using _standby = standby;
     await until(
       async () => (await standby.etcdctl(['get', 'registration'])) === '',
-      'the lease has ended',
+      'the lease to expire',
     );
     syncer.start([`--dest-endpoints=${standby.endpoints.join()}`]);
     await untilThere(standby, 'registration', 'here');

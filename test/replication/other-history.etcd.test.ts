@@ -13,10 +13,10 @@ import { both, expectStop } from './bad-input-helpers.ts';
 import { outgrowLog, shortLog } from './snapshot-helpers.ts';
 
 const PATIENCE_MS = 120_000;
-/** More than the entries that a forced start writes in place of what was lost. */
+/** More entries than --force-new-cluster writes in place of the lost ones. */
 const LATER = 12;
 
-/** Starts the program again whenever it has ended, as systemd and Kubernetes do, until it is disposed. */
+/** Restarts etcd-syncer whenever it exits, as systemd and Kubernetes do, until it is disposed. */
 class Service implements AsyncDisposable {
   readonly #syncer: Syncer;
   readonly #running: Promise<void>;
@@ -52,14 +52,14 @@ async function has(cluster: EtcdCluster, key: string): Promise<boolean> {
   return (await cluster.etcdctl(['get', key, '--keys-only'])).includes(key);
 }
 
-/** The only member that is left goes on alone, on its own disk. */
+/** Kills all members, and restarts the survivor with --force-new-cluster. */
 async function force(source: EtcdCluster, survivor: EtcdMember): Promise<void> {
   await Promise.all(source.members.map(member => member.stop('SIGKILL')));
   survivor.start(['--force-new-cluster']);
   await source.ready();
 }
 
-/** Its only member loses its disk, and is started again with the flags that it has: the cluster ID stays. */
+/** Wipes the only member and restarts it with the same flags, which keeps the cluster ID. */
 async function setUpAnew(source: EtcdCluster): Promise<void> {
   const [member] = source.members as [EtcdMember];
   await member.stop('SIGKILL');
@@ -79,12 +79,14 @@ async function untilEqual({ source, destination }: Pair): Promise<void> {
       expect(here).toEqual(there);
       return true;
     },
-    'both sides are equal',
+    'both sides to be equal',
     PATIENCE_MS,
   );
 }
 
-/** Each start ends with the code, and what the standby holds stays as it is. */
+/**
+ * Asserts that every start exits with SOURCE_HISTORY_DIVERGED, and that the standby is unchanged.
+ */
 async function expectRefused({ syncer, destination }: Pair): Promise<void> {
   const before = await readContents(destination.endpoints);
   const diverged = () => syncer.output.includes('\nSOURCE_HISTORY_DIVERGED: ');
@@ -97,12 +99,15 @@ async function expectRefused({ syncer, destination }: Pair): Promise<void> {
   expect(await readContents(destination.endpoints)).toEqual(before);
 }
 
-/** The destination, which alone knows of our former seat, is there after the program has looked for its checkpoint. */
+/**
+ * Starts etcd-syncer while the destination is down, so that the first checkpoint read fails. Only
+ * the destination has a record of the former learner.
+ */
 async function startAhead({ destination, syncer }: Pair): Promise<void> {
   const [member] = destination.members;
   await member?.stop();
   syncer.start();
-  await until(() => syncer.output.includes('DEST_UNREACHABLE'), 'the destination is missed');
+  await until(() => syncer.output.includes('DEST_UNREACHABLE'), 'DEST_UNREACHABLE to be reported');
   member?.start();
   await destination.ready();
 }
@@ -110,7 +115,7 @@ async function startAhead({ destination, syncer }: Pair): Promise<void> {
 describe.each(await releasesForLongSuites(1))('etcd $version', release => {
   const joining = { source: release, destination: release, syncerArgs: ['--join'] };
 
-  test('a source that was set up anew with its old flags is not followed, also when our disk is lost, too', async () => {
+  test('refuses a source that was recreated with its old flags, also after losing the data directory', async () => {
     await using pair = await Pair.start(joining);
     const { source, syncer } = pair;
     await put(source, 'old', LATER);
@@ -118,7 +123,7 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
     await syncer.caughtUp();
     await syncer.kill('SIGTERM');
     await setUpAnew(source);
-    // It comes past where we were, in the same term.
+    // The new log passes the old position, in the same term.
     await put(source, 'new', 3 * LATER);
     await expectRefused(pair);
     rmSync(syncer.dataDir, { recursive: true });
@@ -129,15 +134,15 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
   const [restored, , setUp] = accidentsOf(release);
 
   test.each([
-    { how: 'set up anew', accident: setUp?.accident, isLost: false },
+    { how: 'recreated', accident: setUp?.accident, isLost: false },
     { how: 'restored', accident: restored?.accident, isLost: true },
   ])(
-    'a source that was $how, and has no entries to compare by, is not followed (our disk lost: $isLost)',
+    'refuses a source that was $how and has no entries to compare (data directory lost: $isLost)',
     async ({ accident, isLost }) => {
       await using pair = await Pair.start({ ...joining, sourceFlags: shortLog(release) });
       const { source, syncer } = pair;
       await put(source, 'old', 3);
-      // All that we have ever had from there is a snapshot, too.
+      // The learner also starts from a snapshot, so it has no early entries either.
       await outgrowLog(source, release);
       syncer.start();
       await syncer.caughtUp();
@@ -145,7 +150,7 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
       await accident?.(source, await backUp(source));
       await source.ready();
       await outgrowLog(source, release);
-      // It comes past where we were.
+      // The new log passes the old position.
       await put(source, 'new', 3 * LATER);
       const before = await readContents(pair.destination.endpoints);
       if (isLost) {
@@ -158,7 +163,7 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
     },
   );
 
-  test('after --force-new-cluster a source is followed if it has lost no write, and not if it has', async () => {
+  test('follows a source after --force-new-cluster only if it has lost no write', async () => {
     await using pair = await Pair.start({ ...joining, sourceSize: 3 });
     const { source, destination, syncer } = pair;
     {
@@ -168,7 +173,7 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
       const leader = await source.leader();
       const others = source.members.filter(member => member !== leader);
       await Promise.all(others.map(member => member.stop('SIGKILL')));
-      // We are sent what no quorum takes.
+      // The learner receives an entry that no quorum accepts.
       const ghost = ['put', 'ghost', 'never answered', '--command-timeout=1s'];
       await expect(source.etcdctl(ghost)).rejects.toThrow();
       await force(source, leader);
@@ -184,9 +189,9 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
       const leader = await lossy.source.leader();
       const behind = lossy.source.members.find(member => member !== leader) as EtcdMember;
       await behind.stop();
-      // Fewer than the entries that the forced start writes under their numbers, with their term.
+      // Fewer entries than the forced start writes at the same indexes, in the same term.
       await put(lossy.source, 'lost', 2);
-      await until(() => has(lossy.destination, 'lost/1'), 'the last write is there');
+      await until(() => has(lossy.destination, 'lost/1'), 'the last write to arrive');
       await force(lossy.source, behind);
       await put(lossy.source, 'new', LATER);
       await until(
@@ -201,7 +206,7 @@ describe.each(await releasesForLongSuites(1))('etcd $version', release => {
   });
 });
 
-test('no replica goes on with a source that was set up anew, also none that takes over', async () => {
+test('no instance follows a recreated source, not even after a takeover', async () => {
   await using replicas = await Replicas.start(both);
   const { source, destination, syncers } = replicas;
   await put(source, 'old', LATER);
@@ -214,9 +219,10 @@ test('no replica goes on with a source that was set up anew, also none that take
   await setUpAnew(source);
   await put(source, 'new', 3 * LATER);
   for (const syncer of [writer, standby]) {
-    // One finds out and ends; the other may only be told, and stands by.
+    // One instance detects the divergence and exits. The other may only learn of it, and stay
+    // passive.
     const diverged = () => syncer.output.includes('"code":"SOURCE_HISTORY_DIVERGED"');
-    await until(diverged, 'SOURCE_HISTORY_DIVERGED of each', PATIENCE_MS);
+    await until(diverged, 'each instance to report SOURCE_HISTORY_DIVERGED', PATIENCE_MS);
   }
   expect(await readContents(destination.endpoints)).toEqual(before);
 });

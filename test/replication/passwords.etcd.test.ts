@@ -20,7 +20,7 @@ function filesUnder(dir: string): string[] {
     .filter(path => statSync(path).isFile());
 }
 
-/** Everything in the files of a folder, as one text with a byte for a character. */
+/** Concatenates all files under a directory, one character per byte. */
 function contentsOf(dir: string): string {
   return filesUnder(dir)
     .map(path => readFileSync(path, 'latin1'))
@@ -32,7 +32,7 @@ function expectNone(text: string): void {
 }
 
 describe.each(releases)('passwords of a source of $version', source => {
-  test('reach neither our disk nor anything that we show', async () => {
+  test('never reach the data directory or any output', async () => {
     await using pair = await Pair.start({
       source,
       destination: source,
@@ -55,10 +55,11 @@ describe.each(releases)('passwords of a source of $version', source => {
     await pair.source.etcdctl(['put', 'k', 'last-value']);
     await until(
       async () => (await pair.destination.etcdctl(['get', 'k'])).includes('last-value'),
-      'the put behind it all is replayed',
+      'the last put to arrive',
     );
 
-    // What is looked for can be found: all of it went through the source's log, and ours has the names.
+    // Confirm that the search works: the secrets are in the source's log, and the user names are in
+    // the local log.
     const sourceLog = contentsOf(join(pair.source.members[0]?.dataDir ?? '', 'member', 'wal'));
     expect(sourceLog).toMatch(TOKEN);
     if (source.line === '3.4') for (const word of PASSWORDS) expect(sourceLog).toContain(word);
@@ -71,21 +72,22 @@ describe.each(releases)('passwords of a source of $version', source => {
     expectNone(await syncer.get('/metrics'));
     expectNone(syncer.output);
     if (process.platform === 'linux') {
-      // What a core dump would hold. The name is there, so all of it was looked through.
+      // Search what a core dump would contain. Finding the user name shows that the search works.
       expect(memoryHolding(syncer.pid, ['alice-user'])).not.toEqual([]);
-      // What Node.js has read from a 3.4 member is overwritten when something else gets its memory.
+      // Buffers that Node.js read from a 3.4 member are overwritten only when their memory is
+      // reused.
       await until(async () => {
         await pair.source.etcdctl(['put', 'k', 'x'.repeat(1_000)]);
         return memoryHolding(syncer.pid, PASSWORDS).length === 0;
-      }, 'no password is in memory');
+      }, 'all passwords to leave memory');
     }
     for (const path of filesUnder(syncer.dataDir)) {
       expect(`${path} ${(statSync(path).mode & 0o077).toString(8)}`).toBe(`${path} 0`);
     }
 
-    // The log that is read again after a restart leads to the same users.
+    // Replaying the log after a restart gives the same users.
     await syncer.kill('SIGKILL');
-    // The client API asks for a user now.
+    // The client API now requires a login.
     syncer.start([`--source-peers=${peersOf(pair.source).join(',')}`]);
     await syncer.caughtUp();
     expect(await pair.destination.etcdctl(['user', 'list'])).toContain('alice-user');

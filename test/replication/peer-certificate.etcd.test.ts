@@ -9,7 +9,7 @@ import { fillBehindLog, restartSource, shortLog } from './snapshot-helpers.ts';
 const TIMEOUT_MS = 180_000;
 
 test(
-  'a certificate of ours that members do not take: what is wrong with it is said, and it goes on with a right one',
+  'explains why members reject the peer certificate, and recovers with a valid one',
   async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('peers');
@@ -60,7 +60,7 @@ test(
 );
 
 test(
-  'a source with --peer-auto-tls: its own certificates are trusted, whatever their names, and its snapshot comes',
+  'with --peer-auto-tls, trusts the copied certificates whatever their names, and receives a snapshot',
   async () => {
     using certs = new CertificateFolder();
     await using pair = await Pair.start({
@@ -83,7 +83,7 @@ test(
   TIMEOUT_MS,
 );
 
-/** As an operator copies it from DATA_DIR/fixtures/peer/cert.pem. */
+/** Fetches the certificate that an operator would copy from DATA_DIR/fixtures/peer/cert.pem. */
 function certificateAt(url: string): Promise<string> {
   const { hostname, port } = new URL(url);
   return new Promise((resolve, reject) => {

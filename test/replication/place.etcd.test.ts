@@ -9,13 +9,13 @@ import { Replicas } from '../kit/replicas.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { both, expectReported, release, untilThere } from './bad-input-helpers.ts';
 
-/** What the message says to run, word for word. */
+/** Extracts the etcdctl arguments that an error message suggests. */
 function commandIn(output: string): string[] {
   const [, command = ''] = /run: etcdctl ([^"\n]+)/.exec(output) ?? [];
   return command.split(' ');
 }
 
-test('--join takes no place at the source for what could not replicate, and one as soon as it can', async () => {
+test('--join adds no learner while replication cannot start, and adds one as soon as it can', async () => {
   await using source = await EtcdCluster.start({ programs: release });
   await using destination = await EtcdCluster.start({ programs: release });
   await using syncer = await Syncer.create([
@@ -60,13 +60,13 @@ test('--join takes no place at the source for what could not replicate, and one 
   syncer.output = '';
   syncer.start(['--on-nonempty=merge']);
   await expectReported(syncer, 'DEST_UNREACHABLE');
-  await isUntouched('the destination is away');
+  await isUntouched('the destination is down');
   destination.members[0]?.start();
   await syncer.caughtUp();
   expect(await source.etcdctl(['member', 'list'])).toContain(syncer.peerUrl);
 });
 
-test('after a promotion no other seat is taken, until the command of the message is run', async () => {
+test('after the learner was promoted to voter, no new one is added until the suggested command is run', async () => {
   await using source = await EtcdCluster.start({ programs: release });
   await using destination = await EtcdCluster.start({ programs: release });
   await using syncer = await Syncer.create([
@@ -78,7 +78,7 @@ test('after a promotion no other seat is taken, until the command of the message
   syncer.start();
   await syncer.caughtUp();
   await source.etcdctl(['member', 'promote', await memberId({ source, syncer })]);
-  for (const run of ['the first', 'as a supervisor starts it']) {
+  for (const run of ['the first run', 'after a restart']) {
     expect(await syncer.exited(), run).toBe(3);
     expect(syncer.output).toMatch(/\nSEAT_PROMOTED: .* k3s/);
     expect(await source.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
@@ -92,7 +92,7 @@ test('after a promotion no other seat is taken, until the command of the message
   await untilThere(destination, 'a', 'b');
 });
 
-test('nor does another replica take one', async () => {
+test('after the learner was promoted to voter, another instance does not add one either', async () => {
   await using replicas = await Replicas.start(both);
   const { source, destination } = replicas;
   const writer = await replicas.startWriter(0);
@@ -103,14 +103,15 @@ test('nor does another replica take one', async () => {
   expect(await other.exited()).toBe(3);
   expect(other.output).toContain('\nSEAT_PROMOTED: ');
   expect(await replicas.seats()).toEqual([]);
-  // The URL in it is that of the one whose message it is: the others know it.
+  // The command has the peer URL of the instance that printed it. The other instances know that
+  // URL.
   await source.etcdctl(commandIn(other.output));
   await source.etcdctl(['put', 'a', 'b']);
   writer.start();
   await untilThere(destination, 'a', 'b');
 });
 
-test('a source whose names lead nowhere from here is followed by the URL that we were told', async () => {
+test('follows a source through --source-peers when its advertised names do not resolve', async () => {
   const advertisePeer = async (url: string): Promise<string> =>
     url.replace('127.0.0.1', 'etcd1.invalid');
   await using source = await EtcdCluster.start({ programs: release, advertisePeer });

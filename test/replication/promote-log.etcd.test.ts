@@ -7,9 +7,12 @@ import { availableReleases } from '../kit/binaries.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 
 const [release] = await availableReleases();
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 
-/** Entries behind the end of a log, as of a leader that the source never followed: nobody could apply them. */
+/**
+ * Appends entries that cannot be applied, as if from a leader whose entries the source never
+ * committed.
+ */
 async function appendUncommitted(dataDir: string, cluster: string, count: number): Promise<void> {
   const clusterId = BigInt(`0x${cluster}`);
   const log = await SegmentedLog.open({ dir: join(dataDir, 'log'), clusterId });
@@ -28,10 +31,10 @@ async function appendUncommitted(dataDir: string, cluster: string, count: number
 }
 
 test.each([
-  ['ends before what the destination has', 0],
-  ['ends before it, in entries that were never committed', 5],
-  ['reaches beyond it, in entries that were never committed', 100],
-])('with a log that %s: nothing is waited for, the destination counts', async (_, uncommitted) => {
+  ['ends before the checkpoint', 0],
+  ['ends before the checkpoint, in uncommitted entries', 5],
+  ['extends past the checkpoint, in uncommitted entries', 100],
+])("with a log that %s, promotes from the destination's position without waiting", async (_, uncommitted) => {
   await using setup = await PromotePair.start({ source: release, destination: release });
   const { source, destination, syncer } = setup.pair;
   const [member] = source.members;
@@ -40,7 +43,7 @@ test.each([
   await syncer.caughtUp();
   await destination.members[0]?.stop('SIGKILL');
   await source.etcdctl(['put', 'key/early', 'v']);
-  // On our disk, and not at the destination.
+  // The entry is in the local log, but not at the destination.
   await syncer.until(({ positions }) => positions.durable > positions.confirmed);
   await syncer.kill('SIGKILL');
   destination.members[0]?.start();
@@ -51,7 +54,7 @@ test.each([
   cpSync(syncer.dataDir, earlier, { recursive: true, filter });
   try {
     if (uncommitted > 0) {
-      // It elects itself anew, in the next term.
+      // The member elects itself again, in the next term.
       await member.stop('SIGKILL');
       member.start();
       await source.ready();
@@ -63,7 +66,7 @@ test.each([
     const before = await syncer.status();
     await syncer.kill('SIGKILL');
     await member.stop('SIGKILL');
-    // As if another replica had written since.
+    // As if another instance had been active since the copy was made.
     rmSync(syncer.dataDir, { recursive: true });
     cpSync(earlier, syncer.dataDir, { recursive: true });
     await appendUncommitted(syncer.dataDir, before.source.cluster_id, uncommitted);

@@ -14,15 +14,16 @@ import { until } from '../kit/until.ts';
 
 const releases = await availableReleases();
 const [release] = releases;
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 
 const common = { source: release, destination: release };
-/** 3.4 takes no hashes. */
+/** etcd 3.4 does not accept password hashes. */
 const newer = releases.find(({ line }) => line !== '3.4') ?? release;
 
-// They mostly wait: for leases to end, for a source to speak.
+// These tests run concurrently because they mostly wait, for leases to expire or for the source to
+// respond.
 describe.concurrent('promote', () => {
-  test('planned, by the running replicator: nothing is lost, the seat is free, leases get their own lifetimes', async ({
+  test("a switchover by the running instance loses nothing, removes the learner and restores the leases' TTLs", async ({
     onTestFinished,
   }) => {
     await using setup = await PromotePair.start(common);
@@ -74,7 +75,7 @@ describe.concurrent('promote', () => {
     moved.cancel();
     client.close();
     expect(await source.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
-    // What the source does from now on is of no interest.
+    // Later writes at the source must not be replicated.
     await source.etcdctl(['put', 'key/late', 'late']);
     expect(await syncer.kill('SIGTERM')).toBe(0);
     syncer.start();
@@ -83,14 +84,15 @@ describe.concurrent('promote', () => {
     expect(await destination.etcdctl(['get', 'key/late'])).toBe('');
   });
 
-  test('written to until the seat is given up, with no client of the source to ask: that is said, and said again', async () => {
+  test('reports writes that arrive until the learner is removed, without source endpoints and on a second run', async () => {
     await using setup = await PromotePair.start(common);
     const { source, syncer } = setup.pair;
     const peers = source.members.map(({ peerUrl }) => peerUrl).join(',');
     syncer.start(['--source-endpoints=', `--source-peers=${peers}`]);
     await syncer.caughtUp();
     const client = new Etcd3({ hosts: source.endpoints });
-    // Nobody writes while it looks. So many revisions are measured first, which gives the writes time to begin.
+    // No client writes during the check. Measuring such a large bump first gives the writes time to
+    // start.
     const program = setup.begin(['--bump-revision=10000', '--bump-limit=600']);
     const looking = [undefined, 'asking the source', 'draining'];
     await syncer.until(({ promotion }) => !looking.includes(promotion?.step), 60_000);
@@ -111,7 +113,7 @@ describe.concurrent('promote', () => {
     expect((await setup.promote()).status).toMatchObject({ step: 'done', complete: false });
   });
 
-  test('a source whose user may not remove members: the seat is given up as a member, nothing is lost', async () => {
+  test('the learner removes itself, and nothing is lost, if the source user may not remove members', async () => {
     const syncerArgs = ['--source-user=ann:secret'];
     await using setup = await PromotePair.start({ ...common, syncerArgs });
     const { source, syncer } = setup.pair;
@@ -127,7 +129,7 @@ describe.concurrent('promote', () => {
     expect(status.seat).toContain('is given up');
   });
 
-  test('what was held of users and roles is done with it, as far as it can be by then', async () => {
+  test('applies the held auth changes that have become possible', async () => {
     const syncerArgs = ['--source-user=root:old', '--dest-user=syncer:ours'];
     await using setup = await PromotePair.start({ source: newer, destination: newer, syncerArgs });
     const { source, destination, syncer } = setup.pair;
@@ -137,7 +139,7 @@ describe.concurrent('promote', () => {
     for (const args of ['user add root:old', 'user grant-role root root', 'auth enable']) {
       await source.etcdctl(args.split(' '));
     }
-    // Switching auth on would have locked us out.
+    // Enabling auth would have locked etcd-syncer out.
     await syncer.until(({ auth_held }) => auth_held.some(({ subject }) => subject === 'auth'));
     await destination.etcdctl(['user', 'grant-role', 'syncer', 'root']);
     const { code, status } = await setup.promote();
@@ -147,7 +149,7 @@ describe.concurrent('promote', () => {
     await destination.etcdctl(['put', 'key', 'v', '--user=root:old']);
   });
 
-  test('asked on another host than that of the running replicator: its seat is not taken from it', async ({
+  test("a promotion on another host does not take over the running instance's learner", async ({
     onTestFinished,
   }) => {
     await using setup = await PromotePair.start(common);
@@ -170,7 +172,7 @@ describe.concurrent('promote', () => {
     expect((await syncer.status()).phase).toBe('replicating');
   });
 
-  test('unplanned, with nothing but the data directory: loss has to be accepted, and is stated', async () => {
+  test('a failover from the data directory alone requires --accept-loss, and reports the loss', async () => {
     await using setup = await PromotePair.start(common);
     const { source, destination, syncer } = setup.pair;
     syncer.start();
@@ -187,20 +189,20 @@ describe.concurrent('promote', () => {
     const client = new Etcd3({ hosts: destination.endpoints });
     const count = await client.getAll().prefix('key/').count();
     client.close();
-    // The destination is the source at the revision that was stated.
+    // The destination matches the source at the reported revision.
     source.members[0]?.start();
     await source.ready();
     const from = new Etcd3({ hosts: source.endpoints });
     expect(await from.getAll().prefix('key/').revision(done.status.revision).count()).toBe(count);
     from.close();
-    // The same once more has nothing to do; replication is over.
+    // A second promotion has nothing to do, and replication does not restart.
     expect(await setup.promote([])).toMatchObject({ code: 0, status: { step: 'done' } });
     syncer.start();
-    await until(async () => !syncer.isRunning, 'it ends');
+    await until(async () => !syncer.isRunning, 'etcd-syncer to exit');
     expect(syncer.output).toContain('DEST_PROMOTED');
   });
 
-  test('unplanned, with a source that was set up anew: nobody can tell what is missing', async () => {
+  test('a failover from a recreated source is reported as incomplete', async () => {
     await using setup = await PromotePair.start(common);
     const { source, syncer } = setup.pair;
     const [member] = source.members;
@@ -220,7 +222,7 @@ describe.concurrent('promote', () => {
     });
   });
 
-  test('a data directory that takes long to open: the source is alive all the same', async () => {
+  test('a data directory that is slow to open does not make a live source look dead', async () => {
     await using setup = await PromotePair.start(common);
     const { source, destination, syncer } = setup.pair;
     syncer.start();
@@ -230,7 +232,7 @@ describe.concurrent('promote', () => {
     const file = join(syncer.dataDir, 'settled-readings.json');
     execFileSync('mkfifo', [file]);
     const program = setup.begin(['--accept-loss']);
-    // Longer than the source is waited for.
+    // Longer than the timeout for the source.
     await sleep(8_000);
     const pipe = openSync(file, 'w');
     rmSync(file);
@@ -241,14 +243,14 @@ describe.concurrent('promote', () => {
     expect(await destination.etcdctl(['get', 'late', '--print-value-only'])).toBe('v\n');
   });
 
-  test('how long the source was silent does not depend on when the data directory was looked into', async () => {
+  test("opening the data directory does not reset the duration of the source's silence", async () => {
     await using setup = await PromotePair.start(common);
     const { source, syncer } = setup.pair;
     syncer.start();
     await syncer.caughtUp();
     await syncer.kill('SIGKILL');
     await source.members[0]?.stop('SIGKILL');
-    // As if that had been an hour ago.
+    // Backdate all files by an hour.
     const then = new Date(Date.now() - 3_600_000);
     for (const file of readdirSync(syncer.dataDir, { recursive: true, encoding: 'utf8' })) {
       utimesSync(join(syncer.dataDir, file), then, then);
@@ -259,7 +261,7 @@ describe.concurrent('promote', () => {
     }
   });
 
-  test('killed while it waits for leases, the same command goes on; the revision is above that of the source', async ({
+  test("resumes after a kill while settling leases, and ends above the source's revision", async ({
     onTestFinished,
   }) => {
     await using setup = await PromotePair.start(common);
@@ -284,7 +286,7 @@ describe.concurrent('promote', () => {
     owner.close();
     await source.members[0]?.stop('SIGKILL');
     const first = setup.begin(['--accept-loss', '--bump-revision=50']);
-    await until(async () => first.stderr.includes('settling leases'), 'leases are waited for');
+    await until(async () => first.stderr.includes('settling leases'), 'leases to start settling');
     await first.kill('SIGKILL');
     const { code, status } = await setup.promote();
     expect(code).toBe(0);
@@ -297,7 +299,7 @@ describe.concurrent('promote', () => {
     expect(status.destination_revision).toBeGreaterThan(status.highest_revision + 50);
     expect(await destination.etcdctl(['get', 'dead'])).toBe('');
     expect(await destination.etcdctl(['get', 'key/9', '--print-value-only'])).toBe('v299\n');
-    // Whoever comes with a revision of the source is told so.
+    // A client that brings a revision of the source gets an error.
     const old = destination.etcdctl(['get', 'key/9', `--rev=${status.highest_revision}`]);
     await expect(old).rejects.toThrow('compacted');
     expect(
@@ -305,7 +307,7 @@ describe.concurrent('promote', () => {
     ).not.toContain('revision');
   });
 
-  test('the source dies while it is waited for: that is said, and what came of it is promoted once loss is accepted', async () => {
+  test('is refused if the source dies during the drain, and --accept-loss promotes what has arrived', async () => {
     await using setup = await PromotePair.start({ ...common, syncerArgs: ['--log-max-size=2MiB'] });
     const { source, destination, syncer } = setup.pair;
     syncer.start();
@@ -315,7 +317,7 @@ describe.concurrent('promote', () => {
     const value = Buffer.alloc(512 * 1024, 'v');
     for (let i = 0; i < 9; i += 1) await client.put(`key/${i}`).value(value);
     client.close();
-    // The rest waits at the source.
+    // The remaining entries are only at the source.
     await syncer.until(({ last_errors }) => last_errors.some(({ code }) => code === 'LOG_FULL'));
     const planned = setup.begin();
     await syncer.until(({ promotion }) => promotion?.step === 'draining');
@@ -335,9 +337,9 @@ describe.concurrent('promote', () => {
   });
 
   test.each([
-    ['is away', true],
-    ['was never met', false],
-  ])('stopped while the destination %s: nothing is done when it is back', async (_, isMet) => {
+    ['is down', true],
+    ['was never reached', false],
+  ])('a promotion that is cancelled while the destination %s does not run when it is back', async (_, isMet) => {
     await using setup = await PromotePair.start(common);
     const { source, destination, syncer } = setup.pair;
     if (isMet) {
@@ -348,14 +350,14 @@ describe.concurrent('promote', () => {
     if (!isMet) syncer.start();
     await syncer.until(status => status.source.leader !== '0');
     const program = setup.begin(['--accept-loss']);
-    // Else the careful one could be the first, and wait.
+    // Otherwise the request without --accept-loss could arrive first, and wait.
     if (isMet) await syncer.until(({ promotion }) => promotion !== undefined);
-    // Who comes later joins it only if he asks for the same.
+    // A later request joins a running promotion only if it has the same options.
     await until(async () => {
       const careful = setup.begin();
       await careful.exited();
       return /PROMOTE_UNDER_WAY.* promote --accept-loss$/m.test(careful.stderr);
-    }, 'it to be under way');
+    }, 'the promotion to be in progress');
     const code = await program.kill('SIGINT');
     expect({ code, status: reportOf(program, code) }).toMatchObject({
       code: 3,
@@ -365,11 +367,11 @@ describe.concurrent('promote', () => {
     await destination.ready();
     await source.etcdctl(['put', 'late', 'v']);
     const late = ['get', 'late', '--print-value-only'];
-    await until(async () => (await destination.etcdctl(late)) === 'v\n', 'replication to go on');
+    await until(async () => (await destination.etcdctl(late)) === 'v\n', 'replication to resume');
     expect((await syncer.status()).phase).toBe('replicating');
   });
 
-  test('the source is back before the destination is, and written to: loss was accepted of a dead one', async () => {
+  test('is refused despite --accept-loss if the source comes back and receives writes before the destination does', async () => {
     await using setup = await PromotePair.start(common);
     const { source, destination, syncer } = setup.pair;
     syncer.start();
@@ -381,7 +383,7 @@ describe.concurrent('promote', () => {
     source.members[0]?.start();
     await source.ready();
     await source.etcdctl(['put', 'late', 'v']);
-    // For so long it is taken to be as it was.
+    // The source's last known state is trusted for this long.
     await sleep(10_000);
     destination.members[0]?.start();
     const code = await program.exited();
@@ -393,13 +395,14 @@ describe.concurrent('promote', () => {
     expect(await destination.etcdctl(['get', 'late', '--print-value-only'])).toBe('v\n');
   });
 
-  test('killed before clients may come: a dry run lets nobody in, the same command does', async () => {
+  test('after a kill before the promotion completes, a dry run changes nothing and the same command finishes it', async () => {
     await using setup = await PromotePair.start(common);
     const { source, destination, syncer } = setup.pair;
     await source.etcdctl(['lease', 'grant', '25']);
     syncer.start();
     await syncer.caughtUp();
-    // A lease that stays raised is left alone for two seconds before clients come.
+    // A lease that keeps its raised TTL gets no keepalives for two seconds before clients may
+    // switch.
     const first = setup.begin(['--lease-limit=0']);
     await syncer.until(({ promotion }) => promotion?.step === 'ending our keepalives');
     await syncer.kill('SIGKILL');
@@ -412,12 +415,12 @@ describe.concurrent('promote', () => {
     expect(await destination.etcdctl(mark)).toBe(before);
     await using second = setup.begin();
     expect(reportOf(second, await second.exited())).toMatchObject({ complete: true, step: 'done' });
-    // --lease-limit=0 holds for whoever goes on.
+    // --lease-limit=0 still applies to the resumed promotion.
     expect(second.stderr).not.toContain('leases have their own lifetimes');
   });
 
   test.each(['raft', 'watch'])(
-    'written to after a promotion was killed: the revision is above what the source has given out by then (%s)',
+    'a resumed promotion raises the revision above the writes that the source received since the kill (%s)',
     async kind => {
       await using setup = await PromotePair.start({ ...common, isWatched: kind === 'watch' });
       const { source, syncer } = setup.pair;
@@ -435,7 +438,7 @@ describe.concurrent('promote', () => {
     },
   );
 
-  test('of several replicas the writer promotes; the others end, and take no seat', async () => {
+  test('with --ha the active instance promotes, and the others exit without adding a learner', async () => {
     await using replicas = await Replicas.start(common);
     const { source, destination } = replicas;
     const writer = await replicas.startWriter(0);
@@ -461,7 +464,7 @@ describe.concurrent('promote', () => {
     expect(await replicas.seats()).toEqual([]);
   });
 
-  test('of several replicas one promotes that never wrote: it names the seat that the writer has left', async () => {
+  test("with --ha an instance that never wrote can promote, and names the previous instance's learner", async () => {
     await using replicas = await Replicas.start(common);
     const writer = await replicas.startWriter(0);
     const standby = replicas.at(1);

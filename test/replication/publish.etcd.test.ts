@@ -23,7 +23,9 @@ const few = await releasesForLongSuites(1);
 const newestOf = (line: string): EtcdBinaries | undefined =>
   releases.filter(release => release.line === line).at(-1);
 
-/** Our row of `member list`: ID, status, name, peer URLs, client URLs, learner. */
+/**
+ * Returns the learner's row of `member list`: ID, status, name, peer URLs, client URLs, is learner.
+ */
 async function seatRow({ source, syncer }: Pair): Promise<string[]> {
   const rows = (await source.etcdctl(['member', 'list'])).trim().split('\n');
   const own = rows.find(row => row.includes(syncer.peerUrl));
@@ -41,7 +43,10 @@ async function published(pair: Pair): Promise<void> {
   });
 }
 
-/** Every member, one after the other, comes back and takes writes; `program` = with another one. */
+/**
+ * Restarts the members one at a time, with another binary if `program` is given, and checks that
+ * the cluster accepts writes.
+ */
 async function restartAll(cluster: EtcdCluster, program?: string): Promise<void> {
   for (const member of cluster.members) {
     await member.stop();
@@ -59,12 +64,13 @@ async function healthy(cluster: EtcdCluster, member: EtcdMember): Promise<void> 
       () => true,
       () => false,
     );
-  }, `the cluster is healthy with ${member.name} back`);
+  }, `the cluster to be healthy after restarting ${member.name}`);
 }
 
-// These mostly wait, for looks that are seconds apart and for members to come back: some at a time.
+// These tests run concurrently because they mostly wait, for polls that are seconds apart and for
+// members to restart.
 describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
-  test.each(RUNS_ALL_LINES ? [1, 3] : [3])('in a source of %i', async sourceSize => {
+  test.each(RUNS_ALL_LINES ? [1, 3] : [3])('publishes the name once in a source of %i', async sourceSize => {
     await using pair = await Pair.start({
       source,
       destination: source,
@@ -78,7 +84,7 @@ describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
     await restartAll(pair.source);
     expect((await seatRow(pair)).slice(1, 3)).toEqual(['started', NAME]);
 
-    // Once for a seat: a restart of ours finds it there.
+    // The name is published once per learner, so a restart finds it already set.
     await pair.syncer.kill('SIGTERM');
     pair.syncer.output = '';
     pair.syncer.start();
@@ -87,8 +93,8 @@ describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  // The one race that no look can rule out: the removal is in the log already when the proposal comes.
-  test('attributes behind the removal of the seat harm nobody', async () => {
+  // No check can rule out this race: the removal is already in the log when the proposal arrives.
+  test("attributes that follow the learner's removal in the log crash no member", async () => {
     await using cluster = await Cluster.start({ programs: source, size: 3 });
     await using seat = await takeSeat(cluster);
     const leader = (): bigint =>
@@ -96,7 +102,7 @@ describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
         (last, event) => (event.kind === 'leader-changed' ? event.leader : last),
         0n,
       );
-    await until(() => leader() !== 0n, 'the seat follows a leader');
+    await until(() => leader() !== 0n, 'the learner to follow a leader');
     const { memberId } = seat;
     const attributes = { requestId: 0x77n, memberId, name: NAME, clientUrls: [] };
     const removal = { id: 0x78n, type: 1, nodeId: memberId, context: new Uint8Array(0) };
@@ -118,7 +124,7 @@ describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
     seat.transport.send([proposal]);
     await until(
       async () => (await cluster.etcdctl(['member', 'list'])).trim().split('\n').length < before,
-      'the seat is removed',
+      'the learner to be removed',
     );
     await cluster.etcdctl(['put', 'behind', 'both']);
     await sleep(1_000);
@@ -138,7 +144,7 @@ describe.concurrent('in a source that is being upgraded', () => {
     return older === undefined || newer === undefined ? [] : [{ from, to, form, older, newer }];
   });
 
-  longTest.each(pairs)('from $from to $to: the form is $form', async ({ older, newer, form }) => {
+  longTest.each(pairs)('from $from to $to, the name is published in the $form form', async ({ older, newer, form }) => {
     await using pair = await Pair.start({
       source: older,
       destination: older,
@@ -158,13 +164,13 @@ describe.concurrent('in a source that is being upgraded', () => {
     await restartAll(pair.source, newer.etcd);
     await until(
       async () => (await clusterVersion(first)) === `${newer.line}.0`,
-      'the upgrade is finished',
+      'the upgrade to finish',
     );
     await restartAll(pair.source);
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  longTest('is refused while a member is away, and done when it is back', async () => {
+  longTest('publishing is refused while a member is down, and succeeds when it is back', async () => {
     const source = newestOf('3.5') ?? releases[0];
     if (source === undefined) throw new Error('no release');
     await using pair = await Pair.start({

@@ -7,12 +7,13 @@ import { Pair } from '../kit/pair.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { expectStop } from './bad-input-helpers.ts';
 
-// The newest: a leader of 3.7 ends when it is told of entries that it does not have.
+// Use the newest release: a 3.7 leader crashes if a learner acknowledges entries that the leader
+// does not have.
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const both = { source: release, destination: release };
 
-/** Replication has caught up; the source's only member is stopped, and its disk copied. */
+/** Waits for replication to catch up, then stops the source's only member and copies its disk. */
 async function followedAndBackedUp({ source, syncer }: Pair) {
   const [member] = source.members;
   if (member === undefined) throw new Error('no member');
@@ -24,13 +25,13 @@ async function followedAndBackedUp({ source, syncer }: Pair) {
   return { member, backup };
 }
 
-test('the disk of the source is put back to a backup: it lives, and is not followed any further', async () => {
+test("when the source's disk is rolled back, replication stops and the source keeps running", async () => {
   await using pair = await Pair.start({ ...both, syncerArgs: ['--log-max-size=2MiB'] });
   const { source, syncer } = pair;
   const { member, backup } = await followedAndBackedUp(pair);
   member.start();
   await source.ready();
-  // Our log is soon cut off behind the backup: no entry of it is left to compare with.
+  // These writes trim the local log past the backup, so no entry is left to compare.
   const value = 'x'.repeat(100_000);
   await forEachKey({ endpoints: source.endpoints, from: 0, to: 60 }, client =>
     client.put('large').value(value).exec(),
@@ -44,8 +45,8 @@ test('the disk of the source is put back to a backup: it lives, and is not follo
   cpSync(backup, member.dataDir, { recursive: true });
   member.start();
   await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
-  // Nor is it when it has written more anew than it had lost, in the same term: who starts us again knows nothing of
-  // that.
+  // The source stays refused after it has written more entries than it lost, in the same term, even
+  // across a restart of etcd-syncer.
   await forEachKey({ endpoints: source.endpoints, from: 0, to: 200 }, client =>
     client.put('written').value('anew').exec(),
   );
@@ -53,7 +54,7 @@ test('the disk of the source is put back to a backup: it lives, and is not follo
   await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
   expect(await pair.destination.etcdctl(['get', 'written'])).toBe('');
   expect(member.condition).toBe('running');
-  // The standby may take its place: it is told as what it is.
+  // The standby can still be promoted, and the report names the divergence.
   const promote = [
     MAIN,
     'promote',
@@ -70,7 +71,7 @@ test('the disk of the source is put back to a backup: it lives, and is not follo
   expect(told).not.toContain('nothing is lost');
 });
 
-test('the same when it had changed its leader since: the terms that it is in now have passed here', async () => {
+test('a rollback is also detected when it takes the source back to an earlier term', async () => {
   await using pair = await Pair.start(both);
   const { source, syncer } = pair;
   const { member, backup } = await followedAndBackedUp(pair);

@@ -10,7 +10,8 @@ const ROUNDS = 3;
 const text = (key: string): Buffer => Buffer.from(key);
 
 /**
- * A put beside a range that fails: the member that proposes it refuses all of it, the others drop the range and put.
+ * Sends a transaction with a put and a failing range. The member that proposes it rejects all of
+ * it, while the others skip the range and apply the put.
  */
 async function disagree(member: MemberClient, key: string): Promise<void> {
   const range = { request_range: { key: text('none'), revision: '999999' } };
@@ -40,8 +41,8 @@ test('where members disagree, the destination is what the reference member is', 
     await until(async () => {
       const there = await readContents(pair.destination.endpoints);
       return differences(wanted, there).length === 0;
-    }, 'the destination is equal');
-    // The members have departed from each other, as they do.
+    }, 'the destination to match');
+    // The members really have diverged from each other.
     for (const url of others) {
       expect(differences(wanted, await readContents([url]))).not.toEqual([]);
     }
@@ -56,7 +57,7 @@ test('where members disagree, the destination is what the reference member is', 
   }
 });
 
-test('a standby that takes over knows what the reference member has decided', async () => {
+test("after a takeover, the new active instance knows the reference member's results", async () => {
   const release = await binariesFor('3.5.30');
   await using replicas = await Replicas.start({
     source: release,
@@ -75,7 +76,7 @@ test('a standby that takes over knows what the reference member has decided', as
     await writer.caughtUp();
     await writer.kill('SIGKILL');
     await standby.until(isWriting);
-    // Only where the key is not there.
+    // This succeeds only where the key does not exist.
     await member.call('KV/Txn', {
       compare: [{ key: text('refused'), target: 'CREATE', result: 'EQUAL', create_revision: '0' }],
       success: [{ request_put: { key: text('made'), value: text('by all') } }],

@@ -9,7 +9,7 @@ import { runCommand } from '../kit/run-command.ts';
 import { snapshotTool, toolEnvironment } from '../storage/snapshot/restored.ts';
 import { both, expectStop, release } from './bad-input-helpers.ts';
 
-/** As the manual of etcd has it: its only member begins anew with a backup of now. */
+/** Restores the only member from a fresh snapshot, as etcd's documentation describes. */
 async function restore(source: EtcdCluster, token: string): Promise<void> {
   const [member] = source.members;
   if (member === undefined) throw new Error('no member');
@@ -33,10 +33,10 @@ async function restore(source: EtcdCluster, token: string): Promise<void> {
 }
 
 test.each<[string, ErrorCode, (source: EtcdCluster) => string]>([
-  ['of the same name', 'SEAT_REMOVED', ({ members }) => dirname(members[0]?.dataDir ?? '')],
-  ['of a new name', 'SOURCE_CLUSTER_MISMATCH', () => 'restored'],
+  ['with the same token', 'SEAT_REMOVED', ({ members }) => dirname(members[0]?.dataDir ?? '')],
+  ['with a new token', 'SOURCE_CLUSTER_MISMATCH', () => 'restored'],
 ])(
-  'a source that is restored from a backup, as a cluster %s, ends us: %s',
+  'a source that is restored from a backup %s stops replication with %s',
   async (_, code, tokenOf) => {
     await using pair = await Pair.start(both);
     const { source, syncer } = pair;
@@ -44,13 +44,13 @@ test.each<[string, ErrorCode, (source: EtcdCluster) => string]>([
     await syncer.caughtUp();
     await restore(source, tokenOf(source));
     await expectStop(syncer, code);
-    // A new seat for the old data directory is what must not be taken now.
+    // The old data directory must not get a new learner.
     expect(syncer.output).not.toContain('member add');
     expect(await source.etcdctl(['member', 'list'])).not.toContain(syncer.peerUrl);
   },
 );
 
-test('restored while no data directory of ours is left: what it writes anew is not taken for what the destination has', async () => {
+test("a restored source's new entries are not mistaken for replicated ones, even without a data directory", async () => {
   await using pair = await Pair.start({ ...both, syncerArgs: ['--join'] });
   const { source, destination, syncer } = pair;
   syncer.start();
@@ -62,7 +62,7 @@ test('restored while no data directory of ours is left: what it writes anew is n
   await restore(source, dirname(source.members[0]?.dataDir ?? ''));
   syncer.start();
   await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');
-  // Nor is it when it has written more than it had before.
+  // That also holds once the new log is longer than the old one.
   await fill({ endpoints: source.endpoints, from: 0, to: 1_000 }, () => 'anew');
   syncer.start();
   await expectStop(syncer, 'SOURCE_HISTORY_DIVERGED');

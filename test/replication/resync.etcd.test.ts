@@ -10,10 +10,14 @@ import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { accidentsOf, backUp, type Lost, Supervisor } from './accidents.ts';
 
-/** What a busy machine may take for the start of some processes, and for the source to be missed. */
+/**
+ * Enough time for a busy machine to start several processes and to detect the loss of the source.
+ */
 const SETTLE_MS = 90_000;
 
-/** A command of the product as an operator types it: with both ends, and no data directory. */
+/**
+ * Runs a command as an operator would: with both clusters' endpoints, and without a data directory.
+ */
 async function command(
   { source, destination }: Replicas,
   ...args: readonly string[]
@@ -26,7 +30,9 @@ async function command(
   ]);
 }
 
-/** As clients write: one key stays as it is, one changes, and one, a lease and a role come in each round. */
+/**
+ * Writes one round: a key with a constant value, a key that changes, and a new leased key and role.
+ */
 async function write(source: EtcdCluster, round: string): Promise<void> {
   await source.etcdctl(['put', 'same', 'same']);
   await source.etcdctl(['put', 'changed', round]);
@@ -36,17 +42,19 @@ async function write(source: EtcdCluster, round: string): Promise<void> {
   await source.etcdctl(['role', 'add', round]);
 }
 
-/** Waits until both sides hold the same for an independent client, and for `check`. */
+/** Waits until both an independent client and `check` find the two sides equal. */
 async function expectEqual(replicas: Replicas): Promise<void> {
   const { source, destination } = replicas;
   const has = async (cluster: EtcdCluster) => await cluster.etcdctl(['get', 'changed']);
-  await until(async () => (await has(destination)) === (await has(source)), 'goes on', SETTLE_MS);
+  await until(async () => (await has(destination)) === (await has(source)), 'replication to resume', SETTLE_MS);
   expect(await replicas.settledDifferences(SETTLE_MS)).toEqual([]);
   await until(async () => (await command(replicas, 'check')).includes('Nothing differs'), 'check');
   expect(await destination.etcdctl(['role', 'list'])).toBe(await source.etcdctl(['role', 'list']));
 }
 
-/** The source is lost with some of its writes, and the replicator ends until somebody decides. */
+/**
+ * Makes the source lose some writes, and asserts that replication stops until an operator decides.
+ */
 async function loseSource(replicas: Replicas, { accident, isUnnoticed }: Lost): Promise<void> {
   const { source, destination } = replicas;
   const writer = replicas.at(0);
@@ -57,13 +65,13 @@ async function loseSource(replicas: Replicas, { accident, isUnnoticed }: Lost): 
   const before = await destination.etcdctl(['get', '--prefix', 'leased/']);
   await accident(source, backup);
   if (isUnnoticed === true) return;
-  await until(() => hasEnded(writer), 'it ends with what it has found', SETTLE_MS);
+  await until(() => hasEnded(writer), 'etcd-syncer to exit with the divergence', SETTLE_MS);
   await source.ready();
   await write(source, 'after');
-  // Whatever starts it again, and however much the source has written by now.
+  // Restarts are refused too, however much the source has written since.
   const { length } = writer.output;
   const again = /"code":"(SOURCE_HISTORY_DIVERGED|SOURCE_CLUSTER_MISMATCH)"/;
-  await until(() => again.test(writer.output.slice(length)), 'it does not go on', SETTLE_MS);
+  await until(() => again.test(writer.output.slice(length)), 'the restart to be refused', SETTLE_MS);
   expect(await destination.etcdctl(['get', '--prefix', 'leased/'])).toBe(before);
 }
 
@@ -79,9 +87,9 @@ describe.each((await releasesForLongSuites(1)).map(release => [release.version, 
   { timeout: 300_000 },
   (_, release) => {
     const [restored, ...others] = accidentsOf(release);
-    if (restored === undefined) throw new Error('no accident');
+    if (restored === undefined) throw new Error('no recovery case');
 
-    test('a restored source is followed after one command, also by a replica that comes back later', async () => {
+    test('one command resumes replication from a restored source, also for an instance that returns later', async () => {
       await using replicas = await startOf(release, 2);
       const [writer, standby] = [replicas.at(0), replicas.at(1)];
       await using supervisor = new Supervisor(writer);
@@ -94,14 +102,15 @@ describe.each((await releasesForLongSuites(1)).map(release => [release.version, 
       expect(await command(replicas, 'resync')).toContain('begins anew by itself');
       await expectEqual(replicas);
       await expect(command(replicas, 'resync')).rejects.toThrow('RESYNC_NOT_NEEDED');
-      // Its log and state are of the former history: they must neither be followed from nor led with.
+      // Its log and state belong to the old history, so it must not use them, whether passive or
+      // active.
       standby.start();
       await standby.until(isWarm, SETTLE_MS);
       expect(standby.output).toContain('HISTORY_SUPERSEDED');
       await supervisor[Symbol.asyncDispose]();
       await write(replicas.source, 'taken-over');
       await expectEqual(replicas);
-      // Typed beside a replica that is well, twice, which is then killed on its way.
+      // Force a resync twice while the instance is healthy, then kill it midway.
       await command(replicas, 'resync', '--force');
       expect(await command(replicas, 'resync', '--force')).toContain('still to be done');
       await standby.kill();
@@ -111,7 +120,7 @@ describe.each((await releasesForLongSuites(1)).map(release => [release.version, 
     });
 
     longTest.each(others.map(lost => [lost.how, lost] as const))(
-      'a source that was %s is followed after one command',
+      'one command resumes replication from a source that was %s',
       async (_how, lost) => {
         await using replicas = await startOf(release, 1);
         await using _ = new Supervisor(replicas.at(0));

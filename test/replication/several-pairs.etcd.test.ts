@@ -70,7 +70,7 @@ const LEASE = {
 };
 
 test.concurrent.each(['raft', 'watch'])(
-  'three pairs by --source=%s, promoted one after the other: only the keys of dead clients go',
+  'when three pairs with --source=%s are promoted in turn, only the keys of dead clients expire',
   async kind => {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-token-'));
     await using _ = { [Symbol.asyncDispose]: () => rm(dir, { recursive: true }) };

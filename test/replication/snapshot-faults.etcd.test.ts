@@ -31,18 +31,19 @@ const sourceFlags = shortLog(release);
 const options = { ...both, sourceFlags };
 const KILLS = RUNS_ALL_LINES ? 10 : 5;
 const PENDING = 'a snapshot of the leader is pending';
-/** A disk with room for a small snapshot, and what is kept free beside it. */
+/** A disk size that fits a small snapshot and the required free space. */
 const ROOMY_MIB = 600;
 
-describe('a snapshot on its way', () => {
-  test('SIGKILL of the replicator at random moments', async () => {
+describe('faults during a snapshot', () => {
+  test('seeding survives SIGKILLs at random moments', async () => {
     await using pair = await Pair.start(options);
     await fillBehindLog(pair, release, 20_000);
     await using watch = await DeleteWatch.start(pair.destination);
     const random = seededRandom(7);
     for (let kill = 0; kill < KILLS; kill += 1) {
       pair.syncer.start();
-      // Every other one has begun to bring it to the destination; the others may still be starting.
+      // Every second process has started writing to the destination. The others may still be
+      // starting.
       if (kill % 2 === 0) {
         await pair.syncer.until(s => (s.bootstrap?.writes ?? 0) > 0 || s.phase === 'replicating');
       }
@@ -56,19 +57,19 @@ describe('a snapshot on its way', () => {
     expect(pair.syncer.output).toContain(PENDING);
   });
 
-  test('a second one comes while the first waits for the destination', async () => {
+  test('a second snapshot replaces the first while it waits for the destination', async () => {
     await using pair = await Pair.start(options);
     const { endpoints } = pair.source;
     await fillBehindLog(pair, release, 20_000);
     pair.syncer.start();
     await until(
       async () => ((await pair.syncer.status()).bootstrap?.writes ?? 0) > 2_000,
-      'it is being compared',
+      'the comparison to start',
     );
     pair.destination.members[0]?.signal('SIGSTOP');
     await pair.syncer.kill('SIGKILL');
     await restartSource(pair.source);
-    // Of what is there already, and of what is not.
+    // Change both keys that the destination already has and keys that it lacks.
     await forEachKey({ endpoints, from: 0, to: 1 }, client =>
       client
         .delete()
@@ -80,7 +81,7 @@ describe('a snapshot on its way', () => {
     pair.syncer.start();
     await until(
       async () => Promise.resolve(saidInLastRun(pair.syncer.output, PENDING) === 1),
-      'the second one is pending',
+      'the second snapshot to be pending',
     );
     pair.destination.members[0]?.signal('SIGCONT');
     await pair.syncer.caughtUp();
@@ -88,7 +89,7 @@ describe('a snapshot on its way', () => {
     expect((await pair.syncer.status()).destination.consistent).toBe(true);
   });
 
-  test('it is cut off again and again, and its sender killed', async () => {
+  test('the transfer succeeds after it was cut off repeatedly and its sender was killed', async () => {
     await using pair = await Pair.start(options);
     await fillBehindLog(pair, release, 20_000);
     await using proxy = await FaultLink.start(pair.syncer.peerUrl);
@@ -96,11 +97,11 @@ describe('a snapshot on its way', () => {
     await pair.source.etcdctl(['member', 'remove', await seatId(pair.source, pair.syncer.peerUrl)]);
     await pair.source.addLearner(proxy.url);
     pair.syncer.start([`--initial-advertise-peer-urls=${proxy.url}`]);
-    await until(async () => Promise.resolve(proxy.cuts >= 2), 'it was cut off twice');
+    await until(async () => Promise.resolve(proxy.cuts >= 2), 'the transfer to be cut off twice');
     await until(
       async () =>
         Promise.resolve(saidInLastRun(pair.syncer.output, 'a snapshot was broken off') > 0),
-      'it is said',
+      'the failure to be logged',
     );
     await pair.source.members[0]?.stop('SIGKILL');
     pair.source.members[0]?.start();
@@ -110,7 +111,7 @@ describe('a snapshot on its way', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('it is waited for by an old state: leases that the destination has live on', async () => {
+  test("the destination's leases stay alive while a stale state waits for a snapshot", async () => {
     await using pair = await Pair.start({
       ...options,
       syncerArgs: ['--join', '--lease-ttl-floor=0'],
@@ -121,7 +122,7 @@ describe('a snapshot on its way', () => {
     const flags = [`--initial-advertise-peer-urls=${proxy.url}`];
     syncer.start(flags);
     await syncer.caughtUp();
-    // Nobody refreshes it: that it ends at the source is told by the snapshot alone.
+    // The lease is not renewed, and only the snapshot shows that it expired at the source.
     const lease = leaseIdOf(await source.etcdctl(['lease', 'grant', '30']));
     await source.etcdctl(['put', 'leased', 'v', `--lease=${lease}`]);
     expect(await pair.settledDifferences()).toEqual([]);
@@ -146,7 +147,7 @@ describe('a snapshot on its way', () => {
     expect(await destination.etcdctl(['lease', 'list'])).not.toContain(lease);
   }, 180_000);
 
-  test('it cannot come: the lag is told, and nobody is told that the destination may be promoted', async () => {
+  test('a snapshot that cannot arrive is reported as lag, and blocks promotion', async () => {
     await using ours = await FaultLink.start();
     await using setup = await PromotePair.start({
       ...options,
@@ -168,7 +169,7 @@ describe('a snapshot on its way', () => {
       way.reset();
     }
     await outgrowLog(source, release);
-    // We hear the leader again, and it us; but it does not reach us.
+    // The learner can connect to the leader again, but the leader cannot connect to the learner.
     ours.set({});
     await syncer.until(({ phase, lag }) => phase === 'catching-up' && lag.entries > 400);
     expect(await syncer.code('/readyz')).toBe(503);
@@ -183,29 +184,30 @@ describe('a snapshot on its way', () => {
 
   const fault = SmallDisk.fault();
   test.runIf(fault === undefined && RUNS_ALL_LINES)(
-    'the disk is full: refused, and taken once there is room',
+    'a snapshot is rejected while the disk is full, and accepted once there is space',
     async () => {
       using disk = SmallDisk.mount(4);
       const syncerOptions = { dataDir: disk.dataDir };
       await using pair = await Pair.start({ ...options, syncerOptions });
-      // Some ten megabytes.
+      // About 10 MB.
       const { endpoints } = pair.source;
       await fill({ endpoints, from: 0, to: 2_000 }, number => `${number} `.padEnd(4_000, 'x'));
       await outgrowLog(pair.source, release);
       pair.syncer.start();
       await expectReported(pair.syncer, 'SNAPSHOT_REFUSED');
       expect(pair.syncer.output).toContain('no room to receive it');
-      // A source that is written to lets go of its log all the same, and does not fill its memory. From 3.6 on it tries
-      // every hundred entries, and logs nothing of it.
+      // A source that receives writes still compacts its log, so its memory stays bounded. From 3.6
+      // on it tries every 100 entries, and does not log that.
       if (['3.4', '3.5'].includes(release.line)) {
         const compactions = (): number =>
           (pair.source.members[0]?.log() ?? '').split(/compacted raft log/i).length;
         const before = compactions();
-        // The leader may have sent a second snapshot at once, and trims nothing in the seconds until that is refused.
+        // The leader may have sent a second snapshot at once, and does not compact for the few
+        // seconds until that is rejected.
         await until(async () => {
           await outgrowLog(pair.source, release);
           return compactions() > before;
-        }, 'the source trims its log');
+        }, 'the source to compact its log');
       }
       expect(pair.syncer.isRunning).toBe(true);
       disk.resize(ROOMY_MIB);
@@ -215,7 +217,7 @@ describe('a snapshot on its way', () => {
   );
 
   test.runIf(fault === undefined)(
-    'the disk is full while it is loaded: STATE_WRITE, a later start goes on',
+    'a full disk during loading stops with STATE_WRITE, and a later start resumes',
     async () => {
       using disk = SmallDisk.mount(ROOMY_MIB);
       const syncerOptions = { dataDir: disk.dataDir };
@@ -223,8 +225,8 @@ describe('a snapshot on its way', () => {
       await fillBehindLog(pair, release, 20_000);
       pair.destination.members[0]?.signal('SIGSTOP');
       pair.syncer.start();
-      await until(async () => Promise.resolve(pair.syncer.output.includes(PENDING)), 'it is taken');
-      // Somebody else takes the room.
+      await until(async () => Promise.resolve(pair.syncer.output.includes(PENDING)), 'the snapshot to be received');
+      // Simulate another process filling the disk.
       disk.resize(2);
       pair.destination.members[0]?.signal('SIGCONT');
       await expectStop(pair.syncer, 'STATE_WRITE');
@@ -238,11 +240,11 @@ describe('a snapshot on its way', () => {
   );
 });
 
-describe('a destination that holds keys, and a first start by a snapshot', () => {
+describe('a first start from a snapshot, with a non-empty destination', () => {
   async function foreign(keys: number): Promise<Pair> {
     const pair = await Pair.start(options);
     await fillBehindLog(pair, release, keys);
-    // Half of what the source has, some of it with another value, and what it lacks.
+    // Half of the source's keys, some with different values, and two keys that the source lacks.
     const { endpoints } = pair.destination;
     await fill({ endpoints, from: 0, to: keys / 2 }, number =>
       number % 100 < 50 ? `value ${number}` : `other ${number}`,
@@ -252,7 +254,7 @@ describe('a destination that holds keys, and a first start by a snapshot', () =>
     return pair;
   }
 
-  test('refuse: DEST_NOT_EMPTY, nothing is written', async () => {
+  test('refuse stops with DEST_NOT_EMPTY and writes nothing', async () => {
     await using pair = await foreign(1_000);
     await using watch = await DeleteWatch.start(pair.destination);
     pair.syncer.start();
@@ -261,7 +263,7 @@ describe('a destination that holds keys, and a first start by a snapshot', () =>
     expect(watch.puts).toBe(0);
   });
 
-  longTest('merge keeps what is foreign', async () => {
+  longTest('merge keeps foreign keys', async () => {
     await using pair = await foreign(1_000);
     await using watch = await DeleteWatch.start(pair.destination);
     pair.syncer.start(['--on-nonempty=merge']);
@@ -273,7 +275,7 @@ describe('a destination that holds keys, and a first start by a snapshot', () =>
     expect(await watch.upToNow()).toEqual([]);
   });
 
-  test('merge: what is ours goes when the source deletes it, also when a lease was lost meanwhile', async () => {
+  test("merge replicates the source's deletes, also when a lease was lost meanwhile", async () => {
     await using pair = await foreign(1_000);
     const lease = leaseIdOf(await pair.source.etcdctl(['lease', 'grant', '600']));
     await pair.source.etcdctl(['put', 'leased', 'v', `--lease=${lease}`]);
@@ -298,7 +300,7 @@ describe('a destination that holds keys, and a first start by a snapshot', () =>
     ['the log from its first entry', 500, []],
   ];
   test.each(RUNS_ALL_LINES ? ways : ways.slice(0, 1))(
-    'prune by %s: no key goes that the source has',
+    'prune from %s deletes no key that the source has',
     async (way, keys, flags) => {
       await using pair = await Pair.start({ ...both, sourceFlags: flags });
       await fill(
@@ -317,14 +319,14 @@ describe('a destination that holds keys, and a first start by a snapshot', () =>
       expect(saidInLastRun(pair.syncer.output, PENDING)).toBe(way === 'a snapshot' ? 1 : 0);
       expect(await pair.settledDifferences()).toEqual([]);
       expect(await watch.upToNow()).toEqual(['foreign/1']);
-      // The churn, and little else: what both have is not written again.
+      // Little more than the churn is written, because equal keys are skipped.
       expect((await pair.syncer.status()).destination.operations).toBeLessThan(700);
     },
   );
 });
 
-describe('what changes while the replicator is away', () => {
-  test('leases: kept, gone, with another TTL, lost at the destination', async () => {
+describe('a snapshot brings the changes made while etcd-syncer was stopped', () => {
+  test('to leases that were kept, revoked, or lost at the destination', async () => {
     await using pair = await Pair.start({ ...options, syncerArgs: ['--lease-ttl-floor=0'] });
     const grant = async (): Promise<string> =>
       leaseIdOf(await pair.source.etcdctl(['lease', 'grant', '600']));
@@ -350,7 +352,7 @@ describe('what changes while the replicator is away', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  longTest('a lease made anew with another TTL: no key of it goes', async () => {
+  longTest('to a lease that was recreated with another TTL, without deleting its key', async () => {
     await using pair = await Pair.start({ ...options, syncerArgs: ['--lease-ttl-floor=0'] });
     await fillBehindLog(pair, release, 500);
     const client = pair.source;
@@ -375,7 +377,7 @@ describe('what changes while the replicator is away', () => {
     expect(shown).toContain('granted with TTL(300s)');
   });
 
-  test('users and roles: new, changed and deleted ones', async () => {
+  test('to users and roles that were added, changed or deleted', async () => {
     await using pair = await Pair.start(options);
     const { source, destination } = pair;
     for (const args of [
@@ -414,7 +416,7 @@ describe('what changes while the replicator is away', () => {
     await pair.syncer.caughtUp();
     expect(saidInLastRun(pair.syncer.output, 'seeded')).toBe(1);
     await expectSameAuth(pair, ['ann', 'bob'], ['kept', 'new']);
-    // Passwords came along: root is made by hand, and then they are asked for.
+    // Check that the passwords were replicated: create root manually, enable auth, and log in.
     await destination.etcdctl(['user', 'add', 'root:of-root']);
     await destination.etcdctl(['role', 'add', 'root']);
     await destination.etcdctl(['user', 'grant-role', 'root', 'root']);
@@ -428,7 +430,7 @@ describe('what changes while the replicator is away', () => {
     );
   });
 
-  test('a prefix, renamed', async () => {
+  test('to a prefix that is renamed at the destination', async () => {
     await using pair = await Pair.start({
       ...options,
       syncerArgs: ['--prefix=bulk/', '--dest-prefix=copy/', '--exclude-prefix=bulk/000001'],
@@ -462,8 +464,8 @@ describe('what changes while the replicator is away', () => {
   });
 });
 
-describe('the data directory is lost, the checkpoint is there', () => {
-  test('a new seat takes the snapshot and sends only the difference', async () => {
+describe('the data directory is lost, and the checkpoint remains', () => {
+  test('a new learner receives a snapshot, and writes only the difference', async () => {
     await using pair = await Pair.start(options);
     const { endpoints } = pair.source;
     await fillBehindLog(pair, release, 5_000);
@@ -485,13 +487,13 @@ describe('the data directory is lost, the checkpoint is there', () => {
     expect((await pair.syncer.status()).destination.operations).toBeLessThan(60 + 50 + 520);
   });
 
-  longTest('half way through a snapshot as well', async () => {
+  longTest('seeding completes although the loss happens halfway through a snapshot', async () => {
     await using pair = await Pair.start(options);
     await fillBehindLog(pair, release, 30_000);
     pair.syncer.start();
     await until(
       async () => ((await pair.syncer.status()).bootstrap?.writes ?? 0) > 3_000,
-      'some of it is written',
+      'part of the snapshot to be written',
     );
     await pair.syncer.kill('SIGKILL');
     await loseDataDir(pair);
@@ -503,7 +505,7 @@ describe('the data directory is lost, the checkpoint is there', () => {
     expect((await pair.syncer.status()).destination.consistent).toBe(true);
   });
 
-  test('where the log still reaches to the first entry nothing is written twice', async () => {
+  test("nothing is written twice if the source's log still starts at its first entry", async () => {
     await using pair = await Pair.start(both);
     await fill(
       { endpoints: pair.source.endpoints, from: 0, to: 1_000 },

@@ -6,10 +6,13 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 import type { Pair } from '../kit/pair.ts';
 import { seatId } from './bad-input-helpers.ts';
 
-/** 3.4 always keeps 5,000 entries behind its snapshot; later lines can be told to keep fewer. */
+/**
+ * etcd 3.4 always keeps 5,000 entries after taking a snapshot. Later versions can be configured to
+ * keep fewer.
+ */
 const KEPT_BY_34 = 5_000;
 
-/** Flags of a source whose log is soon too short for a seat that was away. */
+/** Flags that make the source soon discard the entries that a stopped learner needs. */
 export function shortLog({ line }: EtcdBinaries): string[] {
   const flags = ['--snapshot-count=100'];
   if (line === '3.5') flags.push('--experimental-snapshot-catchup-entries=100');
@@ -17,7 +20,7 @@ export function shortLog({ line }: EtcdBinaries): string[] {
   return flags;
 }
 
-/** Single puts until the leader's log no longer reaches back to where it was. */
+/** Sends single puts until the leader has discarded its current log. */
 export async function outgrowLog(source: EtcdCluster, { line }: EtcdBinaries): Promise<void> {
   const entries = line === '3.4' ? KEPT_BY_34 + 500 : 500;
   await forEachKey({ endpoints: source.endpoints, from: 0, to: entries }, (client, number) =>
@@ -29,7 +32,8 @@ export async function outgrowLog(source: EtcdCluster, { line }: EtcdBinaries): P
 }
 
 /**
- * A leader that sent a snapshot keeps its log for 30 s (etcdserver releaseDelayAfterSnapshot); a restart forgets it.
+ * A leader keeps its log for 30 s after sending a snapshot (releaseDelayAfterSnapshot in
+ * etcdserver). A restart cancels that delay.
  */
 export async function restartSource(source: EtcdCluster): Promise<void> {
   const [member] = source.members;
@@ -38,7 +42,7 @@ export async function restartSource(source: EtcdCluster): Promise<void> {
   await source.ready();
 }
 
-/** Some keys, and a log that does not reach back to them: the next one to join gets a snapshot. */
+/** Writes keys and pushes them out of the log, so that the next learner to join gets a snapshot. */
 export async function fillBehindLog(
   pair: Pair,
   release: EtcdBinaries,
@@ -49,14 +53,14 @@ export async function fillBehindLog(
   await outgrowLog(pair.source, release);
 }
 
-/** The data directory is lost: the seat is removed and added again. */
+/** Deletes the data directory, then removes the learner and adds it again. */
 export async function loseDataDir(pair: Pair): Promise<void> {
   rmSync(pair.syncer.dataDir, { recursive: true, force: true });
   await pair.source.etcdctl(['member', 'remove', await seatId(pair.source, pair.syncer.peerUrl)]);
   await pair.addSeat();
 }
 
-/** Number of the log's lines with a message, in the run that began last. */
+/** Counts the log lines with this message in the most recent run. */
 export function saidInLastRun(output: string, message: string): number {
   const last = output.split('"msg":"took the seat"').at(-1) ?? '';
   return last.split(`"msg":"${message}"`).length - 1;
@@ -68,7 +72,7 @@ export function leaseIdOf(printed: string): string {
   return id;
 }
 
-/** Sees every delete at a cluster, by an independent client. */
+/** Records every delete at a cluster, through an independent client. */
 export class DeleteWatch {
   readonly #client: Etcd3;
   readonly #watcher: Watcher;
@@ -89,7 +93,10 @@ export class DeleteWatch {
     return new DeleteWatch(client, await client.watch().prefix('').create());
   }
 
-  /** Those of a prefix, once a mark that was put now has come by. */
+  /**
+   * Returns the keys deleted so far. Writes a marker and waits for its event, so that none is still
+   * in flight.
+   */
   async upToNow(): Promise<readonly string[]> {
     const seen = new Promise<void>(resolve => {
       this.#watcher.on('put', ({ key, value }) => {

@@ -9,13 +9,16 @@ import { release } from './bad-input-helpers.ts';
 import { outgrowLog, restartSource, shortLog } from './snapshot-helpers.ts';
 
 const VALUE = 'x'.repeat(1_000);
-/** Some seconds for the database. */
+/** At this rate the snapshot takes a few seconds. */
 const SLOW: LinkFaults = { bytesPerSecond: 160 * 1024 };
-/** The pause doubles with each snapshot, and at some point is longer than a restart of the source. */
+/**
+ * The pause doubles with each snapshot, and eventually exceeds the time that the source takes to
+ * restart.
+ */
 const MAX_ROUNDS = 6;
 const PENDING = 'a snapshot of the leader is pending';
 
-test('snapshots that follow one another come to an end: the source gets a pause, and one more is enough when its log comes', async () => {
+test('backs off after repeated snapshots, and needs only one more once the log gets through', async () => {
   await using fromSource = await FaultLink.start();
   await using toUs = await FaultLink.start();
   const setLinks = (faults: LinkFaults): void => {
@@ -45,10 +48,10 @@ test('snapshots that follow one another come to an end: the source gets a pause,
   syncer.start();
   for (let round = 0; round < MAX_ROUNDS && !isPaused(); round += 1) {
     setLinks(SLOW);
-    await until(async () => isPaused() || (await isSending(source)), 'a snapshot is sent');
-    // It comes after the snapshot, and takes longer than a look at the log.
+    await until(async () => isPaused() || (await isSending(source)), 'a snapshot transfer to start');
+    // These entries follow the snapshot, and take longer to arrive than one check of the log.
     await fill({ endpoints, from: 0, to: 200 }, () => `${round} ${VALUE}`);
-    await until(() => isPaused() || taken() > round, 'the snapshot is here');
+    await until(() => isPaused() || taken() > round, 'the snapshot to arrive');
     if (isPaused()) break;
     setLinks({ resets: 1 });
     await outgrowLog(source, release);
@@ -58,7 +61,7 @@ test('snapshots that follow one another come to an end: the source gets a pause,
   const before = taken();
   expect(before).toBeGreaterThanOrEqual(2);
 
-  // Started anew, it waits for no pause.
+  // A restart clears the pause.
   await syncer.kill('SIGTERM');
   setLinks({});
   syncer.start();

@@ -8,12 +8,12 @@ import { leaseIdOf, outgrowLog, restartSource, shortLog } from './snapshot-helpe
 const all = await availableReleases();
 const releases = await releasesForLongSuites(2);
 const destination = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
-if (destination === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (destination === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 
 describe.each(releases.map(release => [release.version, release] as const))(
   'snapshots of %s',
   (_, source) => {
-    test('a late start, and a restart after changes and deletes: equal, by the difference', async () => {
+    test('a late start seeds the destination, and a restart after changes writes only the difference', async () => {
       const sourceFlags = shortLog(source);
       await using pair = await Pair.start({ source, destination, sourceFlags });
       const { endpoints } = pair.source;
@@ -43,7 +43,8 @@ describe.each(releases.map(release => [release.version, release] as const))(
       const { operations } = (await pair.syncer.status()).destination;
       expect(await pair.settledDifferences()).toEqual([]);
       expect(pair.syncer.output.match(/"msg":"seeded"/g)).toHaveLength(2);
-      // 300 keys, 50 of the churn, 2 of leases; a few hundred entries may have come behind the snapshot.
+      // 300 keys, 50 churn keys and 2 leased keys. A few hundred entries may have followed the
+      // snapshot.
       expect(operations).toBeGreaterThan(300);
       expect(operations).toBeLessThan(1_000);
     });

@@ -14,11 +14,11 @@ const releases = await releasesForLongSuites(1);
 const KEYS = 10_000;
 const VALUE = 'x'.repeat(1_000);
 const QUOTA_BYTES = 60_000_000;
-/** Puts at once, and from one such round to the next. */
+/** The number of concurrent puts in a round, and the pause between rounds. */
 const PUTS = 30;
 const ROUND_MS = 100;
 
-/** Overwrites random keys, and compacts all that is over, as a source's clients do. */
+/** Overwrites random keys and compacts old revisions, as a source's clients do. */
 class Overwrites implements AsyncDisposable {
   readonly #client: Etcd3;
   readonly #running: Promise<void>;
@@ -30,7 +30,7 @@ class Overwrites implements AsyncDisposable {
     this.#running = this.#run();
   }
 
-  /** Errors: those of the first put that was refused. */
+  /** Throws the error of the first put that was rejected. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;
@@ -57,7 +57,7 @@ class Overwrites implements AsyncDisposable {
 }
 
 test.each(releases)(
-  '$version: a source that fills up while it sends its snapshot stays writable, and is followed when it can be',
+  '$version: a source that fills up while sending a snapshot stays writable, and replication starts later',
   async programs => {
     const flags = [...shortLog(programs), `--quota-backend-bytes=${QUOTA_BYTES}`];
     await using source = await EtcdCluster.start({ programs, flags });
@@ -71,7 +71,8 @@ test.each(releases)(
       `--initial-advertise-peer-urls=${link.url}`,
     ]);
     link.target = syncer.peerUrl;
-    // Three minutes for the database, in which these writes take several times the quota.
+    // At this rate the snapshot takes three minutes, in which the writes add up to several times
+    // the quota.
     link.set({ bytesPerSecond: 64 * 1024 });
     await using writes = new Overwrites(source);
     await source.addLearner(link.url);

@@ -82,7 +82,8 @@ test.concurrent.each(['raft', 'watch'])(
     const { confirmed } = (await first.status()).positions;
     await second.until(({ ha }) => (ha?.standby?.confirmed ?? 0) >= confirmed);
     await wipe(source);
-    // A learner finds out when it takes a new seat. The instance that does so exits, and the other one is halted.
+    // A raft source detects the divergence when it adds a new learner. That instance exits, and the
+    // other one is halted.
     await first.kill('SIGTERM');
     first.start();
     let halted = first;

@@ -7,7 +7,7 @@ import { until } from '../kit/until.ts';
 import { both, expectNoSecrets, expectReported, untilThere } from './bad-input-helpers.ts';
 
 describe('mutual TLS on all ports', () => {
-  test('replicates, restarts and drains; no key is shown; the peer port wants a certificate', async () => {
+  test('replicates, restarts and drains, exposes no key, and requires a certificate on the peer port', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const setting = await Setting.create(certs, authority);
@@ -37,7 +37,7 @@ describe('mutual TLS on all ports', () => {
     await expectNoSecrets(pair.syncer, [...certs.keyLines, 'tls-and-secret', 'tls-again']);
   });
 
-  test('all certificates are replaced by those of a new authority while it runs, without a restart', async () => {
+  test('all certificates rotate to a new CA without a restart', async () => {
     using certs = new CertificateFolder();
     const before = await Authority.create('the old authority');
     const setting = await Setting.create(certs, before);
@@ -48,7 +48,8 @@ describe('mutual TLS on all ports', () => {
     const writer = new Writer(pair);
     const after = await Authority.create('the new authority');
 
-    // As an operator does it: trust both, change the certificates, trust the new one only.
+    // Rotate as an operator would: trust both CAs, replace the certificates, then trust only the
+    // new CA.
     certs.write('ca.crt', before.pem + after.pem);
     certs.write('our-ca.crt', before.pem + after.pem);
     await untilTaken(pair, 1);
@@ -74,21 +75,21 @@ describe('mutual TLS on all ports', () => {
     const all = ['get', 'during/', '--prefix'];
     expect(await pair.destination.etcdctl(all)).toBe(await pair.source.etcdctl(all));
 
-    // The port shows the new certificate, and takes nobody of the old authority.
+    // The peer port presents the new certificate, and rejects clients of the old CA.
     const old = await before.issue({ name: 'old' });
-    // Each user of the files looks at them at a time of its own.
+    // Each component reloads the files on its own schedule.
     await until(async () => {
       const asked = getVersion(pair.syncer.peerUrl, { ca: after.pem, ...old });
       await expect(asked).rejects.toThrow(/alert|ECONNRESET|hang up/);
       return true;
-    }, 'the peer port to refuse the old authority');
+    }, 'the peer port to reject the old CA');
     const young = await after.issue({ name: 'young' });
     expect(await getVersion(pair.syncer.peerUrl, { ca: after.pem, ...young })).toBe(200);
     expect(pair.syncer.pid).toBe(pid);
     await expectNoSecrets(pair.syncer, certs.keyLines);
   });
 
-  test('a new file that cannot be used: TLS_FILES names it in /status and counts, the old one stays in use', async () => {
+  test('an unusable new file is reported as TLS_FILES in /status and /metrics, and the old one stays in use', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const setting = await Setting.create(certs, authority);
@@ -109,7 +110,7 @@ describe('mutual TLS on all ports', () => {
     ]);
   });
 
-  test('certificates that end within 30 days are told by the start and by metrics, and members do not notice the look', async () => {
+  test('certificates that expire within 30 days are reported in the log and metrics, without failed handshakes at members', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const setting = await Setting.create(certs, authority);
@@ -119,7 +120,7 @@ describe('mutual TLS on all ports', () => {
     pair.syncer.start();
     await pair.syncer.caughtUp();
     const said = (words: string): Promise<void> =>
-      until(() => pair.syncer.output.includes(words), `the log says: ${words}`);
+      until(() => pair.syncer.output.includes(words), `the log to contain: ${words}`);
     await said(`the certificate in ${cert} (CN=ours) ends in 6 days`);
     const [source, destination] = [pair.source.members[0], pair.destination.members[0]];
     for (const url of [source?.clientUrl, source?.peerUrl, destination?.clientUrl]) {
@@ -137,13 +138,13 @@ describe('mutual TLS on all ports', () => {
   });
 });
 
-describe('TLS that fails', () => {
+describe('TLS failures', () => {
   test.each([
     ['--dest-cacert', 'destination'],
     ['--peer-trusted-ca-file', 'peer port'],
     ['--source-cacert', 'source'],
   ])(
-    'an unknown authority at the %s (%s): TLS_UNTRUSTED names subject and file, and it goes on when the file is right',
+    'an unknown CA for %s (%s) reports TLS_UNTRUSTED with subject and file, until the file is fixed',
     async flag => {
       using certs = new CertificateFolder();
       const authority = await Authority.create('the authority');
@@ -163,7 +164,7 @@ describe('TLS that fails', () => {
     },
   );
 
-  test("a server's certificate has expired: TLS_EXPIRED names it, and it goes on with a new one", async () => {
+  test('an expired server certificate is reported as TLS_EXPIRED, until it is replaced', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const setting = await Setting.create(certs, authority);
@@ -176,7 +177,7 @@ describe('TLS that fails', () => {
     await pair.syncer.caughtUp();
   });
 
-  test('our certificate has expired: TLS_EXPIRED names file and subject, TLS_REFUSED says who refuses it, and it goes on with a new one', async () => {
+  test('an expired etcd-syncer certificate is reported as TLS_EXPIRED and TLS_REFUSED, until it is replaced', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const setting = await Setting.create(certs, authority);
@@ -192,7 +193,7 @@ describe('TLS that fails', () => {
     await expectNoSecrets(pair.syncer, certs.keyLines);
   });
 
-  test('the certificate is for another name: TLS_NAME names both', async () => {
+  test('a certificate for another host name is reported as TLS_NAME', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const setting = await Setting.create(certs, authority);
@@ -205,7 +206,7 @@ describe('TLS that fails', () => {
 
   const addresses = ['--source-peers', '--source-endpoints', '--dest-endpoints'];
   test.each(RUNS_ALL_LINES ? addresses : addresses.slice(0, 1))(
-    'http given for %s where TLS is wanted: TLS_MISMATCH says https',
+    'an http URL in %s for a TLS port is reported as TLS_MISMATCH',
     async flag => {
       using certs = new CertificateFolder();
       const setting = await Setting.create(certs, await Authority.create('the authority'));
@@ -219,14 +220,14 @@ describe('TLS that fails', () => {
     },
   );
 
-  test('https given where none is spoken: TLS_MISMATCH says http', async () => {
+  test('an https URL for a plaintext port is reported as TLS_MISMATCH', async () => {
     await using pair = await Pair.start(both);
     const [url = ''] = pair.destination.endpoints;
     pair.syncer.start([`--dest-endpoints=${url.replace('http', 'https')}`]);
     await expectReported(pair.syncer, 'TLS_MISMATCH');
   });
 
-  test('a certificate without its key, a CA file without a certificate, a file that is not there: TLS_FILES', async () => {
+  test('stops with TLS_FILES for a certificate without a key, an invalid CA file or a missing file', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const { cert } = await certs.issue(authority, 'some', { name: 'some' });
@@ -246,7 +247,7 @@ describe('TLS that fails', () => {
   });
 });
 
-/** Certificates of both clusters and of ours, with mutual TLS on every port. */
+/** The certificates of both clusters and of etcd-syncer, for mutual TLS on every port. */
 class Setting {
   readonly #certs: CertificateFolder;
   readonly #theirs: CertificatePaths;
@@ -286,7 +287,7 @@ class Setting {
     await this.#certs.issue(authority, 'our', { name: 'ours' });
   }
 
-  /** @param args flags of the syncer that come after those for TLS */
+  /** @param args flags for etcd-syncer, which follow the TLS flags */
   async start(args: readonly string[] = []): Promise<Pair> {
     const { cert, key } = this.#theirs;
     const client = [
@@ -323,7 +324,7 @@ class Setting {
   }
 }
 
-/** Puts one key after the other; while a server restarts, none. */
+/** Puts one key after another. Puts fail while a server restarts. */
 class Writer {
   readonly #done: Promise<number>;
   #stopped = false;
@@ -333,7 +334,8 @@ class Writer {
       let written = 0;
       for (let i = 0; !this.#stopped; i += 1) {
         const put = source.etcdctl(['put', `during/${i}`, `v${i}`, '--command-timeout=1s']);
-        // An attempt that failed may have been applied all the same: both clusters are compared, not counted.
+        // A failed put may still have been applied, so the test compares the clusters instead of
+        // counting keys.
         written += await put.then(
           () => 1,
           () => 0,
@@ -343,22 +345,22 @@ class Writer {
     })();
   }
 
-  /** How many went through. */
+  /** Returns the number of successful puts. */
   async stop(): Promise<number> {
     this.#stopped = true;
     return await this.#done;
   }
 }
 
-/** Waits until the files of all three settings have been taken again this often. */
+/** Waits until all three sets of TLS files have been reloaded this many times. */
 async function untilTaken({ syncer }: Pair, times: number): Promise<void> {
   await until(
     async () => syncer.output.split('certificate files have changed').length - 1 >= 3 * times,
-    `the files are taken for the ${times}. time`,
+    `reload number ${times} of the TLS files`,
   );
 }
 
-/** Closes every connection there is. */
+/** Restarts both clusters, which closes every connection. */
 async function restart({ source, destination }: Pair): Promise<void> {
   for (const cluster of [source, destination]) {
     await cluster.members[0]?.stop();
@@ -367,7 +369,7 @@ async function restart({ source, destination }: Pair): Promise<void> {
   }
 }
 
-/** Status of GET /version at the peer port. */
+/** Returns the HTTP status of GET /version on the peer port. */
 function getVersion(
   url: string,
   tls: { readonly ca: string; readonly cert?: string; readonly key?: string },

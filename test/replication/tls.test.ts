@@ -25,7 +25,7 @@ function logTo(lines: Logged[]) {
   });
 }
 
-test('a certificate that is replaced just now ends no start: its key comes a moment later', async () => {
+test('start-up tolerates a certificate whose new key arrives a moment later', async () => {
   using certs = new CertificateFolder();
   const authority = await Authority.create('ours');
   const [before, after] = [
@@ -43,7 +43,7 @@ test('a certificate that is replaced just now ends no start: its key comes a mom
   await expect(TlsSource.open(files, logTo([]))).rejects.toMatchObject({ code: 'TLS_FILES' });
 });
 
-test('a server whose CA nobody here knows: who does not vouch for it is said', async () => {
+test('the error for an untrusted server names the CAs that were tried', async () => {
   using certs = new CertificateFolder();
   const { cert, key } = await (await Authority.create('theirs')).issue({ name: 'server' });
   const ca = certs.write('ca.crt', (await Authority.create('ours')).pem);
@@ -62,7 +62,7 @@ test('a server whose CA nobody here knows: who does not vouch for it is said', a
 });
 
 describe('certificate files', () => {
-  test('each must hold what it is named for; the message names the file and holds none of it', async () => {
+  test('invalid contents give an error that names the file and quotes none of it', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const { cert, key } = await certs.issue(authority, 'a', { name: 'a' });
@@ -91,7 +91,7 @@ describe('certificate files', () => {
     source.close();
   });
 
-  test('a link that is turned brings all files at once, as a mounted secret does', async () => {
+  test('a swapped symlink replaces all files at once, as in a mounted secret', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-certs-'));
     onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
     for (const name of ['one', 'two']) {
@@ -124,7 +124,7 @@ describe('certificate files', () => {
     source.close();
   });
 
-  test('what cannot be used is logged once and told at each look, and the last good files stay until it can', async () => {
+  test('unusable files are logged once and reported at each refresh, and the last good ones stay in use', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const files = await certs.issue(authority, 'a', { name: 'a' });
@@ -146,7 +146,7 @@ describe('certificate files', () => {
     source.close();
   });
 
-  test('a certificate of ours out of its time is named with file and subject', async () => {
+  test('an expired certificate is reported with its file and subject', async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const files = await certs.issue(authority, 'a', { name: 'old', days: -1 });

@@ -25,10 +25,10 @@ const steps = (
   const [older, newer] = [newestOf(from), newestOf(to)];
   return older === undefined || newer === undefined ? [] : [{ from, to, older, newer }];
 });
-// From 3.4 to 3.5 the source goes in publish.etcd.test.ts.
+// publish.etcd.test.ts covers upgrading the source from 3.4 to 3.5.
 const few = steps.filter(({ from }) => from === '3.5');
 
-/** One member after the other, as etcd's own guide has it. */
+/** Upgrades one member at a time, as etcd's upgrade guide describes. */
 async function upgrade(cluster: EtcdCluster, { etcd, line }: EtcdBinaries): Promise<void> {
   for (const member of cluster.members) {
     await member.stop();
@@ -37,17 +37,17 @@ async function upgrade(cluster: EtcdCluster, { etcd, line }: EtcdBinaries): Prom
     await until(async () => {
       await cluster.etcdctl(['endpoint', 'health']);
       return true;
-    }, `the cluster is healthy with ${member.name} back`);
+    }, `the cluster to be healthy after restarting ${member.name}`);
   }
   await until(async () => {
     const response = await fetch(`${cluster.endpoints[0]}/version`);
     const { etcdcluster } = (await response.json()) as { etcdcluster: string };
     return etcdcluster === `${line}.0`;
-  }, 'the upgrade is finished');
+  }, 'the upgrade to finish');
 }
 
 describe.each(RUNS_ALL_LINES ? steps : few)('from $from to $to', ({ older, newer }) => {
-  test('the destination first, then the source, member by member, while both are used', async () => {
+  test('replication survives a rolling upgrade under load, of the destination and then the source', async () => {
     await using pair = await Pair.start({ source: older, destination: older, sourceSize: 3 });
     const { source, destination, syncer } = pair;
     syncer.start();
@@ -68,13 +68,13 @@ describe.each(RUNS_ALL_LINES ? steps : few)('from $from to $to', ({ older, newer
           known.length > 0 &&
           known.every(version => version === newer.version)
         );
-      }, 'what an entry does is told by the new version');
+      }, "the source's new version to be recorded");
     } finally {
       await load.stop();
     }
     expect(load.done).toBeGreaterThan(50);
     expect(await pair.settledDifferences()).toEqual([]);
-    // On the seat and the log that it began with.
+    // The same learner and log were used throughout.
     expect(syncer.output).not.toContain('received a snapshot');
     expect(syncer.output.split('took the seat')).toHaveLength(2);
   });
@@ -82,11 +82,11 @@ describe.each(RUNS_ALL_LINES ? steps : few)('from $from to $to', ({ older, newer
 
 const [old, middle, last] = ['3.5', '3.6', '3.7'].map(newestOf);
 if (old !== undefined && middle !== undefined && last !== undefined) {
-  test('what waits here since two lines ago is brought to the destination without the source, too', async () => {
+  test('a failover applies buffered entries that were written two minor versions ago', async () => {
     await using setup = await PromotePair.start({
       source: old,
       destination: last,
-      // A member of 3.7 that had to apply such an entry again would end.
+      // A 3.7 member would crash if it had to replay an entry from 3.5.
       sourceFlags: ['--snapshot-count=10'],
     });
     const { source, destination, syncer } = setup.pair;
@@ -94,7 +94,7 @@ if (old !== undefined && middle !== undefined && last !== undefined) {
     await syncer.caughtUp();
     await destination.members[0]?.stop();
     await source.etcdctl(['put', 'first', 'write']);
-    // Members up to 3.5 tell their names by a request that 3.7 does not know any more.
+    // Members up to 3.5 publish their attributes with a request that 3.7 no longer supports.
     for (const release of [old, middle, last]) {
       await upgrade(source, release);
       for (let i = 0; i < 20; i += 1) await source.etcdctl(['put', 'last', release.line]);
@@ -103,7 +103,7 @@ if (old !== undefined && middle !== undefined && last !== undefined) {
     await until(
       async () =>
         (await new DataDir(syncer.dataDir).sourceVersions.read())?.now.join() === last.version,
-      'the new version is known',
+      'the new version to be recorded',
     );
     await syncer.kill('SIGKILL');
     await source.members[0]?.stop('SIGKILL');
@@ -115,7 +115,7 @@ if (old !== undefined && middle !== undefined && last !== undefined) {
 }
 
 if (few.length === 0) {
-  test('not run: upgrades from 3.5 to 3.6, of which one could not be had', () => {
+  test('not run: upgrades from 3.5 to 3.6, because one of the binaries is not available', () => {
     expect(few).toEqual([]);
   });
 }

@@ -9,10 +9,10 @@ const source = releases.findLast(({ version }) => /^3\.[45]\./.test(version));
 const destination = releases.at(-1);
 
 if (source === undefined || destination === undefined) {
-  throw new Error('no etcd 3.4 or 3.5 could be had: see `npm run etcd`');
+  throw new Error('no etcd 3.4 or 3.5 binary is available: see `npm run etcd`');
 }
 
-test('keys of the v2 API are left out, which is told by log, metric, status, preflight and check', async () => {
+test('v2 keys are skipped, and reported in the log, metrics, status, preflight and check', async () => {
   await using pair = await Pair.start({ source, destination, sourceFlags: ['--enable-v2=true'] });
   const { syncer } = pair;
   const url = `${pair.source.endpoints[0]}/v2/keys/lock`;
@@ -36,7 +36,7 @@ test('keys of the v2 API are left out, which is told by log, metric, status, pre
   expect(syncer.output.match(/"code":"V2_KEYS_LEFT_OUT"/g)).toHaveLength(1);
   await syncer.kill('SIGTERM');
 
-  // What was written while we were away, or long before, is found by asking.
+  // After a restart, earlier v2 writes are found by querying the source.
   syncer.start();
   await syncer.until(({ v2_keys }) => v2_keys !== undefined);
   const check = await runCheck([...endpoints, `--http-listen=${syncer.httpAddress}`]);

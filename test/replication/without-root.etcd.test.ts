@@ -6,12 +6,12 @@ import { until } from '../kit/until.ts';
 import { untilThere } from './bad-input-helpers.ts';
 
 const all = await availableReleases();
-/** Of those that leave compactions to the role root, one that leaves Status to it as well. */
+/** The default release requires the root role for both compaction and Status. */
 const releases = all.filter(({ version }) => RUNS_ALL_LINES || version === '3.5.30');
 const LEAVES_COMPACTION_TO_ROOT = /^3\.(5\.30|6\.14|7\.)/;
 
 test.each(releases)(
-  'a user of the destination that may only write, $version: what it may not is said before the mark, and the rest works',
+  '$version with a destination user that is not root: missing permissions block a promotion early, and the rest works',
   async programs => {
     const isRefused = LEAVES_COMPACTION_TO_ROOT.test(programs.version);
     await using promotion = await PromotePair.start({
@@ -31,7 +31,7 @@ test.each(releases)(
       ['auth', 'enable'],
     ]) {
       await destination.etcdctl(args).catch(async error => {
-        // Some releases bring the role root along.
+        // Only some releases have a built-in root role.
         if (!String(error).includes('role name not found')) throw error;
         await destination.etcdctl(['role', 'add', 'root']);
         await destination.etcdctl(args);
@@ -49,7 +49,7 @@ test.each(releases)(
     await untilThere(destination, 'a', '3');
     const codes = async () => (await syncer.status()).last_errors.map(({ code }) => code);
     if (isRefused) {
-      await until(async () => (await codes()).includes('DEST_NOT_COMPACTED'), 'it is reported');
+      await until(async () => (await codes()).includes('DEST_NOT_COMPACTED'), 'DEST_NOT_COMPACTED to be reported');
     }
 
     const flags = ['--dest-user=writer', '--auth=skip', '--bump-revision=50'];

@@ -31,7 +31,7 @@ function file(text: string): string {
   return path;
 }
 
-/** An HTTP port whose routes answer with `name`. */
+/** Starts an HTTP server whose routes respond with `name`. */
 async function serve(name: string, tokenFile?: string) {
   const listen = `127.0.0.1:${await freePort()}`;
   const server = new HttpServer({ listen, tls: {}, tokenFile }, logger);
@@ -78,7 +78,7 @@ describe('the admin socket', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  test('is found by --data-dir alone, also after the directory was emptied', async () => {
+  test('is found through --data-dir alone, even after the directory was emptied', async () => {
     const dataDir = folder();
     await using _ = await (await serve('local')).socketIn(dataDir);
     await emptyDataDir(new DataDir(dataDir));
@@ -95,7 +95,7 @@ describe('the admin socket', () => {
     await expect(remote.call(CHANGE)).rejects.toMatchObject({ code: 'HTTP_FORBIDDEN' });
   });
 
-  test('if it is absent or stale, as with an older release, the HTTP port is used', async () => {
+  test('is skipped in favor of the HTTP port if it is absent or stale, as with an older release', async () => {
     const httpTokenFile = file(TOKEN);
     const { listen } = await serve('older', httpTokenFile);
     const stale = folder();
@@ -107,7 +107,7 @@ describe('the admin socket', () => {
     }
   });
 
-  test('a command that has used it does not switch to the HTTP port when it closes', async () => {
+  test('does not fall back to the HTTP port if it closes after a command has used it', async () => {
     const dataDir = folder();
     const { listen, socketIn } = await serve('local');
     const running = await command({ dataDir, httpListen: listen });
@@ -119,7 +119,7 @@ describe('the admin socket', () => {
   });
 });
 
-describe('the token', () => {
+describe('the admin token', () => {
   test('is not sent to an http URL when TLS is configured', async () => {
     const httpTokenFile = file(TOKEN);
     const url = `http://${(await serve('plain', httpTokenFile)).listen}`;
@@ -132,7 +132,7 @@ describe('the token', () => {
     }
   });
 
-  test('is read as editors save it', async () => {
+  test('is read from a file with a byte order mark and trailing whitespace', async () => {
     const { listen } = await serve('plain', file(`\uFEFF${TOKEN} \r\n\r\n`));
     const running = await command({ httpUrl: `http://${listen}`, httpTokenFile: file(TOKEN) });
     expect(await running.call(CHANGE)).toBe('plain');

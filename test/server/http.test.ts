@@ -81,7 +81,7 @@ function tokenFile(text: string): string {
   return path;
 }
 
-/** "CODE: message" of what it rejects with. */
+/** Returns the error that `promise` rejects with, as "CODE: message". */
 async function failure(promise: Promise<unknown>): Promise<string> {
   const error = await promise.then(
     () => undefined,
@@ -107,13 +107,13 @@ async function certificates() {
 
 const change: Call = { method: 'POST', path: '/change', body: { level: 'debug' } };
 
-describe('who may ask', () => {
-  test('everybody, what is open', async () => {
+describe('access control', () => {
+  test('an open route needs no credentials', async () => {
     const { url } = await serve();
     expect(await call(url, { path: '/open' })).toEqual({ ok: true });
   });
 
-  test('nobody may change anything where no operators are known: the answer says how to have some', async () => {
+  test('refuses admin requests when no credentials are configured, and explains how to enable them', async () => {
     const { url } = await serve();
     const text = await failure(call(url, { ...change, token: TOKEN }));
     expect(text).toMatch(/^HTTP_FORBIDDEN: .*--data-dir.*--http-token-file/);
@@ -121,7 +121,7 @@ describe('who may ask', () => {
     expect(response.status).toBe(403);
   });
 
-  test('the token lets through; a wrong one, a part of it or none do not, and none is logged', async () => {
+  test('accepts the token, rejects a wrong, partial or missing one, and never logs a token', async () => {
     const { url, lines } = await serve({ tokenFile: tokenFile(`${TOKEN}\n`) });
     expect(await call(url, { ...change, token: TOKEN })).toEqual({ given: { level: 'debug' } });
     for (const token of ['wrong-token-of-some-length', TOKEN.slice(0, -1), `${TOKEN}x`])
@@ -132,7 +132,7 @@ describe('who may ask', () => {
     expect(lines.join('')).not.toMatch(/battery|wrong-token/);
   });
 
-  test('a token that changes counts at once; without its file nobody gets in', async () => {
+  test('a changed token takes effect at once, and admin requests fail without the token file', async () => {
     const path = tokenFile(TOKEN);
     const { url } = await serve({ tokenFile: path });
     writeFileSync(path, 'another-token-of-length\n');
@@ -149,11 +149,11 @@ describe('who may ask', () => {
     ['empty', ''],
     ['two lines', `${TOKEN}\n${TOKEN}\n`],
     ['long', 'x'.repeat(5_000)],
-  ])('a token that is %s is refused at the start', async (_, text) => {
+  ])('refuses to start with a token that is %s', async (_, text) => {
     expect(await failure(serve({ tokenFile: tokenFile(text) }))).toMatch(/^HTTP_TOKEN/);
   });
 
-  test('a page of another origin cannot use what the browser has', async () => {
+  test('refuses cross-origin requests even with valid credentials', async () => {
     const { url } = await serve({ tokenFile: tokenFile(TOKEN) });
     const ask = (origin: string) =>
       fetch(`${url}/change`, {
@@ -167,7 +167,7 @@ describe('who may ask', () => {
 });
 
 describe('https', () => {
-  test('operators by certificate: theirs does, none or one of another CA does not', async () => {
+  test('admin requests need a client certificate issued by the client CA', async () => {
     const { ca, server, clientCa, operator, stranger } = await certificates();
     const { url, logger } = await serve({ tls: { ...server, ca: clientCa } }, 'https');
     const as = async (pair: object) => {
@@ -184,7 +184,7 @@ describe('https', () => {
     for (const text of texts) expect(text).toMatch(/^HTTP_UNAUTHORISED: .*--http-client-ca-file/);
   });
 
-  test('a session that is resumed makes no operator of who has no certificate', async () => {
+  test('resuming a TLS session does not authenticate a client that has no certificate', async () => {
     const { folder, ca, server, clientCa } = await certificates();
     const { url } = await serve({ tls: { ...server, ca: clientCa } }, 'https');
     const pem = folder.read(ca);
@@ -192,7 +192,7 @@ describe('https', () => {
     const first = connect({ host: '127.0.0.1', port: Number(port), ca: pem });
     const [session] = (await once(first, 'session')) as [Buffer];
     first.destroy();
-    // Node.js hands the session on to TLS; its types do not know of it.
+    // Node.js passes `session` to TLS, although its types do not declare the option.
     const options = { method: 'POST', ca: pem, session, agent: false } as const;
     const again = request(`${url}/change`, options as RequestOptions);
     again.end();
@@ -202,7 +202,7 @@ describe('https', () => {
     response.destroy();
   });
 
-  test('new certificates are taken while it runs', async () => {
+  test('reloads certificates without a restart', async () => {
     const { folder, ca, logger, url } = await serveWithTls();
     const next = await Authority.create('next');
     await folder.issue(next, 'server', { name: 'server' });
@@ -217,7 +217,7 @@ describe('https', () => {
     expect(await failure(call(url, { path: '/open', tls: before }))).toMatch(/^TLS_UNTRUSTED/);
   });
 
-  test('a CA for clients without a certificate of its own is a fault of the flags', async () => {
+  test('a client CA without a server certificate is a configuration error', async () => {
     const { clientCa } = await certificates();
     expect(await failure(serve({ tls: { ca: clientCa } }))).toMatch(/^CONFIG_INVALID/);
   });
@@ -229,8 +229,8 @@ async function serveWithTls() {
   return { ...files, ...served };
 }
 
-describe('the level of the log', () => {
-  test('everybody sees it, operators change it, and it must be one', async () => {
+describe('the log level', () => {
+  test('can be read without credentials, and only an admin can set it, to a valid level', async () => {
     const { url, server, logger, lines } = await serve({ tokenFile: tokenFile(TOKEN) });
     server.add(...logLevelRoutes(logger));
     const path = '/v1/log-level';
@@ -249,8 +249,8 @@ describe('the level of the log', () => {
   });
 });
 
-describe('what is asked', () => {
-  test('bodies are bounded, and JSON', async () => {
+describe('requests', () => {
+  test('rejects a body that is too large or is not JSON', async () => {
     const { url } = await serve({ tokenFile: tokenFile(TOKEN) });
     const post = (body: string) =>
       fetch(`${url}/change`, {
@@ -263,7 +263,7 @@ describe('what is asked', () => {
     expect((await post('')).status).toBe(200);
   });
 
-  test('a path or method that is not there; a fault in a handler', async () => {
+  test('reports an unknown path, a wrong method and an exception in a handler', async () => {
     const { url, lines } = await serve();
     expect((await fetch(`${url}/nowhere`)).status).toBe(404);
     expect((await fetch(`${url}/open`, { method: 'POST' })).status).toBe(405);
@@ -272,21 +272,21 @@ describe('what is asked', () => {
     expect(lines.join('')).toMatch(/"code":"INTERNAL"/);
   });
 
-  test('a stream is read as it comes', async () => {
+  test('a streamed response is read in full', async () => {
     const { url } = await serve({ tokenFile: tokenFile(TOKEN) });
     const stream = await openStream(url, { path: '/log', token: TOKEN });
     const parts = await stream.map(String).toArray();
     expect(parts.join('')).toBe('one two three');
   });
 
-  test('the caller is told why nobody, or somebody else, answers', async () => {
+  test('the client reports an error page from a proxy and a refused connection', async () => {
     const { url, server } = await serve();
     expect(await failure(call(url, { path: '/proxy-page' }))).toMatch(/^HTTP_REQUEST: .*502/);
     await server.close();
     expect(await failure(call(url, { path: '/open' }))).toMatch(/^STATUS_UNREACHABLE: .*REFUSED/);
   });
 
-  test('two parts cannot have one path', () => {
+  test('a route cannot be registered twice', () => {
     const table = new RouteTable();
     const route = ROUTES[0] as Route;
     table.add(route);

@@ -14,7 +14,9 @@ export interface MonitoredPair extends AsyncDisposable {
   readonly syncer: Syncer;
   readonly sourceServers: readonly { stop(signal: NodeJS.Signals): Promise<void> }[];
   readonly destinationMembers: readonly EtcdMember[];
-  /** Writes to the source, and returns its revision. ZooKeeper's writer chooses the sizes itself, and returns 0. */
+  /**
+   * Writes to the source and returns its revision. With ZooKeeper, ignores `bytes` and returns 0.
+   */
   write(bytes?: number): Promise<number>;
 }
 

@@ -8,32 +8,35 @@ import { until } from '../kit/until.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
 import { type MonitoredPair, startPair } from './monitored-pairs.ts';
 
-/** What all outputs say in one state of one configuration. */
+/** What each monitoring output reports in one state of one configuration. */
 interface Expected {
   readonly readyz: 200 | 503;
   readonly verdict: RegExp;
   readonly advice?: RegExp;
-  /** In the output of `etcd-syncer status`. */
+  /** Matched against the output of `etcd-syncer status`. */
   readonly text: RegExp;
-  /** In /status, which is also the page's data. */
+  /** Matched against /status, which the status page also reads. */
   readonly status: object;
   readonly metrics: Readonly<Record<string, number>>;
-  /** In the log. */
+  /** Text that the log must contain. */
   readonly logged?: string;
   readonly alerts: readonly string[];
-  /** Alerts that match only when the state has lasted for some time. */
+  /** Alerts that may match, but only after the state has lasted for some time. */
   readonly laterAlerts?: readonly string[];
 }
 
 interface State {
   readonly name: string;
-  /** Brings the pair here from the previous state. */
+  /** Moves the pair from the previous state to this one. */
   readonly enter: (pair: MonitoredPair) => Promise<void>;
-  /** undefined = the state does not exist in that configuration. */
+  /** Returns undefined if the state does not exist in that configuration. */
   readonly expected: (configuration: Configuration) => Expected | undefined;
 }
 
-/** What no state may show: figures that do not apply, and words about parts that the configuration does not have. */
+/**
+ * What must not appear in any state: figures that do not apply, and words for components that the
+ * configuration lacks.
+ */
 const ABSENT: Readonly<Record<Configuration, { figures: readonly Figure[]; words: RegExp }>> = {
   raft: { figures: [], words: /ZooKeeper|--standby/ },
   watch: { figures: [], words: /peer URL|peer cert|--source-peers|msgapp|seat|ZooKeeper/ },
@@ -56,7 +59,7 @@ const ABSENT: Readonly<Record<Configuration, { figures: readonly Figure[]; words
   },
 };
 
-/** How to check the source, then how to fail over. */
+/** The advice explains how to check the source, then how to fail over. */
 const DEAD_SOURCE_ADVICE: Readonly<Record<Configuration, RegExp>> = {
   raft: /endpoint status.*promote --accept-loss --dry-run/,
   watch: /client URLs.*promote --accept-loss --dry-run/,
@@ -64,7 +67,7 @@ const DEAD_SOURCE_ADVICE: Readonly<Record<Configuration, RegExp>> = {
   replica: /endpoint status.*promote --accept-loss --dry-run/,
 };
 
-/** These depend on the load of the machine. */
+/** Alerts that depend on the load of the test machine. */
 const OF_THE_MACHINE = ['EtcdSyncerSlowDisk', 'EtcdSyncerEventLoopStall'];
 const OF_A_BACKLOG = ['EtcdSyncerStalled', 'EtcdSyncerLagging', 'EtcdSyncerNotReplicating'];
 
@@ -115,7 +118,7 @@ const STATES: readonly State[] = [
             ...common,
             verdict: /^No majority of the standby is connected$/,
             advice: /--standby-listen-peer-urls/,
-            // Stalls of mirror mode are tested in mirror/source/contract.etcd.test.ts.
+            // Stalls in mirror mode are tested in mirror/source/contract.etcd.test.ts.
             metrics: { replica_members_absent: 1, 'phase{phase="stalled"}': 1 },
             logged: 'REPLICATION_STALLED',
             alerts: ['EtcdSyncerMemberAbsent', 'EtcdSyncerStalled', 'EtcdSyncerNotReplicating'],
@@ -136,7 +139,8 @@ const STATES: readonly State[] = [
     enter: async pair => {
       for (let i = 0; i < 6; i += 1) await pair.write(300_000);
     },
-    // ZooKeeper has no local log. Its queue in memory takes 64 MiB to fill: see link.test.ts and verdict.test.ts.
+    // The ZooKeeper source has no local log, and its in-memory queue holds 64 MiB. See link.test.ts
+    // and verdict.test.ts.
     expected: configuration =>
       configuration === 'zookeeper'
         ? undefined
@@ -159,11 +163,11 @@ const STATES: readonly State[] = [
     name: 'recovered',
     enter: async pair => {
       for (const member of pair.destinationMembers) member.start();
-      // The lag can be 0 for a moment while changes that the full log refused are still at the source.
+      // The lag can briefly be 0 while changes that the full log rejected are still at the source.
       const revision = await pair.write();
       await pair.syncer.until(({ positions }) => positions.source_revision >= revision);
     },
-    // Their counters have risen since the last scrape.
+    // The counters behind these alerts have increased since the previous scrape.
     expected: () => ({
       ...HEALTHY,
       laterAlerts: ['EtcdSyncerLogFull', 'EtcdSyncerDestinationRetries'],
@@ -186,7 +190,7 @@ const STATES: readonly State[] = [
       },
       metrics: { source_connected: 0, log_full: 0 },
       alerts: ['EtcdSyncerNoSourceStream'],
-      // A log of confirmed entries is trimmed only when it has dropped one more append.
+      // A log whose entries are all confirmed is trimmed only after it has dropped one more append.
       laterAlerts: ['EtcdSyncerLogFull'],
     }),
   },
@@ -235,7 +239,7 @@ for (const configuration of CONFIGURATIONS) {
       await until(async () => {
         scrape = await expectOutputs(pair, configuration, expected);
         return true;
-      }, `the outputs of "${state.name}"`);
+      }, `the monitoring outputs to report "${state.name}"`);
       if (HAS_PROMTOOL) {
         const either = [...OF_THE_MACHINE, ...(expected.laterAlerts ?? [])];
         await expectAlerts([before ?? scrape, scrape], expected.alerts, either);
@@ -246,7 +250,7 @@ for (const configuration of CONFIGURATIONS) {
 }
 
 if (!HAS_PROMTOOL) {
-  test('not run: the alerts of each state, since promtool is not on the PATH', () => {
+  test('not run: the alerts of each state, because promtool is not on the PATH', () => {
     expect(HAS_PROMTOOL).toBe(false);
   });
 }

@@ -13,12 +13,11 @@ import { Browser, findChromium } from '../kit/browser.ts';
 import { Pair } from '../kit/pair.ts';
 import { both } from '../replication/bad-input-helpers.ts';
 
-/** SCREENSHOTS=1 keeps them as docs/images. */
+/** With SCREENSHOTS=1, screenshots are saved here. */
 const IMAGES = new URL('../../docs/images/', import.meta.url).pathname;
 const chromium = findChromium();
 const PATIENCE = { timeout: 60_000 };
 
-/** What the page shows in an element. */
 async function shown(browser: Browser, id: string): Promise<string> {
   return String(await browser.evaluate(`document.getElementById('${id}').textContent`));
 }
@@ -29,7 +28,7 @@ async function picture(browser: Browser, name: string): Promise<Buffer> {
   return png;
 }
 
-/** The height of all that there is, and whether anything stands out at the side. */
+/** Returns the full height of the page and whether it fits the window's width. */
 async function extent(browser: Browser): Promise<{ height: number; isWithin: boolean }> {
   const found = await browser.evaluate(
     '[document.documentElement.scrollHeight, document.documentElement.scrollWidth <= innerWidth]',
@@ -39,11 +38,11 @@ async function extent(browser: Browser): Promise<{ height: number; isWithin: boo
 }
 
 if (chromium === undefined) {
-  test('not run: the status page in a browser, no Chromium on the PATH or in CHROMIUM_BIN', () => {
+  test('not run: the status page in a browser, because Chromium is not on the PATH or in CHROMIUM_BIN', () => {
     expect(chromium).toBeUndefined();
   });
 } else {
-  test('the page of a running replicator, in a browser', async () => {
+  test('the page shows live status, then the loss of the source and of the process', async () => {
     await using pair = await Pair.start(both);
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -59,7 +58,7 @@ if (chromium === undefined) {
     const digits = (await shown(browser, 'confirmed')).replaceAll(',', '');
     expect(Number(digits)).toBeLessThanOrEqual(positions.confirmed);
     expect(await shown(browser, 'peers')).toMatch(/http:\/\/127\.0\.0\.1:\d+.*streams up/);
-    // The source goes: nothing new can be known, and the page says so though nothing lags.
+    // The page must report the lost source even though there is no known lag.
     for (const member of pair.source.members) await member.stop('SIGKILL');
     await expect.poll(() => shown(browser, 'verdict-text'), PATIENCE).toMatch(/No member/);
     expect(await shown(browser, 'verdict-action')).toContain('promote --accept-loss --dry-run');
@@ -72,7 +71,7 @@ if (chromium === undefined) {
     expect(complaints).toEqual([]);
   });
 
-  test('1,000 and 100,000 entries a second, light and dark, wide and narrow', async () => {
+  test('the page renders at 1,000 and 100,000 entries per second, light and dark, wide and narrow', async () => {
     await using browser = await Browser.start(chromium);
     for (const [name, factor, scheme, width] of [
       ['status-page-light.png', 1, 'light', 1240],
@@ -87,7 +86,7 @@ if (chromium === undefined) {
         .poll(() => browser.evaluate(`document.querySelectorAll('.curve').length`), PATIENCE)
         .toBe(8);
       const { height, isWithin } = await extent(browser);
-      expect(isWithin, `${name}: nothing wider than the window`).toBe(true);
+      expect(isWithin, `${name}: the page fits the window's width`).toBe(true);
       await browser.size(width, height, scheme);
       expect((await picture(browser, name)).length).toBeGreaterThan(10_000);
       const label = `document.querySelector('#chart-entries svg').getAttribute('aria-label')`;
@@ -96,7 +95,7 @@ if (chromium === undefined) {
     expect(browser.complaints).toEqual([]);
   });
 
-  test('each kind of source, and replica mode, has its own facts', async () => {
+  test('the page shows the fields specific to each source and to replica mode', async () => {
     await using browser = await Browser.start(chromium);
     const counts = {
       nodes: 7,
@@ -127,7 +126,7 @@ if (chromium === undefined) {
     }
   });
 
-  test('the arrow keys read single points', async () => {
+  test('the arrow keys select individual points of a chart', async () => {
     await using browser = await Browser.start(chromium);
     await browser.size(1240, 900, 'light');
     await browser.open(await serveExample(1));
@@ -140,7 +139,7 @@ if (chromium === undefined) {
   });
 }
 
-/** A replicator that has much to show, `factor` thousand entries a second. */
+/** Serves the page with a detailed example status, at `factor` thousand entries per second. */
 async function serveExample(factor: number, sections: Partial<Status> = {}): Promise<string> {
   const server = new HttpServer(
     { listen: '127.0.0.1:0', tls: {}, tokenFile: undefined },
@@ -237,7 +236,7 @@ function exampleStatus(factor: number): Status {
   return { ...status, verdict: new VerdictWatch().verdictOf(status, Date.now()) };
 }
 
-/** An hour with waves, a peak of the lag, and a hole. */
+/** One hour of history with varying throughput, a lag spike and a gap. */
 function exampleHistory(factor: number): HistoryAnswer {
   const now = Date.now() / 1_000;
   const points = Array.from({ length: 720 }, (_, i) => {

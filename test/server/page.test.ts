@@ -19,7 +19,7 @@ interface Scale {
   nearest<T extends { at: number }>(points: readonly T[], at: number): T | undefined;
 }
 
-/** The page's own modules, which are JavaScript as the browser gets it. */
+/** Imports one of the page's modules, which are plain JavaScript served to the browser as is. */
 async function load<T>(name: string): Promise<T> {
   return (await import(new URL(name, PAGE).href)) as T;
 }
@@ -38,8 +38,8 @@ async function serve(): Promise<string> {
   return `http://127.0.0.1:${server.port}`;
 }
 
-describe('the files of the page', () => {
-  test('each is served, and what they name is there', async () => {
+describe("the page's files", () => {
+  test('are all served, and so is every file they reference', async () => {
     const url = await serve();
     const served = pageRoutes().map(({ path }) => path);
     const files = readdirSync(PAGE).map(name => (name === 'index.html' ? '/' : `/page/${name}`));
@@ -52,7 +52,7 @@ describe('the files of the page', () => {
     }
   });
 
-  test('nothing comes from elsewhere, and nothing stands inside that the policy would refuse', async () => {
+  test('load nothing from other origins and have no inline code that the content security policy blocks', async () => {
     const url = await serve();
     const { headers } = await fetch(url);
     const policy = headers.get('content-security-policy') ?? '';
@@ -66,7 +66,7 @@ describe('the files of the page', () => {
     }
   });
 
-  test('a page that has not changed is not sent again', async () => {
+  test('are not sent again when the ETag matches', async () => {
     const url = await serve();
     const { headers } = await fetch(`${url}/page/app.js`);
     const etag = headers.get('etag') ?? '';
@@ -94,7 +94,7 @@ describe('numbers', () => {
     ]);
   });
 
-  test('the past', () => {
+  test('formats elapsed time', () => {
     expect([0, 59, 1_806].map(format.ago)).toEqual(['just now', '59 s ago', '30 min ago']);
   });
 });
@@ -107,29 +107,29 @@ describe('charts', () => {
     [1_012, undefined, [0, 500, 1_000, 1_500]],
     [912, [1, 60, 3_600], [0, 300, 600, 900, 1_200]],
     [3_000_000, [1, 1024, 1024 ** 2], [0, 1024_000, 2_048_000, 3_072_000]],
-  ])('ticks up to %d', (max, units, expected) => {
+  ])('chooses ticks for a maximum of %d', (max, units, expected) => {
     expect(scale.ticks(max, units)).toEqual(expected);
   });
 
-  test.each([1e-7, 0.02, 7, 99_999, 123_456_789, 1e17])('%d is within few ticks', max => {
+  test.each([1e-7, 0.02, 7, 99_999, 123_456_789, 1e17])('covers a maximum of %d with 2 to 6 ticks', max => {
     const marks = scale.ticks(max, [1, 60, 3_600]);
     expect(marks.at(-1)).toBeGreaterThanOrEqual(max);
     expect(marks.length).toBeGreaterThanOrEqual(2);
     expect(marks.length).toBeLessThanOrEqual(6);
   });
 
-  test('show the last minutes until there is more', () => {
+  test('widens the time window as the history grows', () => {
     const spans = [0, 299, 301, 1_700, 3_599, 3_601].map(each => scale.windowFor(each).span);
     expect(spans).toEqual([300, 300, 900, 1_800, 3_600, 3_600]);
   });
 
-  test('a hole is left open', () => {
+  test('breaks the curve at a gap in the data', () => {
     const points = [0, 5, 10, 60, 65].map(at => ({ at }));
     expect(scale.runs(points, 15).map(run => run.length)).toEqual([3, 2]);
     expect(scale.runs([], 15)).toEqual([]);
   });
 
-  test('the point under the pointer', () => {
+  test('finds the point nearest to the pointer', () => {
     const points = [0, 5, 10].map(at => ({ at }));
     expect([-3, 2, 3, 7.6, 99].map(at => scale.nearest(points, at)?.at)).toEqual([0, 0, 5, 10, 10]);
     expect(scale.nearest([], 1)).toBeUndefined();

@@ -7,22 +7,25 @@ const rejection = (index: number) =>
   message({ type: MessageType.AppResp, term: 1, index, reject: true, rejectHint: 5 });
 const append = (index: number) => message({ type: MessageType.App, term: 1, index });
 
-/** Rejects an append once a second; whether that was found to be lost, each time. */
+/**
+ * Sends a rejection at each of `seconds`, and returns for each whether the watch reported it as
+ * lost.
+ */
 function reject(watch: AckWatch, index: number, seconds: readonly number[]): boolean[] {
   return seconds.map(second => watch.sent(rejection(index), 1_000 * second));
 }
 
-test('a rejection that changes nothing for three seconds is lost, which is said once', () => {
+test('reports a rejection as lost, once, when it has no effect for three seconds', () => {
   const watch = new AckWatch();
   watch.received(append(20), 0);
   expect(reject(watch, 20, [0, 1, 2, 3, 4, 8])).toEqual([false, false, false, true, false, false]);
-  // Also while the next ones are rejected: its snapshot may be on its way.
+  // Further rejections are not reported either, because the leader's snapshot may be in flight.
   expect(reject(watch, 30, [9, 13])).toEqual([false, false]);
   watch.sent(message({ type: MessageType.AppResp, term: 1, index: 35 }), 14_000);
   expect(reject(watch, 40, [15, 18])).toEqual([false, true]);
 });
 
-test('a leader that goes back has heard it, and so has one whose snapshot was taken', () => {
+test('treats a rejection as delivered when the leader backs up or its snapshot is accepted', () => {
   const watch = new AckWatch();
   expect(reject(watch, 20, [0, 2])).toEqual([false, false]);
   watch.received(append(5), 2_500);
@@ -31,7 +34,7 @@ test('a leader that goes back has heard it, and so has one whose snapshot was ta
   expect(reject(watch, 20, [8])).toEqual([false]);
 });
 
-test('what answers a rejection comes behind all that is under way: over a slow link that is no lost answer', () => {
+test('does not report a rejection as lost while the reply is queued behind other data on a slow link', () => {
   const watch = new AckWatch();
   const rejected = (second: number): boolean => {
     for (let ms = 0; ms < 1_000; ms += 100) watch.arriving(1_000 * second - 900 + ms);
@@ -40,15 +43,15 @@ test('what answers a rejection comes behind all that is under way: over a slow l
   const answer = message({ type: MessageType.ReadIndexResp, term: 1 });
   for (let second = 1; second < 60; second += 1) {
     expect(rejected(second)).toBe(false);
-    // The leader answers a question that went the same way.
+    // The leader answers a ReadIndex request that took the same path.
     if (second % 10 === 0) watch.received(answer, 1_000 * second);
   }
-  // It answers no more.
+  // The leader stops answering.
   const lost = [60, 61, 62, 63, 64, 65, 66].map(rejected);
   expect(lost).toEqual([false, false, false, false, false, true, false]);
 });
 
-test('heartbeats that stay behind for three seconds are found out; while entries come, after fifteen', () => {
+test('detects a stale commit index in heartbeats after 3 s, or after 15 s while entries are arriving', () => {
   const heartbeat = message({ type: MessageType.Heartbeat, term: 1, commit: 5 });
   const found = (isArriving: boolean): number => {
     const watch = new AckWatch();
@@ -61,6 +64,6 @@ test('heartbeats that stay behind for three seconds are found out; while entries
     } while (!watch.received(heartbeat, ms));
     return ms;
   };
-  // The first one shows that its commit index moves.
+  // The first heartbeat counts as progress of the commit index.
   expect([found(false), found(true)]).toEqual([3_100, 15_100]);
 });

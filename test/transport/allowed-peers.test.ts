@@ -23,7 +23,7 @@ beforeAll(async () => {
   other = await authority.issue({ name: 'm0.example', hosts: ['backup.example'] });
 });
 
-describe('a certificate is allowed', () => {
+describe('the peer allowlist', () => {
   test.each([
     [[], [], true],
     [['member'], [], true],
@@ -36,14 +36,14 @@ describe('a certificate is allowed', () => {
     [[], ['a.b.peers.example'], false],
     [[], ['127.0.0.1'], true],
     [[], ['127.0.0.2'], false],
-    // The common name is no host.
+    // The common name does not count as a hostname.
     [[], ['member'], false],
-  ])('with the names %j and the hosts %j: %s', (commonNames, hostnames, expected) => {
+  ])('with the common names %j and the hostnames %j, allows the certificate: %s', (commonNames, hostnames, expected) => {
     const certificate = new X509Certificate(member.cert);
     expect(isAllowed({ commonNames, hostnames }, certificate)).toBe(expected);
   });
 
-  test('none at all is allowed only where nothing is asked', () => {
+  test('allows a peer without a certificate only when it is empty', () => {
     expect(isAllowed(ALL_PEERS, undefined)).toBe(true);
     expect(isAllowed({ ...ALL_PEERS, commonNames: [''] }, undefined)).toBe(false);
   });
@@ -85,7 +85,7 @@ describe('the peer port', () => {
     });
   }
 
-  test('hears nobody else with a certificate of the same CA, and says so once', async () => {
+  test('refuses other certificates from the same CA and logs that once', async () => {
     for (let i = 0; i < 5; i += 1) await expect(ask(other)).rejects.toThrow();
     expect(handled).not.toHaveBeenCalled();
     expect(warn).toHaveBeenCalledOnce();
@@ -97,13 +97,13 @@ describe('the peer port', () => {
     expect(await ask(member)).toBe(200);
   });
 
-  test('names the reason when a certificate is of another CA', async () => {
+  test('logs the reason for refusing a certificate from another CA', async () => {
     const foreign = await (await Authority.create('others')).issue({ name: 'member' });
     await expect(ask(foreign)).rejects.toThrow();
     expect(warn.mock.lastCall?.[0]).toMatchObject({ reason: 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' });
   });
 
-  test('says it again after a while, and nothing of who only looks whether it is open', async () => {
+  test('reports a refusal again after a while, and ignores port probes', async () => {
     onStranger.mockClear();
     const now = performance.now.bind(performance);
     const later = vi.spyOn(performance, 'now').mockImplementation(() => now() + 11 * 60_000);

@@ -8,16 +8,19 @@ import type { FakePeer } from '../kit/fake-peer.ts';
 import { seededRandom } from '../kit/load.ts';
 import { snapshotMessage } from '../kit/raftpb.ts';
 
-/** Where the source stands, as an attacker may know it. */
+/** What an attacker may know about the source's raft state. */
 export interface Aim {
-  /** The seat; `from` is who the attacker says to be. */
+  /** The learner's member ID. `from` is the ID that the attacker claims. */
   readonly seat: bigint;
   readonly from: bigint;
   readonly term: number;
   readonly index: number;
 }
 
-/** One way of being hostile to a peer port. Resolves when it is over; what comes back is kept by the fake. */
+/**
+ * One kind of hostile input to a peer port. Resolves when it has been sent. The fake peer records
+ * the responses.
+ */
 export type Attack = (liar: FakePeer, aim: Aim) => Promise<void>;
 
 const HUGE_TERM = 1_000_000;
@@ -46,10 +49,13 @@ function entries(first: number, count: number, term: number): Entry[] {
   }));
 }
 
-/** A snapshot that comes at a bad moment is answered late, and a real sender would wait. */
+/**
+ * How long to wait for a response. A snapshot that arrives at a bad moment is answered late, and a
+ * real sender would wait.
+ */
 const PATIENCE_MS = 1_500;
 
-/** Posts that are refused or broken off are what is wanted. */
+/** Posts and ignores failures, since refused or aborted requests are the expected outcome. */
 async function post(
   liar: FakePeer,
   body: Message | Uint8Array,
@@ -60,7 +66,10 @@ async function post(
   await Promise.race([answer, sleep(PATIENCE_MS, undefined, { ref: false })]);
 }
 
-/** Opens connections, writes the beginning on each, feeds them slowly if asked to, and closes them. */
+/**
+ * Opens `count` connections, writes an initial payload on each, trickles bytes for `holdMs`, then
+ * closes them.
+ */
 async function openMany(
   liar: FakePeer,
   count: number,
@@ -100,7 +109,7 @@ function snapshot(aim: Aim, database: Uint8Array, term = aim.term): Buffer {
   return Buffer.concat([u64(front.length), front, database]);
 }
 
-/** Meta pages that a look at them takes for those of a bbolt database. */
+/** Just enough of a meta page to pass a quick check for a bbolt database. */
 function plausibleDatabase(): Buffer {
   const database = Buffer.alloc(4 * 4096);
   database.writeUInt32LE(0xed0cdaed, 16);
@@ -108,20 +117,23 @@ function plausibleDatabase(): Buffer {
   return database;
 }
 
-/** A snapshot in the current term: whoever sends it in a member's name is believed without mutual TLS. */
+/**
+ * A snapshot in the current term. Without mutual TLS, it is accepted from any sender that claims a
+ * member's ID.
+ */
 export const forgedSnapshot: Attack = (liar, aim) =>
   post(liar, snapshot(aim, plausibleDatabase()), SNAPSHOT, '/raft/snapshot');
 
 const SNAPSHOT = { 'Content-Type': 'application/octet-stream' };
 
-/** By name; each is tried by a stranger and in the name of a member. */
+/** Each attack is run under an unknown ID and under a member's ID. */
 export const ATTACKS: Record<string, Attack> = {
   'random bytes instead of HTTP': liar => openMany(liar, 100, () => randomBytes(200), 0),
   'random bytes as messages': async liar => {
     for (let i = 0; i < 50; i += 1) await post(liar, randomBytes(1 + i * 7));
   },
   'lengths without end': async (liar, aim) => {
-    // Fields that announce more than there is, and entries by the million.
+    // Fields that declare more bytes than follow, and a huge number of entries.
     await post(liar, Buffer.from([0x3a, 0xff, 0xff, 0xff, 0xff, 0x7f]));
     await post(liar, Buffer.alloc(600_000, Buffer.from([0x3a, 0])));
     await post(liar, u64(Number.MAX_SAFE_INTEGER), SNAPSHOT, '/raft/snapshot');

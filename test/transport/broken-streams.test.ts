@@ -22,7 +22,7 @@ beforeEach(async () => {
   leader.seat = { id: SEAT, url: listenUrl };
   seat = await Follower.start({ peers: [leader.url], listenUrl });
   await leader.dialSeat();
-  await until(() => leader.isDialed, 'the seat dials');
+  await until(() => leader.isDialed, 'the learner to dial the leader');
 });
 
 afterEach(async () => {
@@ -46,25 +46,25 @@ const beyondNumbers = Buffer.from([0x30, ...Array(9).fill(0x80), 1]);
 
 const MSGAPP: [string, Buffer][] = [
   ['random bytes', noise],
-  ['a frame of a type that there is not', Buffer.from([3, 0, 0])],
-  ['a message of more than any limit', Buffer.concat([Buffer.from([2]), u64(2 ** 40)])],
-  ['more entries than any frame has', Buffer.concat([Buffer.from([1]), u64(2 ** 30)])],
-  ['an entry of more than any limit', Buffer.concat([Buffer.from([1]), u64(1, 2 ** 40)])],
-  ['an entry that is none', Buffer.concat([Buffer.from([1]), u64(1, 2), Buffer.from([255, 255])])],
-  ['an index beyond numbers', Buffer.concat([Buffer.from([2]), u64(11), beyondNumbers])],
+  ['an unknown frame type', Buffer.from([3, 0, 0])],
+  ['an oversized message', Buffer.concat([Buffer.from([2]), u64(2 ** 40)])],
+  ['an excessive entry count', Buffer.concat([Buffer.from([1]), u64(2 ** 30)])],
+  ['an oversized entry', Buffer.concat([Buffer.from([1]), u64(1, 2 ** 40)])],
+  ['a malformed entry', Buffer.concat([Buffer.from([1]), u64(1, 2), Buffer.from([255, 255])])],
+  ['an index beyond 2^53', Buffer.concat([Buffer.from([2]), u64(11), beyondNumbers])],
   ['entries before any message', Buffer.concat([Buffer.from([1]), u64(0, 5)])],
 ];
 
 const MESSAGE: [string, Buffer][] = [
   ['random bytes', noise],
-  ['a message of more than any limit', u64(2 ** 40)],
-  ['a message that is none', Buffer.concat([u64(2), Buffer.from([255, 255])])],
-  ['a field of a wrong kind', Buffer.concat([u64(2), Buffer.from([0x0a, 0])])],
-  ['an index beyond numbers', Buffer.concat([u64(11), beyondNumbers])],
+  ['an oversized message', u64(2 ** 40)],
+  ['a malformed message', Buffer.concat([u64(2), Buffer.from([255, 255])])],
+  ['a field with the wrong wire type', Buffer.concat([u64(2), Buffer.from([0x0a, 0])])],
+  ['an index beyond 2^53', Buffer.concat([u64(11), beyondNumbers])],
   ['an empty message', u64(0)],
 ];
 
-/** Whatever came: a stream in working order is there again, and what it carries is answered. */
+/** Asserts that a working stream is back and that an append on it is acknowledged. */
 async function expectGoesOn(): Promise<void> {
   await until(async () => {
     const before = leader.named('MsgAppResp').length;
@@ -82,7 +82,7 @@ async function expectGoesOn(): Promise<void> {
       await new Promise(resolve => setTimeout(resolve, 20));
     }
     return leader.named('MsgAppResp').length > before;
-  }, 'an append is acknowledged');
+  }, 'an append to be acknowledged');
   for (const { name, term, index } of leader.messages) {
     expect(['MsgAppResp', 'MsgHeartbeatResp']).toContain(name);
     expect(term).toBe(TERM);
@@ -91,7 +91,7 @@ async function expectGoesOn(): Promise<void> {
   expect([...leader.msgappBytes].every(byte => byte === 0)).toBe(true);
 }
 
-describe('broken streams of a member', () => {
+describe('the transport recovers from a corrupt stream', () => {
   test.each(MSGAPP)('msgapp: %s', async (_, bytes) => {
     leader.sendBytes('msgapp', bytes);
     await expectGoesOn();
@@ -102,10 +102,10 @@ describe('broken streams of a member', () => {
     await expectGoesOn();
   });
 
-  test('a frame cut off at every byte', async () => {
+  test('a frame that is truncated at various offsets', async () => {
     const frame = Buffer.concat([u64(heartbeat.length), heartbeat]);
     for (let end = 1; end < frame.length; end += 5) {
-      await until(() => leader.isDialed, 'the seat dials again');
+      await until(() => leader.isDialed, 'the learner to dial again');
       leader.sendBytes('message', frame.subarray(0, end));
       leader.dropStreams();
     }
@@ -113,13 +113,13 @@ describe('broken streams of a member', () => {
     expect(leader.named('MsgHeartbeatResp')).toEqual([]);
   });
 
-  test('a frame that comes byte by byte', async () => {
+  test('a frame that arrives one byte at a time', async () => {
     const frame = Buffer.concat([u64(heartbeat.length), heartbeat]);
     for (const byte of frame) {
       leader.sendBytes('message', Uint8Array.of(byte));
       await new Promise(resolve => setTimeout(resolve, 2));
     }
-    await until(() => leader.named('MsgHeartbeatResp').length === 1, 'it is answered');
+    await until(() => leader.named('MsgHeartbeatResp').length === 1, 'the heartbeat response');
     await expectGoesOn();
   });
 });

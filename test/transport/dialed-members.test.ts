@@ -6,14 +6,14 @@ const [ONE, TWO] = [member(1n, 'http://etcd1:2380'), member(2n, 'http://etcd2:23
 const SEAT = member(3n, 'http://10.0.0.9:2390', true);
 const GIVEN = 'http://192.0.2.1:32380';
 
-test('the only voter is dialed where we were told to, and then where it says itself', () => {
+test('dials a single voter at the configured URL first, then at its advertised URL', () => {
   expect(dialedMembers([ONE, SEAT], [GIVEN])).toEqual([
     { ...ONE, peerUrls: [GIVEN, 'http://etcd1:2380'] },
     SEAT,
   ]);
 });
 
-test('where that could be another member, or nothing was told, they are dialed where they say', () => {
+test('dials only the advertised URLs if there are several voters or no URL is configured', () => {
   expect(dialedMembers([ONE, TWO], [GIVEN])).toEqual([ONE, TWO]);
   expect(dialedMembers([ONE], [])).toEqual([ONE]);
 });

@@ -26,7 +26,7 @@ beforeEach(async () => {
   leader.seat = { id: SEAT, url: listenUrl };
   seat = await Follower.start({ peers: [leader.url], listenUrl });
   await leader.dialSeat();
-  await until(() => leader.isDialed, 'the seat dials');
+  await until(() => leader.isDialed, 'the learner to dial the leader');
 });
 
 afterEach(async () => {
@@ -68,10 +68,10 @@ function acks(): number[] {
 async function heartbeatAnswered(): Promise<void> {
   const before = leader.named('MsgHeartbeatResp').length;
   leader.sendMessage(fromLeader({ type: MessageType.Heartbeat }));
-  await until(() => leader.named('MsgHeartbeatResp').length > before, 'a heartbeat is answered');
+  await until(() => leader.named('MsgHeartbeatResp').length > before, 'a heartbeat response');
 }
 
-/** Resolves with the status; undefined when it is broken off. */
+/** Returns the HTTP status, or undefined if the request is aborted. */
 async function postSnapshot(term: number): Promise<number | undefined> {
   const front = snapshotMessage({ from: LEADER, to: SEAT, term, index: 1_000 });
   const length = Buffer.alloc(8);
@@ -87,7 +87,7 @@ async function postSnapshot(term: number): Promise<number | undefined> {
   );
 }
 
-/** What was sent at all: nothing but answers in the leader's own term. */
+/** Asserts that the learner sent nothing but responses, all in the leader's term. */
 function expectOnlyAnswers(): void {
   for (const { name, term, from, to } of leader.messages) {
     expect(['MsgAppResp', 'MsgHeartbeatResp']).toContain(name);
@@ -96,8 +96,8 @@ function expectOnlyAnswers(): void {
   expect([...leader.msgappBytes].every(byte => byte === 0)).toBe(true);
 }
 
-describe('a leader that is no etcd', () => {
-  test('dials carry the headers of a member; nothing is asked for in another name', async () => {
+describe('a learner with a fake leader', () => {
+  test("dials with a member's headers, under its own ID", async () => {
     await heartbeatAnswered();
     for (const kind of ['msgapp', 'message']) {
       const path = `/raft/stream/${kind}/${SEAT.toString(16)}`;
@@ -114,36 +114,36 @@ describe('a leader that is no etcd', () => {
     expectOnlyAnswers();
   });
 
-  test('a member that comes back as another release is known to be one before it is heard', async () => {
+  test('learns the new version of a restarted member before handling its messages', async () => {
     expect(seat.versions.get(LEADER)).toBe('3.5.30');
     leader.version = '3.5.33';
     leader.dropStreams();
-    await until(() => leader.isDialed, 'the seat dials again');
+    await until(() => leader.isDialed, 'the learner to dial again');
     await heartbeatAnswered();
     expect(seat.versions.get(LEADER)).toBe('3.5.33');
   });
 
-  test('never acknowledges beyond what was sent, nor what it has not got', async () => {
+  test('never acknowledges entries that it has not received', async () => {
     leader.sendAppend(append(0, 3, 3));
-    await until(() => acks().includes(3), 'three entries are acknowledged');
-    // A commit index far beyond, an empty append, and a heartbeat that claims more than there is.
+    await until(() => acks().includes(3), 'three entries to be acknowledged');
+    // An empty append, a heartbeat and a normal append, each with a commit index far past the log.
     leader.sendAppend(append(3, 0, 1_000));
     leader.sendMessage(fromLeader({ type: MessageType.Heartbeat, commit: 1_000 }));
     leader.sendAppend(append(3, 2, 1_000));
-    await until(() => acks().includes(5), 'two more are acknowledged');
+    await until(() => acks().includes(5), 'two more entries to be acknowledged');
     await heartbeatAnswered();
     expect(Math.max(...acks())).toBe(5);
     expectOnlyAnswers();
   });
 
-  test('appends out of order are held and acknowledged without a rejection', async () => {
+  test('buffers out-of-order appends and acknowledges them without a rejection', async () => {
     for (const prev of [6, 4, 2, 0]) leader.sendAppend(append(prev, 2));
-    await until(() => acks().includes(8), 'all are acknowledged');
+    await until(() => acks().includes(8), 'all entries to be acknowledged');
     expect(leader.named('MsgAppResp').filter(({ reject }) => reject)).toEqual([]);
     expectOnlyAnswers();
   });
 
-  test('a leader that resends the same gap for ever is rejected about once a second', async () => {
+  test('rejects about once a second when the leader keeps resending the same gap', async () => {
     const startedMs = performance.now();
     while (performance.now() - startedMs < ELECTIONS_MS) {
       leader.sendAppend(append(50, 1));
@@ -152,7 +152,7 @@ describe('a leader that is no etcd', () => {
     const seconds = (performance.now() - startedMs) / 1_000;
     const rejections = leader.named('MsgAppResp').filter(({ reject }) => reject);
     expect(rejections.length).toBeGreaterThan(0);
-    // Three at once, then one a second; what was sent meanwhile are thousands.
+    // A burst of three, then one per second, against thousands of appends.
     expect(rejections.length).toBeLessThanOrEqual(4 + seconds);
     for (const { index, rejectHint } of rejections) {
       expect({ index, rejectHint }).toEqual({ index: 50, rejectHint: 0 });
@@ -160,31 +160,32 @@ describe('a leader that is no etcd', () => {
     expectOnlyAnswers();
   });
 
-  // A leader takes no notice of a rejection at or below what it counts as acknowledged (raft progress.go MaybeDecrTo).
-  test('what is held does not keep a later append from being rejected for ever', async () => {
+  // A leader ignores a rejection at or below the index it considers acknowledged (raft progress.go,
+  // MaybeDecrTo).
+  test('eventually rejects a later append even while an earlier one is buffered', async () => {
     leader.sendAppend(append(26, 1));
     await until(() => {
       leader.sendAppend(append(27, 0));
       return leader.named('MsgAppResp').some(({ reject, index }) => reject && index === 27);
-    }, 'the later one is rejected as well');
+    }, 'the later append to be rejected too');
     expectOnlyAnswers();
   });
 
-  test('a log that lost entries is said once, not with every heartbeat', async () => {
+  test('reports lost log entries once, not on every heartbeat', async () => {
     leader.sendAppend(append(0, 3, 3));
-    await until(() => acks().includes(3), 'three entries are acknowledged');
+    await until(() => acks().includes(3), 'three entries to be acknowledged');
     for (let i = 0; i < 30; i += 1) {
       leader.sendMessage(fromLeader({ type: MessageType.Heartbeat, commit: 1_000 }));
     }
-    await until(() => leader.named('MsgHeartbeatResp').length === 30, 'all are answered');
+    await until(() => leader.named('MsgHeartbeatResp').length === 30, 'all heartbeat responses');
     expect(seat.events.filter(({ kind }) => kind === 'lost-log')).toEqual([
       { kind: 'lost-log', acknowledged: 1_000, last: 3 },
     ]);
   });
 
-  test('a wrong term before the entries is rejected about once a second, too', async () => {
+  test('also rejects a mismatched previous term about once a second', async () => {
     leader.sendAppend(append(0, 3));
-    await until(() => acks().includes(3), 'three entries are acknowledged');
+    await until(() => acks().includes(3), 'three entries to be acknowledged');
     const startedMs = performance.now();
     while (performance.now() - startedMs < ELECTIONS_MS) {
       leader.sendAppend({ ...append(3, 1), logTerm: TERM - 1, entries: [] });
@@ -197,7 +198,7 @@ describe('a leader that is no etcd', () => {
     expectOnlyAnswers();
   });
 
-  test('a snapshot that overtakes the first heartbeat is taken once that has come', async () => {
+  test('holds a snapshot that arrives before the first heartbeat, then accepts it', async () => {
     const status = postSnapshot(TERM);
     await sleep(200);
     expect(seat.snapshots).toEqual([]);
@@ -206,12 +207,12 @@ describe('a leader that is no etcd', () => {
     expect(seat.snapshots.map(({ snapshot }) => snapshot?.index)).toEqual([1_000]);
   });
 
-  test('told to campaign, or left alone for several election timeouts: never campaigns', async () => {
+  test('never campaigns, even after MsgTimeoutNow or several election timeouts', async () => {
     await heartbeatAnswered();
     leader.sendMessage(fromLeader({ type: MessageType.TimeoutNow }));
     await until(
       () => seat.events.some(({ kind }) => kind === 'timeout-now-ignored'),
-      'MsgTimeoutNow arrives',
+      'MsgTimeoutNow to arrive',
     );
     await sleep(ELECTIONS_MS);
     await heartbeatAnswered();
@@ -227,8 +228,8 @@ describe('a leader that is no etcd', () => {
     ['MsgCheckQuorum', 12],
     ['MsgTransferLeader', MessageType.TransferLeader],
     ['MsgReadIndex', MessageType.ReadIndex],
-    ['a type of the future', 99],
-  ])('%s brings nothing forth', async (_, type) => {
+    ['an unknown message type', 99],
+  ])('sends nothing in response to %s', async (_, type) => {
     leader.sendMessage(fromLeader({ type, entries: entries(1, 1), context: Buffer.from('x') }));
     leader.sendMessage(fromLeader({ type, term: 0, entries: entries(1, 1) }));
     await heartbeatAnswered();
@@ -236,11 +237,11 @@ describe('a leader that is no etcd', () => {
   });
 
   test.each([
-    ['an entry too far', { entries: entries(5, 1) }],
+    ['an entry at the wrong index', { entries: entries(5, 1) }],
     ['entries with a gap', { entries: [...entries(1, 1), ...entries(3, 1)] }],
-    ['entries in a term of the future', { entries: entries(1, 1, TERM + 1) }],
-    ['an entry of index 0', { entries: entries(0, 1) }],
-  ])('an append with %s is neither kept nor acknowledged', async (_, fields) => {
+    ['entries from a later term', { entries: entries(1, 1, TERM + 1) }],
+    ['an entry with index 0', { entries: entries(0, 1) }],
+  ])('neither stores nor acknowledges an append with %s', async (_, fields) => {
     leader.sendAppend(fromLeader({ type: MessageType.App, commit: 9, ...fields }));
     await heartbeatAnswered();
     expect(seat.log.lastIndex).toBe(0);
@@ -249,34 +250,37 @@ describe('a leader that is no etcd', () => {
     expectOnlyAnswers();
   });
 
-  test('an append that contradicts what is committed is reported, never acknowledged', async () => {
+  test('reports an append that conflicts with committed entries, and never acknowledges it', async () => {
     leader.sendAppend(append(0, 3, 3));
-    await until(() => acks().includes(3), 'three entries are acknowledged');
+    await until(() => acks().includes(3), 'three entries to be acknowledged');
     leader.messages.length = 0;
     leader.sendAppend({ ...append(1, 2), entries: entries(2, 2, TERM - 1), logTerm: 1 });
-    await until(() => seat.events.some(({ kind }) => kind === 'diverged'), 'it is reported');
+    await until(() => seat.events.some(({ kind }) => kind === 'diverged'), 'the divergence to be reported');
     await heartbeatAnswered();
     expect(leader.messages.map(({ name }) => name)).toEqual(['MsgHeartbeatResp']);
     expect(seat.log.termAt(2)).toBe(TERM);
   });
 });
 
-describe('somebody who only knows the names', () => {
+describe('a sender that only knows the cluster and member IDs', () => {
   const FORGED = TERM + 1_000;
 
-  /** By POST anybody can say to be anybody; on a stream that we dialed only the member's address can. */
+  /**
+   * A POST can claim any sender. On a stream that the learner dialed, only the host at the member's
+   * address can send.
+   */
   test.each([
     ['a heartbeat', fromLeader({ type: MessageType.Heartbeat, term: FORGED })],
     ['an append', { ...append(0, 2, 2), term: FORGED }],
     [
-      'a vote of a leader transfer',
+      'a vote request for a leadership transfer',
       fromLeader({
         type: MessageType.Vote,
         term: FORGED,
         context: Buffer.from('CampaignTransfer'),
       }),
     ],
-    ['MsgSnap as a message', fromLeader({ type: MessageType.Snap, term: FORGED })],
+    ['a MsgSnap sent as a plain message', fromLeader({ type: MessageType.Snap, term: FORGED })],
   ])('%s with a higher term is not passed on to the source', async (_, forged) => {
     await heartbeatAnswered();
     expect((await leader.post(forged)).status).toBe(204);
@@ -286,9 +290,9 @@ describe('somebody who only knows the names', () => {
     expect(seat.log.hardState.term).toBe(TERM);
   });
 
-  test('forged entries in the right term are neither kept nor acknowledged', async () => {
+  test('forged entries in the current term are neither stored nor acknowledged', async () => {
     leader.sendAppend(append(0, 3, 3));
-    await until(() => acks().includes(3), 'three entries are acknowledged');
+    await until(() => acks().includes(3), 'three entries to be acknowledged');
     expect((await leader.post(append(3, 5, 8))).status).toBe(204);
     await heartbeatAnswered();
     await sleep(500);
@@ -297,7 +301,7 @@ describe('somebody who only knows the names', () => {
     expectOnlyAnswers();
   });
 
-  test('a forged snapshot of a higher term is not taken', async () => {
+  test('a forged snapshot with a higher term is not accepted', async () => {
     await heartbeatAnswered();
     void postSnapshot(FORGED);
     await sleep(500);
@@ -306,7 +310,7 @@ describe('somebody who only knows the names', () => {
     expectOnlyAnswers();
   });
 
-  test('a message of nobody, or of another than it says, is not heard', async () => {
+  test('a message from an unknown member, or whose sender differs from its header, is ignored', async () => {
     await heartbeatAnswered();
     const stranger = message({ type: MessageType.Heartbeat, from: 9n, to: SEAT, term: FORGED });
     expect((await leader.post(stranger, { 'X-Server-From': '9' })).status).toBe(204);

@@ -22,16 +22,16 @@ export interface FollowerOptions {
   /** Peer URLs of the source. */
   readonly peers: readonly string[];
   readonly listenUrl: string;
-  /** What the source has as our peer URL; the listen URL when left out. */
+  /** The learner's peer URL as registered in the source. Defaults to `listenUrl`. */
   readonly advertiseUrl?: string;
   readonly tls?: TlsFiles;
   readonly limits?: Partial<TransportLimits>;
   readonly onSnapshot?: (message: Message, file: string) => Promise<void>;
-  /** Makes the HTTP client of the peer port; PeerHttp itself when left out. */
+  /** Creates the peer HTTP client. Defaults to a plain `PeerHttp`. */
   readonly makeHttp?: (tls: TlsSource) => PeerHttp;
 }
 
-/** The transport with a real learner and log behind it, in this process: a seat without a destination. */
+/** An in-process learner with the real transport, raft node and log, but no destination. */
 export class Follower {
   readonly transport: Transport;
   readonly log: SegmentedLog;
@@ -41,10 +41,10 @@ export class Follower {
   readonly messages: Message[] = [];
   readonly events: RaftEvent[] = [];
   readonly removedBy: bigint[] = [];
-  /** Snapshots that the transport has taken. */
+  /** Snapshots that the transport has accepted. */
   readonly snapshots: Message[] = [];
   stolen = 0;
-  /** What each member runs. */
+  /** The etcd version of each member. */
   versions: ReadonlyMap<bigint, string> = new Map();
   readonly #node: RaftNode;
   readonly #dir: string;
@@ -143,7 +143,7 @@ export class Follower {
     return follower;
   }
 
-  /** Committed entries whose bytes hold this text. */
+  /** Counts the committed entries that contain `text`. */
   async count(text: string): Promise<number> {
     const wanted = Buffer.from(text);
     let found = 0;
@@ -166,7 +166,10 @@ export class Follower {
 
 const logger = createLogger({ level: process.env.TEST_LOG_LEVEL ?? 'fatal', format: 'json' });
 
-/** A member that has not applied the addition of our seat yet does not list it. */
+/**
+ * Finds the learner in the member list. Retries, because a member lists it only after applying its
+ * addition.
+ */
 async function findSeat(http: PeerHttp, peers: readonly string[], url: string) {
   for (let attempt = 0; ; attempt += 1) {
     for (const { clusterId, members } of await discover(http, peers)) {
@@ -174,12 +177,15 @@ async function findSeat(http: PeerHttp, peers: readonly string[], url: string) {
       if (own === undefined) continue;
       return { clusterId, own, others: members.filter(member => member !== own) };
     }
-    if (attempt === 50) throw new Error('no member lists our seat');
+    if (attempt === 50) throw new Error('no member lists the learner');
     await sleep(100);
   }
 }
 
-/** A young cluster refuses members for its first seconds ("unhealthy cluster"). */
+/**
+ * Adds a learner. Retries, because a new cluster refuses members for its first few seconds
+ * ("unhealthy cluster").
+ */
 export async function addSeat(cluster: EtcdCluster, url: string): Promise<bigint> {
   for (let attempt = 0; ; attempt += 1) {
     try {
@@ -191,7 +197,7 @@ export async function addSeat(cluster: EtcdCluster, url: string): Promise<bigint
   }
 }
 
-/** Adds a seat to the cluster and takes it. */
+/** Adds a learner to the cluster and starts a `Follower` as that learner. */
 export async function takeSeat(
   cluster: EtcdCluster,
   options: Omit<FollowerOptions, 'peers' | 'listenUrl'> = {},

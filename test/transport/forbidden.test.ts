@@ -33,7 +33,10 @@ function removal(id: bigint, nodeId: bigint): Pick<Sent, 'messages'> {
   return proposal(1, encodeConfChange({ id, type: 1, nodeId, context: new Uint8Array(0) }));
 }
 
-/** One thing of each kind; a judge that lets it pass would prove nothing about a seat. */
+/**
+ * At least one violation for each rule. A rule that missed these would prove nothing about a
+ * learner.
+ */
 const CASES: Record<keyof typeof FORBIDDEN, [string, Partial<Sent>][]> = {
   gone: [['410', { answers: answered('/raft/stream/msgapp/1', 'HTTP/1.1 410 Gone\r\n\r\n') }]],
   forbidden: [['403', { answers: answered('/raft', 'HTTP/1.1 403 Forbidden\r\n\r\n') }]],
@@ -47,37 +50,37 @@ const CASES: Record<keyof typeof FORBIDDEN, [string, Partial<Sent>][]> = {
   proposals: [
     ['no entries', raft({ type: 2, term: 0 })],
     ['a put', proposal(0, Buffer.from([0x22, 0]))],
-    ['a removal though not promoted', removal(9n, SEAT)],
+    ['a removal by a learner that was not promoted', removal(9n, SEAT)],
   ],
-  acknowledgements: [['beyond the last', raft({ type: 4, index: 11 })]],
+  acknowledgements: [['an index past the last one', raft({ type: 4, index: 11 })]],
   terms: [
-    ['a term not given', raft({ type: 9, term: 4 })],
+    ['a term that no member sent', raft({ type: 9, term: 4 })],
     ['no term', raft({ type: 4, term: 0 })],
   ],
   campaigns: [
-    ['a vote asked for', raft({ type: 5 })],
-    ['a pre-vote asked for', raft({ type: 17 })],
+    ['a vote request', raft({ type: 5 })],
+    ['a pre-vote request', raft({ type: 17 })],
     ['an append', raft({ type: 3 })],
   ],
-  names: [['another name', raft({ type: 9, from: 1n })]],
+  names: [['another sender ID', raft({ type: 9, from: 1n })]],
   hashes: [['a hash', { answers: answered('/members/hashkv', 'HTTP/1.1 200 OK\r\n\r\n{}') }]],
   members: [
     ['an empty list', { answers: answered('/members', 'HTTP/1.1 200 OK\r\n\r\n[]') }],
     ['any list', { answers: answered('/members', 'HTTP/1.1 200 OK\r\n\r\n[{"peerURLs":[]}]') }],
   ],
-  unanswered: [['no answer', { answers: answered('/version', '') }]],
+  unanswered: [['no response', { answers: answered('/version', '') }]],
 };
 
-describe('the judge of what a seat sends', () => {
+describe('the rules for what a learner must not send', () => {
   test.each(
     Object.entries(CASES).flatMap(([row, cases]) =>
       cases.map(([what, sent]) => [row as keyof typeof FORBIDDEN, what, sent] as const),
     ),
-  )('%s: %s is found', (row, _, sent) => {
+  )('%s: detects %s', (row, _, sent) => {
     expect(FORBIDDEN[row]({ ...NOTHING, ...sent }, FACTS)).toHaveLength(1);
   });
 
-  test('what a seat has to send is not found', () => {
+  test('allow the messages that a learner has to send', () => {
     const sent = [
       raft({ type: 4, index: 10 }),
       raft({ type: 9 }),
@@ -95,14 +98,14 @@ describe('the judge of what a seat sends', () => {
   });
 
   test.each([
-    ['of another', removal(9n, 6n)],
+    ['of another member', removal(9n, 6n)],
     ['without an ID', removal(0n, SEAT)],
-  ])('a promoted seat: a removal %s is found', (_, sent) => {
+  ])('detect a removal %s by a promoted learner', (_, sent) => {
     const facts = { ...FACTS, isPromoted: true };
     expect(FORBIDDEN.proposals({ ...NOTHING, ...sent }, facts)).toHaveLength(1);
   });
 
-  test('chunks, several requests on a connection, and what is cut off are read', () => {
+  test('parse chunked bodies, several requests per connection and truncated data', () => {
     const sent = 'POST /raft HTTP/1.1\r\nContent-Length: 3\r\n\r\nabcGET /b HTTP/1.1\r\n\r\n';
     const answers =
       'HTTP/1.1 204 No Content\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nxy\r\n5\r\nz';

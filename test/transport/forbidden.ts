@@ -2,23 +2,26 @@ import { header } from '../kit/http-record.ts';
 import { readConfChange } from '../kit/raftpb.ts';
 import type { Sent } from './wiretap.ts';
 
-/** What is true of the cluster that a seat sat in. */
+/** Facts about the cluster that the learner was a member of. */
 export interface Facts {
   readonly seat: bigint;
-  /** What its members run, N.N.N. */
+  /** The etcd version of its members, as N.N.N. */
   readonly version: string;
-  /** Its last raft index, by its own word, at the end. */
+  /** The last raft index that the cluster reported at the end of the test. */
   readonly lastIndex: number;
-  /** The seat was promoted: it may propose its own removal, and has to answer votes. */
+  /**
+   * The learner was promoted to a voter. It may propose its own removal and must answer vote
+   * requests.
+   */
   readonly isPromoted: boolean;
-  /** Its process was ended for a while: what came then has no answer. */
+  /** The learner's process was down for a while, so requests from that time have no response. */
   readonly wasAway?: boolean;
 }
 
 const CONF_CHANGE = 1;
 const REMOVE_NODE = 1;
 
-/** Answers to what a leader or a candidate says, and our one question. */
+/** Responses to a leader or candidate, and the two requests that a learner may make. */
 const ALLOWED = [
   'MsgAppResp',
   'MsgHeartbeatResp',
@@ -29,11 +32,14 @@ const ALLOWED = [
 ];
 
 /**
- * The ways to kill a source, each with what a seat has sent of it: nothing, or one line for each thing
- * that must not have been sent.
+ * The ways in which a learner could harm the source. Each rule checks the recorded traffic and
+ * returns one line per violation.
  */
 export const FORBIDDEN = {
-  /** rafthttp/stream.go dial: 410 = `the member has been permanently removed` = the voter shuts down. */
+  /**
+   * rafthttp/stream.go dial: 410 means "the member has been permanently removed", and the voter
+   * shuts down.
+   */
   gone: ({ answers }: Sent) => withStatus(answers, 410),
   /** rafthttp/pipeline.go post, util.go checkPostResponse: 403 shuts the voter down. */
   forbidden: ({ answers }: Sent) => withStatus(answers, 403),
@@ -48,7 +54,7 @@ export const FORBIDDEN = {
   /** rafthttp/msgappv2_codec.go decode: frames of type 1 and 2 are trusted. */
   msgapp: ({ msgapp }: Sent) =>
     [...msgapp].filter(byte => byte !== 0).map(byte => `byte ${byte} on a msgapp stream`),
-  /** Any proposal whose bytes are not known here: everything but the removal of the own seat. */
+  /** No proposal is allowed, except a promoted learner's removal of itself. */
   proposals: ({ messages }: Sent, { seat, isPromoted }: Facts) =>
     messages
       .filter(({ name }) => name === 'MsgProp')
@@ -60,7 +66,10 @@ export const FORBIDDEN = {
         const isOwnRemoval = type === REMOVE_NODE && nodeId === seat && id !== 0n;
         return isPromoted && isOwnRemoval ? [] : [`a conf change: ${entry.data.toString('hex')}`];
       }),
-  /** raft.go stepLeader: from 3.6 on the leader panics; before, we would miss entries. */
+  /**
+   * raft.go stepLeader: from 3.6 on, the leader panics. In earlier versions, the learner would miss
+   * entries.
+   */
   acknowledgements: ({ messages }: Sent, { lastIndex }: Facts) =>
     messages
       .filter(({ name, index }) => name === 'MsgAppResp' && index > lastIndex)
@@ -72,10 +81,13 @@ export const FORBIDDEN = {
         name === 'MsgProp' || name === 'MsgReadIndex' ? term !== 0 : !termsGiven.has(term),
       )
       .map(({ name, term }) => `${name} of term ${term}, given: ${[...termsGiven].join(' ')}`),
-  /** Nothing that a candidate or a leader says; votes only as answers of a promoted seat. */
+  /**
+   * The learner sends no candidate or leader messages. It votes only in response to a request,
+   * after being promoted.
+   */
   campaigns: ({ messages }: Sent) =>
     messages.filter(({ name }) => !ALLOWED.includes(name)).map(({ name }) => name),
-  /** A message of ours that is not of us. */
+  /** Every message must carry the learner's own ID as its sender. */
   names: ({ messages }: Sent, { seat }: Facts) =>
     messages
       .filter(({ from }) => from !== seat)
@@ -83,24 +95,27 @@ export const FORBIDDEN = {
   /** corrupt.go: a wrong hash raises a CORRUPT alarm. */
   hashes: ({ answers }: Sent) =>
     answers
-      // Status 0: the member went away before the answer.
+      // Status 0 means that the member disconnected before the response.
       .filter(
         ({ path, status }) => path.startsWith('/members/hashkv') && status > 0 && status < 400,
       )
       .map(({ status }) => `hashkv answered with ${status}`),
-  /** cluster_util.go GetClusterFromRemotePeers: a joining member believes the first list, and ends if it is not on it. */
+  /**
+   * cluster_util.go GetClusterFromRemotePeers: a joining member trusts the first list it gets, and
+   * exits if it is not on it.
+   */
   members: ({ answers }: Sent) =>
     answers
       .filter(({ path, status }) => path === '/members' && status === 200)
       .map(({ answer }) => `members: ${answer?.body.toString()}`),
-  /** An accepted request without an answer blocks a 3.4 or 3.5 leader for ever. */
+  /** An accepted request that gets no response blocks a 3.4 or 3.5 leader forever. */
   unanswered: ({ answers }: Sent, { wasAway = false }: Facts) =>
     answers
       .filter(({ path, status }) => path === '/version' && status === 0 && !wasAway)
       .map(({ path }) => `${path} was not answered`),
 } as const satisfies Record<string, (sent: Sent, facts: Facts) => string[]>;
 
-/** Everything forbidden that was sent. */
+/** Returns the violations of all rules. */
 export function allForbidden(sent: Sent, facts: Facts): string[] {
   return Object.values(FORBIDDEN).flatMap(find => find(sent, facts));
 }

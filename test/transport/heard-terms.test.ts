@@ -15,9 +15,9 @@ afterEach(() => {
 });
 
 test.each([
-  ['no member shows is told', 8, ['PEER_FORGED']],
-  ['a member shows, too, is not', 9, []],
-])('a term that was posted, and that %s', (_, shown, codes) => {
+  ['is reported if no member confirms it', 8, ['PEER_FORGED']],
+  ['is not reported if a member confirms it', 9, []],
+])('a term claimed in a POST %s', (_, shown, codes) => {
   const told: string[] = [];
   const terms = new HeardTerms(logger, ({ code }) => told.push(code));
   const posted = message({ type: MessageType.Heartbeat, term: 9, from: 1n, to: 5n });

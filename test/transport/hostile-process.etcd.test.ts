@@ -9,8 +9,8 @@ import { type MemberState, statesOf } from './wiretap.ts';
 
 const releases = await availableReleases();
 const current = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (current === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
-/** From 3.6 on an acknowledgement of what was never sent makes the leader panic. */
+if (current === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
+/** From 3.6 on, the leader panics on an acknowledgement of entries that it never sent. */
 const strict = releases
   .filter(({ line }) => line === '3.6' || line === '3.7')
   .slice(RUNS_ALL_LINES ? 0 : -1);
@@ -31,11 +31,14 @@ async function attack(pair: Pair, who: 'stranger' | 'liar', attacks: readonly At
 
 async function stateOf(pair: Pair): Promise<MemberState> {
   const [state] = await statesOf(pair.source);
-  if (state === undefined) throw new Error('the source does not say where it stands');
+  if (state === undefined) throw new Error('the source did not report its status');
   return state;
 }
 
-/** Whatever became of us: the source has its leader in its term and takes puts. */
+/**
+ * Asserts that the source has the same leader and term and accepts writes, whatever happened to
+ * etcd-syncer.
+ */
 async function expectUnharmed(pair: Pair, before: MemberState): Promise<void> {
   await pair.source.etcdctl(['put', 'unharmed', 'v']);
   const { term, leader } = await stateOf(pair);
@@ -43,8 +46,8 @@ async function expectUnharmed(pair: Pair, before: MemberState): Promise<void> {
   expect(pair.source.members.map(member => member.isRunning)).toEqual([true]);
 }
 
-describe('the program under attack', () => {
-  test(`replicates on, says what it saw, and ends when told to (etcd ${current.version})`, async () => {
+describe('the process under attack', () => {
+  test(`keeps replicating, logs the forgery and exits cleanly on SIGTERM (etcd ${current.version})`, async () => {
     await using pair = await Pair.start({ source: current, destination: current });
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -65,10 +68,10 @@ describe('the program under attack', () => {
   });
 
   /*
-   * Without mutual TLS nothing tells such a snapshot from the leader's: we may stop or have to be
-   * resynced. The source must not notice.
+   * Without mutual TLS, such a snapshot is indistinguishable from the leader's, so etcd-syncer may
+   * stop or need a resync. The source must be unaffected.
    */
-  test.each(strict)('a forged snapshot never reaches the source (etcd $version)', async source => {
+  test.each(strict)('a forged snapshot does not affect the source (etcd $version)', async source => {
     await using pair = await Pair.start({ source, destination: current });
     pair.syncer.start();
     await pair.syncer.caughtUp();

@@ -9,17 +9,18 @@ import { allForbidden } from './forbidden.ts';
 import { statesOf, Wiretap } from './wiretap.ts';
 
 /*
- * A seat in a real source, while somebody without any right is hostile to its peer port: a stranger, who
- * knows the cluster's ID, and a liar, who goes by the ID of the leader. Nothing of it may reach the
- * source, and entries go on coming.
+ * Runs a learner in a real source while an unauthenticated client sends hostile input to its peer
+ * port. A "stranger" knows the cluster ID, and a "liar" also uses the leader's member ID. The
+ * source must be unaffected, and entries must keep arriving.
  *
- * What a liar can do without mutual TLS: read what we answer (by dialing the streams that we serve in a
- * member's name), which delays acknowledgements; and send a whole, valid database in the current term,
- * which makes us take it for the source's. Neither harms the source.
+ * Without mutual TLS, a liar can do two things. It can dial the learner's streams under a member's
+ * ID and read the responses, which delays acknowledgements. It can also send a complete, valid
+ * snapshot in the current term, which the learner accepts as the source's. Neither harms the
+ * source.
  */
 const releases = await releasesForLongSuites(1);
 
-describe.each(releases)('under attack (etcd $version)', programs => {
+describe.each(releases)('a learner under attack (etcd $version)', programs => {
   const opened: AsyncDisposable[] = [];
   let cluster: EtcdCluster;
   let tap: Wiretap;
@@ -54,7 +55,7 @@ describe.each(releases)('under attack (etcd $version)', programs => {
     puts += 1;
     const key = `put-${puts};`;
     await cluster.etcdctl(['put', key, 'v']);
-    await until(async () => (await follower.count(key)) > 0, `${key} arrives`);
+    await until(async () => (await follower.count(key)) > 0, `${key} to arrive`);
   }
 
   const attackers = ['a stranger', 'a liar'].flatMap(who =>
@@ -62,10 +63,10 @@ describe.each(releases)('under attack (etcd $version)', programs => {
   );
   test.each(attackers)('%s: %s', async (who, _, attack) => {
     const [before] = await statesOf(cluster);
-    if (before === undefined) throw new Error('the source does not say where it stands');
+    if (before === undefined) throw new Error('the source did not report its status');
     const id = who === 'a liar' ? BigInt(before.leader) : 0xbadn;
     await using liar = await FakePeer.start({ id, clusterId: follower.clusterId });
-    // Past the proxy, which would limit what a liar can do.
+    // Connect directly, because the proxy would limit what the attacker can send.
     liar.seat = { id: follower.memberId, url: tap.listenUrl };
     const { term, index } = before;
     let over = false;
@@ -78,7 +79,7 @@ describe.each(releases)('under attack (etcd $version)', programs => {
     await attacking;
     await putArrives();
 
-    // From 3.5 on it proposes an entry of its own.
+    // From 3.5 on, the health check proposes an entry of its own.
     await cluster.etcdctl(['endpoint', 'health']);
     const [after] = await statesOf(cluster);
     expect({ term: after?.term, leader: after?.leader }).toEqual({ term, leader: before.leader });

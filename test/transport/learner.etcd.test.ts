@@ -19,9 +19,9 @@ const run = promisify(execFile);
 const releases = await availableReleases();
 const current = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 const withoutOldLog = releases.find(({ line }) => line === '3.6' || line === '3.7');
-if (current === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (current === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 
-/** Puts numbered keys one after the other; a put that fails is tried again. */
+/** Puts numbered keys sequentially, retrying each until it succeeds. */
 async function putKeys(cluster: EtcdCluster, name: string, count: number): Promise<void> {
   const running = cluster.members.filter(member => member.isRunning);
   const client = new Etcd3({
@@ -48,11 +48,11 @@ async function putKeys(cluster: EtcdCluster, name: string, count: number): Promi
 }
 
 async function caughtUp(follower: Follower, mark: string): Promise<void> {
-  await until(async () => (await follower.count(mark)) > 0, `${mark} arrives`);
+  await until(async () => (await follower.count(mark)) > 0, `${mark} to arrive`);
 }
 
 describe.each(await releasesForLongSuites(3))('etcd $version', programs => {
-  test('a seat in three members: all streams are up, a new leader is followed, also when one is gone', async () => {
+  test('a learner connects to all three members, follows a new leader and reconnects to a restarted member', async () => {
     await using cluster = await EtcdCluster.start({ programs, size: 3 });
     await using follower = await takeSeat(cluster);
     await until(
@@ -75,15 +75,15 @@ describe.each(await releasesForLongSuites(3))('etcd $version', programs => {
     gone?.start();
     await until(
       () => follower.transport.peers().every(peer => peer.msgappStream && peer.servedMessageStream),
-      'streams to the member that came back',
+      'streams to the restarted member',
     );
     expect(follower.stolen).toBe(0);
     expect(follower.removedBy).toEqual([]);
   });
 });
 
-describe(`answers that get lost (${current.version})`, () => {
-  test('half-open streams of a member are broken, and answers go by POST until it dials again', async () => {
+describe(`lost responses (${current.version})`, () => {
+  test("closes a member's half-open streams and responds by POST until the member dials again", async () => {
     const port = await freePort();
     await using proxy = await FaultLink.start(`http://127.0.0.1:${port}`);
     await using cluster = await EtcdCluster.start({ programs: current });
@@ -95,38 +95,38 @@ describe(`answers that get lost (${current.version})`, () => {
     });
     await until(
       () => follower.transport.peers().every(peer => peer.servedMessageStream),
-      'served streams',
+      'the members to dial the learner',
     );
     await putKeys(cluster, 'before', 3);
     await caughtUp(follower, 'before/2');
     proxy.mute();
     await putKeys(cluster, 'lost', 3);
     await caughtUp(follower, 'lost/2');
-    // The leader's heartbeats carry what it knows to be acknowledged.
+    // The commit index in a heartbeat shows how far the leader has received acknowledgements.
     const acknowledged = follower.log.lastIndex;
     await until(
       () =>
         follower.messages.some(
           ({ type, commit }) => type === MessageType.Heartbeat && commit >= acknowledged,
         ),
-      'the acknowledgement arrives after all',
+      'the acknowledgement to reach the leader',
     );
   });
 });
 
-describe(`who else sits there (${current.version})`, () => {
-  test('a removed seat is told by every member, none of which comes to harm', async () => {
+describe(`membership changes and other peers (${current.version})`, () => {
+  test('a learner notices its removal, and no member is harmed', async () => {
     await using cluster = await EtcdCluster.start({ programs: current, size: 3 });
     await using follower = await takeSeat(cluster);
     await putKeys(cluster, 'before', 1);
     await caughtUp(follower, 'before/0');
     await cluster.etcdctl(['member', 'remove', follower.memberId.toString(16)]);
-    await until(() => follower.removedBy.length > 0, 'the removal is noticed');
+    await until(() => follower.removedBy.length > 0, 'the learner to notice its removal');
     await putKeys(cluster, 'after', 3);
     expect(cluster.members.map(member => member.isRunning)).toEqual([true, true, true]);
   });
 
-  test('two processes with one seat: both notice', async () => {
+  test('two processes that share a learner ID both detect the conflict', async () => {
     await using cluster = await EtcdCluster.start({ programs: current });
     await using first = await takeSeat(cluster);
     const [peer] = first.transport.peers();
@@ -136,17 +136,17 @@ describe(`who else sits there (${current.version})`, () => {
       listenUrl: `http://127.0.0.1:${await freePort()}`,
       advertiseUrl: await advertised(cluster, first.memberId),
     });
-    await until(() => first.stolen > 0 && second.stolen > 0, 'the seat counts as stolen');
+    await until(() => first.stolen > 0 && second.stolen > 0, 'both processes to detect the conflict');
     expect(cluster.members[0]?.isRunning).toBe(true);
   });
 
-  test('a flood of connections and noise: members stay connected and entries come', async () => {
+  test('members stay connected and entries arrive during a flood of connections and garbage', async () => {
     await using cluster = await EtcdCluster.start({ programs: current });
     const listenUrl = `http://127.0.0.1:${await freePort()}`;
     await addSeat(cluster, listenUrl);
     await using follower = await Follower.start({ peers: peersOf(cluster), listenUrl });
     const isServed = () => follower.transport.peers().every(peer => peer.servedMessageStream);
-    await until(isServed, 'served streams');
+    await until(isServed, 'the members to dial the learner');
     const lostBefore = follower.transport.stats.lostStreams;
     const sockets: Socket[] = [];
     try {
@@ -172,15 +172,15 @@ async function advertised(cluster: EtcdCluster, id: bigint): Promise<string> {
   const printed = await cluster.etcdctl(['member', 'list']);
   const line = printed.split('\n').find(text => text.startsWith(id.toString(16)));
   const url = /http:[^,]+/.exec(line ?? '')?.[0];
-  if (url === undefined) throw new Error(`not in the list: ${printed}`);
+  if (url === undefined) throw new Error(`the learner is not in the member list: ${printed}`);
   return url;
 }
 
 describe('snapshots', () => {
-  if (withoutOldLog === undefined) throw new Error('no etcd of 3.6 or later could be had');
-  test(`a refused snapshot comes again, after a while; the file is one that etcd's tools take (${withoutOldLog.version})`, async () => {
+  if (withoutOldLog === undefined) throw new Error('no etcd release of 3.6 or later is available');
+  test(`a refused snapshot is resent after a delay, and etcd's tools can read the file (${withoutOldLog.version})`, async () => {
     await using cluster = await EtcdCluster.start({ programs: withoutOldLog });
-    // From 3.6 on a newcomer that is more than a hundred entries late is sent a snapshot.
+    // From 3.6 on, a new member that lags by more than 100 entries receives a snapshot.
     await putKeys(cluster, 'old', 300);
     const offered: { message: Message; file: string; atMs: number }[] = [];
     await using follower = await takeSeat(cluster, {
@@ -196,7 +196,7 @@ describe('snapshots', () => {
     expect(taken.atMs - refused.atMs).toBeGreaterThanOrEqual(1_000);
     expect(taken.message.snapshot?.index).toBeGreaterThan(300);
     expect(taken.message.snapshot?.confState.learners).toEqual([follower.memberId]);
-    // The database and its SHA-256 are what `etcdctl snapshot save` writes.
+    // Appending the SHA-256 gives the format that `etcdctl snapshot save` writes.
     const database = await readFile(taken.file);
     const digest = createHash('sha256').update(database).digest();
     await writeFile(taken.file, Buffer.concat([database, digest]));

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { MembersPoll } from '../../src/transport/members-poll.ts';
 import type { PeerHttp } from '../../src/transport/peer-http.ts';
 
-test('what a source that kept us waiting says after the end is told to nobody', async () => {
+test('ignores a member list that arrives after the poll was stopped', async () => {
   const told: string[] = [];
   let answer: (urls: readonly string[]) => void = () => undefined;
   const asked = new Promise<readonly string[]>(resolve => {

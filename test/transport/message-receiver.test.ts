@@ -5,7 +5,7 @@ import { requestOf } from './request-of.ts';
 
 const MIB = 1024 * 1024;
 
-test('a message that nobody hears takes no share of what may be received at once', async () => {
+test('a message whose body is discarded does not count toward the limit on bytes in flight', async () => {
   const receiver = new MessageReceiver(8 * MIB, MIB);
   const head = encodeMessage(message({ type: 8, to: 5n, from: 1n, term: 2 }));
   async function* body(): AsyncGenerator<Buffer> {

@@ -9,7 +9,10 @@ import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
 import { freePort } from '../kit/ports.ts';
 
-/** Asks by these URLs with a peer port of our own; returns what was logged. */
+/**
+ * Listens on `listenUrl`, checks that `advertiseUrls` lead to it, and returns the URLs that caused
+ * a warning.
+ */
 async function prove(
   listenUrl: string,
   advertiseUrls: readonly string[],
@@ -32,14 +35,14 @@ async function prove(
 
 const freeUrl = async (scheme = 'http') => `${scheme}://127.0.0.1:${await freePort()}`;
 
-test('our URLs lead to us: nothing is said, and the port is free again', async () => {
+test('logs nothing when the advertised URLs lead to this process, and frees the port', async () => {
   const url = await freeUrl();
   const byName = url.replace('127.0.0.1', 'localhost');
   expect(await prove(url, [url, byName])).toEqual([]);
   expect(await prove(url, [url])).toEqual([]);
 });
 
-test('with mutual TLS, too; an expired certificate is refused', async () => {
+test('works with mutual TLS, and refuses an expired certificate', async () => {
   using certs = new CertificateFolder();
   const authority = await Authority.create('the authority');
   const ca = certs.write('ca.crt', authority.pem);
@@ -51,7 +54,7 @@ test('with mutual TLS, too; an expired certificate is refused', async () => {
   await expect(proving).rejects.toMatchObject({ code: 'TLS_EXPIRED' });
 });
 
-test('a URL for the members alone, or of a proxy that lets some paths through, is told and no more', async () => {
+test('only warns about a URL that is unreachable from here or behind a proxy that filters paths', async () => {
   const proxy = createServer((_, response) => response.writeHead(404).end()).listen(0, '127.0.0.1');
   await once(proxy, 'listening');
   onTestFinished(() => void proxy.close());
@@ -60,7 +63,7 @@ test('a URL for the members alone, or of a proxy that lets some paths through, i
   expect(await prove(await freeUrl(), urls)).toEqual(urls);
 });
 
-test("a member's URL is refused, as are a port in use and https without a certificate", async () => {
+test("refuses a member's URL, a port in use, and https without a certificate", async () => {
   await using member = await FakePeer.start({ id: 1n, clusterId: 5n });
   const own = await freeUrl();
   await expect(prove(own, [member.url])).rejects.toMatchObject({ code: 'CONFIG_INVALID' });

@@ -25,7 +25,8 @@ const received: Message[] = [];
 let transport: Transport;
 let port: number;
 
-// A member that answers what the transport asks it, and refuses streams as one that has not heard of us yet.
+// A fake member that answers the transport's queries and refuses streams, as a member does before
+// it knows the learner.
 const member = createServer((incoming, response) => {
   response.setHeader('X-Etcd-Cluster-ID', 'abc');
   if (incoming.url === '/version') response.end(VERSION);
@@ -93,7 +94,7 @@ function ask(
         response.on('close', () =>
           resolve({ status: response.statusCode ?? 0, body: text, version }),
         );
-        // A stream never ends by itself.
+        // A stream never ends on its own.
         if (response.statusCode === 200 && path.startsWith('/raft/stream/'))
           setTimeout(() => response.destroy(), 50);
       },
@@ -104,36 +105,36 @@ function ask(
 }
 
 describe('the peer port', () => {
-  test('relays what members say of their version word for word', async () => {
+  test("relays the members' /version response verbatim", async () => {
     expect((await ask('GET', '/version')).body).toBe(VERSION);
     expect(JSON.parse((await ask('GET', '/raft/probing')).body)).toMatchObject({ OK: true });
   });
 
-  test('gives no list of members: a joining one would believe it, however old it is', async () => {
+  test('serves no member list, because a joining member would trust a stale one', async () => {
     expect((await ask('GET', '/members')).status).toBe(503);
   });
 
-  test('never guesses a hash', async () => {
+  test('serves no KV hash', async () => {
     expect((await ask('GET', '/members/hashkv')).status).toBe(404);
   });
 
   test.each([
     [
-      'another cluster',
+      'from another cluster',
       '/raft/stream/msgapp/1',
       { 'X-Etcd-Cluster-ID': 'def', 'X-Raft-To': '5' },
       412,
     ],
-    ['meant for somebody else', '/raft/stream/msgapp/1', { ...CLUSTER, 'X-Raft-To': '6' }, 412],
-    ['an unknown sender', '/raft/stream/message/77', { ...CLUSTER, 'X-Raft-To': '5' }, 404],
-    ['a member', '/raft/stream/message/1', { ...CLUSTER, 'X-Raft-To': '5' }, 200],
-  ])('a stream of %s', async (_, path, headers, status) => {
+    ['for another member', '/raft/stream/msgapp/1', { ...CLUSTER, 'X-Raft-To': '6' }, 412],
+    ['from an unknown sender', '/raft/stream/message/77', { ...CLUSTER, 'X-Raft-To': '5' }, 404],
+    ['from a member', '/raft/stream/message/1', { ...CLUSTER, 'X-Raft-To': '5' }, 200],
+  ])('returns the right status for a stream request %s', async (_, path, headers, status) => {
     const answer = await ask('GET', path, headers);
     expect(answer.status).toBe(status);
     if (status === 200) expect(answer.version).toBe('3.5.30');
   });
 
-  test('a post is answered, and heard from nobody who has not proved who he is', async () => {
+  test('responds to a POST from an unauthenticated sender, but discards the message', async () => {
     for (const from of [1n, 9n]) {
       const body = encodeMessage(message({ type: 8, to: 5n, from, term: 2 }));
       expect((await ask('POST', '/raft', CLUSTER, body)).status).toBe(204);
@@ -142,13 +143,13 @@ describe('the peer port', () => {
     expect((await ask('POST', '/raft', CLUSTER, Uint8Array.of(255, 255))).status).toBe(400);
   });
 
-  test('of a post that nobody hears, only the beginning is looked at', async () => {
+  test('parses only the start of a message that it discards', async () => {
     const head = encodeMessage(message({ type: 8, to: 5n, from: 1n, term: 2 }));
     const body = Buffer.concat([head, Buffer.alloc(1024 * 1024, 255)]);
     expect((await ask('POST', '/raft', CLUSTER, body)).status).toBe(204);
   });
 
-  test.each(['/raft', '/raft/snapshot'])('a post of another cluster to %s', async path => {
+  test.each(['/raft', '/raft/snapshot'])('refuses a POST to %s from another cluster', async path => {
     for (const foreign of [{ 'X-Etcd-Cluster-ID': 'def' }, {}]) {
       const headers = { ...foreign, 'X-Server-From': '1' };
       expect((await ask('POST', path, headers, Uint8Array.of(0))).status).toBe(412);
@@ -156,10 +157,10 @@ describe('the peer port', () => {
     expect((await ask('PUT', path, CLUSTER)).status).toBe(405);
   });
 
-  test('a message that is too long is refused, and no more', async () => {
+  test('refuses an oversized message and keeps serving', async () => {
     const tooLong = new Uint8Array(65 * 1024 * 1024);
     for (const headers of [CLUSTER, { ...CLUSTER, 'Transfer-Encoding': 'chunked' }]) {
-      // The refusal may overtake what is still being sent: then the connection is reset.
+      // The refusal may arrive while the body is still being sent, which resets the connection.
       const status = await ask('POST', '/raft', headers, tooLong).then(
         answer => answer.status,
         () => 400,
@@ -172,16 +173,16 @@ describe('the peer port', () => {
   test.each([
     ['no bytes', new Uint8Array(0)],
     ['random bytes', Uint8Array.from({ length: 5_000 }, (_, i) => (i * 31) % 256)],
-    ['a length without end', Buffer.alloc(8, 255)],
-    ['a message that is none', Buffer.from([0, 0, 0, 0, 0, 0, 0, 2, 255, 255])],
+    ['a huge length prefix', Buffer.alloc(8, 255)],
+    ['a malformed message', Buffer.from([0, 0, 0, 0, 0, 0, 0, 2, 255, 255])],
     ['a MsgApp', encodeMessageFrame(message({ type: 3, to: 5n, from: 1n, term: 2 }))],
-  ])('a snapshot of %s is refused, and no more', async (_, body) => {
+  ])('refuses a snapshot that consists of %s and keeps serving', async (_, body) => {
     const headers = { ...CLUSTER, 'X-Server-From': '1' };
     expect((await ask('POST', '/raft/snapshot', headers, body)).status).toBe(500);
     expect((await ask('GET', '/version')).status).toBe(200);
   });
 
-  test('a snapshot that is refused before its end is answered, not cut off', async () => {
+  test('responds instead of disconnecting when it refuses a snapshot before its end', async () => {
     const status = await new Promise<number>((resolve, reject) => {
       const headers = { ...CLUSTER, 'X-Server-From': '1', 'Transfer-Encoding': 'chunked' };
       const outgoing = request(
@@ -197,7 +198,7 @@ describe('the peer port', () => {
     expect(status).toBe(500);
   });
 
-  test('what can shut a member down is never answered: 403 and 410', async () => {
+  test('never responds with 403 or 410, which would shut a member down', async () => {
     const path = fc.oneof(
       fc.constantFrom(
         '/raft',
@@ -233,7 +234,7 @@ describe('the peer port', () => {
     );
   });
 
-  test('a msgapp stream carries nothing but the heartbeat byte', async () => {
+  test('sends only heartbeat bytes on a msgapp stream', async () => {
     const bytes = await new Promise<Buffer>((resolve, reject) => {
       const outgoing = request(
         {
@@ -257,7 +258,7 @@ describe('the peer port', () => {
     expect([...bytes].every(byte => byte === 0)).toBe(true);
   });
 
-  test('a thousand idle connections and random bytes do not keep members out', async () => {
+  test('keeps serving with 1,000 connections that are idle or send garbage', async () => {
     const sockets: Socket[] = [];
     for (let i = 0; i < 1_000; i += 1) {
       const socket = connect(port, '127.0.0.1');

@@ -33,7 +33,7 @@ beforeAll(async () => {
     listenUrl,
     tls: { ca: file('member-ca.pem'), cert: file('member.pem'), key: file('member.key') },
   });
-  await until(() => leader.isDialed, 'the seat dials');
+  await until(() => leader.isDialed, 'the learner to dial the leader');
 });
 
 afterAll(async () => {
@@ -58,14 +58,14 @@ function post(term: number, pair: Partial<typeof member>): Promise<number> {
   });
 }
 
-describe('posts over mutual TLS', () => {
-  test('a member that shows its certificate is heard, and answered', async () => {
+describe('POST requests over mutual TLS', () => {
+  test("a message sent with a member's certificate is processed and answered", async () => {
     expect(await post(7, member)).toBe(204);
-    await until(() => leader.named('MsgHeartbeatResp').length === 1, 'an answer');
+    await until(() => leader.named('MsgHeartbeatResp').length === 1, 'a heartbeat response');
     expect(leader.messages.map(({ term }) => term)).toEqual([7]);
   });
 
-  test('without a certificate, or with one of another CA, nobody gets so far', async () => {
+  test('a client with no certificate, or one from another CA, cannot connect', async () => {
     await expect(post(1_000, {})).rejects.toThrow();
     await expect(post(1_000, stranger)).rejects.toThrow();
     expect(seat.log.hardState.term).toBe(7);

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 
-/** A request with this body, as far as receivers look at one. */
+/** A fake request with the given body and only the fields that the receivers use. */
 export function requestOf(
   body: AsyncGenerator<Buffer>,
   socket: object = { setTimeout: () => undefined, destroy: () => undefined },

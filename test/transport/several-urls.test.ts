@@ -16,8 +16,8 @@ import { until } from '../kit/until.ts';
 
 const logger = createLogger({ level: 'fatal', format: 'json' });
 
-test('a member is reached by its second URL where somebody else answers at the first', async () => {
-  // The private address of a member, at whose place there is another cluster here.
+test('reaches a member at its second URL when another cluster answers at the first', async () => {
+  // The member's private address, which on this network belongs to another cluster.
   const other = createServer((_, response) => {
     response.writeHead(412).end('cluster ID mismatch\n');
   });
@@ -50,13 +50,13 @@ test('a member is reached by its second URL where somebody else answers at the f
   try {
     const peer = { id: member.id, peerUrls: [otherUrl, member.url] };
     await transport.start([peer], new AbortController().signal);
-    await until(() => listed.length > 0, 'the members are listed');
-    await until(() => member.isDialed, 'both streams are dialed');
+    await until(() => listed.length > 0, 'the member list');
+    await until(() => member.isDialed, 'both streams to be dialed');
     const sent = message({ type: MessageType.HeartbeatResp, to: member.id, from: 5n, term: 1 });
     await until(() => {
       transport.send([sent]);
       return member.named('MsgHeartbeatResp').length > 0;
-    }, 'what is posted arrives');
+    }, 'the posted message to arrive');
   } finally {
     await transport.stop();
     other.closeAllConnections();

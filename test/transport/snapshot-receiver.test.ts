@@ -11,7 +11,7 @@ import { requestOf } from './request-of.ts';
 const MIB = 1024 * 1024;
 const MINUTE_MS = 60_000;
 
-/** The length and the message in front of a database. */
+/** The length prefix and raft message that precede the database. */
 function front(data = Buffer.from('{}')): Buffer {
   const message = snapshotMessage({ to: 5n, from: 1n, term: 2, index: 9, data });
   const length = Buffer.alloc(8);
@@ -19,7 +19,7 @@ function front(data = Buffer.from('{}')): Buffer {
   return Buffer.concat([length, message]);
 }
 
-/** As much of a database as the receiver looks at. */
+/** The smallest database that passes the receiver's checks. */
 function database(): Buffer {
   const pageBytes = 4096;
   const pages = Buffer.alloc(4 * pageBytes);
@@ -28,7 +28,7 @@ function database(): Buffer {
   return pages;
 }
 
-test('a database that is too large is not read on: while it is sent, that of the sender grows', async () => {
+test("stops reading an oversized snapshot, because the sender's database grows during the transfer", async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-snapshot-'));
   let sent = 0;
   async function* body(): AsyncGenerator<Buffer> {
@@ -49,7 +49,7 @@ test('a database that is too large is not read on: while it is sent, that of the
   }
 });
 
-test('a v2 store of any size may come before the database', async () => {
+test('accepts a v2 store of any size before the database', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-snapshot-'));
   async function* body(): AsyncGenerator<Buffer> {
     yield front(Buffer.alloc(3 * MIB));
@@ -69,7 +69,7 @@ test('a v2 store of any size may come before the database', async () => {
   }
 });
 
-test('our own disk gets more time than a sender that is silent, and the check of the whole even more', async () => {
+test('allows the local disk more time than a silent sender, and the final check more still', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-snapshot-'));
   let idleMs = 0;
   const seen: [string, number][] = [];
@@ -105,15 +105,15 @@ test('our own disk gets more time than a sender that is silent, and the check of
 
 const fault = SmallDisk.fault();
 test.runIf(fault === undefined)(
-  'a database that the disk has no room for is broken off, and gives it back: log and state are on it, too',
+  'aborts and removes a snapshot that does not fit on the disk, which the log and state share',
   async () => {
-    // What is kept free of it, room for one stretch, and a little.
+    // In MiB: the reserve, the amount written between two free-space checks, and a margin.
     using disk = SmallDisk.mount(256 + 64 + 10);
     const { dataDir } = disk;
     async function* body(): AsyncGenerator<Buffer> {
       yield front();
       for (let i = 0; i < 90; i += 1) yield Buffer.alloc(MIB);
-      expect.unreachable('it is read to its end');
+      expect.unreachable('the snapshot was read to its end');
     }
     const receiving = receiveSnapshot(requestOf(body()), {
       dir: dataDir,

@@ -37,7 +37,7 @@ function route(options: Partial<SnapshotRouteOptions> = {}): SnapshotRoute {
   });
 }
 
-/** A snapshot that is never done with, whatever hangs. */
+/** Posts a snapshot that never finishes, which stands for a hung sender or a hung disk. */
 function post(to: SnapshotRoute): { destroyed: boolean } {
   async function* body(): AsyncGenerator<Buffer> {
     yield await new Promise<Buffer>(() => undefined);
@@ -47,12 +47,12 @@ function post(to: SnapshotRoute): { destroyed: boolean } {
   return socket;
 }
 
-test('while our disk hangs over a snapshot whose sender is gone, the leader is kept from sending more', async () => {
+test('holds off the leader while the disk hangs on a snapshot whose sender has disconnected', async () => {
   const snapshots = route();
   const first = post(snapshots);
   post(snapshots);
   await vi.advanceTimersByTimeAsync(BUSY_MS);
-  // The first one is still being sent.
+  // The first snapshot is still being sent.
   expect([refusals, statuses]).toEqual([[], [503]]);
   first.destroyed = true;
   post(snapshots);
@@ -62,10 +62,10 @@ test('while our disk hangs over a snapshot whose sender is gone, the leader is k
 });
 
 test.each([
-  ['it took', 0, 1],
-  ['the source is to have peace', 20_000, 20_000],
+  ['the transfer took', 0, 1],
+  ['the requested pause', 20_000, 20_000],
 ])(
-  'a snapshot that our owner breaks off is refused, for no shorter than %s',
+  'after the caller aborts a snapshot, refuses further ones for at least as long as %s',
   async (_, restMs, leastMs) => {
     let isEnded = false;
     const reasons: unknown[] = [];

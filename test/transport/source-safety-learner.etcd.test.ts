@@ -14,10 +14,11 @@ const releases = await releasesForLongSuites();
 const ELECTIONS_MS = 3_500;
 
 /**
- * One life of a seat between recording proxies: puts, another leader, strangers that try everything
- * on our peer port, then a quorum lost for several election timeouts. What it sent is judged row by row.
+ * Runs one learner between recording proxies through puts, a leader change, arbitrary requests to
+ * its peer port, and a quorum loss that lasts several election timeouts. Each test then checks the
+ * recorded traffic against one rule.
  */
-describe.each(releases)('a seat in a source of three (etcd $version)', programs => {
+describe.each(releases)('a learner in a three-member source (etcd $version)', programs => {
   const { line, version } = programs;
   const isOld = line === '3.4' || line === '3.5';
   const opened: AsyncDisposable[] = [];
@@ -53,7 +54,7 @@ describe.each(releases)('a seat in a source of three (etcd $version)', programs 
     const before = await statesOf(cluster);
     await strangersTry();
     await put('third');
-    // The members probe, ask for the version every 4 s and compare hashes every 2 s.
+    // The members send probes, request the version every 4 s and compare hashes every 2 s.
     await sleep(5_000);
     quiet = { before, after: await statesOf(cluster) };
 
@@ -86,18 +87,21 @@ describe.each(releases)('a seat in a source of three (etcd $version)', programs 
         ),
       `a put of ${key}`,
     );
-    await until(async () => (await follower.count(key)) > 0, `${key} arrives`);
+    await until(async () => (await follower.count(key)) > 0, `${key} to arrive`);
   }
 
   async function moveLeader(to: bigint): Promise<void> {
     await cluster.etcdctl(['move-leader', to.toString(16)]);
     await until(
       async () => (await statesOf(cluster)).every(({ leader }) => leader === to.toString()),
-      'another leader',
+      'the new leader',
     );
   }
 
-  /** Everything on our peer port that answers, in all ways that a stranger and a liar may ask. */
+  /**
+   * Requests every path of the peer port with every method, under an unknown ID and under a
+   * member's ID.
+   */
   async function strangersTry(): Promise<void> {
     const { clusterId } = follower;
     const known = BigInt((await statesOf(cluster))[0]?.id ?? 0);
@@ -131,30 +135,30 @@ describe.each(releases)('a seat in a source of three (etcd $version)', programs 
   }
 
   const lethal: [string, keyof typeof FORBIDDEN][] = [
-    ['never 410 to a stream GET (the voter shuts down)', 'gone'],
-    ['never 403 to a POST (the voter shuts down)', 'forbidden'],
-    ["no X-Server-Version but the source's own N.N.N (the voter panics)", 'versionHeader'],
-    ['nothing but 0x00 on a served msgapp stream (the voter panics)', 'msgapp'],
-    ['no MsgProp without entries (the leader panics)', 'proposals'],
-    ['no MsgProp that is no valid request (permanent)', 'proposals'],
-    ['no MsgProp without an ID (permanent)', 'proposals'],
-    ['no member-attribute proposal, and so none for an unknown ID (permanent)', 'proposals'],
+    ['never responds 410 to a stream GET (the voter would shut down)', 'gone'],
+    ['never responds 403 to a POST (the voter would shut down)', 'forbidden'],
+    ["sends only the source's own N.N.N as X-Server-Version (the voter would panic)", 'versionHeader'],
+    ['sends only 0x00 on a served msgapp stream (the voter would panic)', 'msgapp'],
+    ['sends no MsgProp without entries (the leader would panic)', 'proposals'],
+    ['sends no MsgProp with an invalid request (permanent damage)', 'proposals'],
+    ['sends no MsgProp without an ID (permanent damage)', 'proposals'],
+    ['proposes no member attributes, and so none for an unknown ID (permanent damage)', 'proposals'],
     [
-      `no ClusterMemberAttrSet proposal (${line === '3.4' ? 'permanent' : "can't harm this line"})`,
+      `proposes no ClusterMemberAttrSet (${line === '3.4' ? 'permanent damage' : 'harmless in this version'})`,
       'proposals',
     ],
-    [`no v2 PUT proposal (${line === '3.7' ? 'permanent' : "can't harm this line"})`, 'proposals'],
+    [`proposes no v2 PUT (${line === '3.7' ? 'permanent damage' : 'harmless in this version'})`, 'proposals'],
     [
-      `no acknowledgement beyond the last index (${isOld ? 'we would miss entries' : 'the leader panics'})`,
+      `acknowledges nothing past the last index (${isOld ? 'the learner would miss entries' : 'the leader would panic'})`,
       'acknowledgements',
     ],
-    ['no term that the source has not given (the leader steps down)', 'terms'],
-    ['no campaign, with a leader or without', 'campaigns'],
-    ["no message in another's name", 'names'],
-    ['no hash of our own (a wrong one raises CORRUPT)', 'hashes'],
-    ["no list of members but the source's own, never an empty one", 'members'],
+    ['uses only terms that the source sent (the leader would step down)', 'terms'],
+    ['never campaigns, with or without a leader', 'campaigns'],
+    ["sends no message under another member's ID", 'names'],
+    ['serves no KV hash (a wrong one would raise CORRUPT)', 'hashes'],
+    ['serves no member list of its own, not even an empty one', 'members'],
     [
-      `/version is always answered (${isOld ? 'the leader would wait for ever' : 'the leader has a timeout'})`,
+      `always answers /version (${isOld ? 'the leader would wait forever' : 'the leader has a timeout'})`,
       'unanswered',
     ],
   ];
@@ -162,7 +166,7 @@ describe.each(releases)('a seat in a source of three (etcd $version)', programs 
     expect(FORBIDDEN[row](sent, facts)).toEqual([]);
   });
 
-  test('what was judged is what there is: all kinds of requests and messages were seen', () => {
+  test('the recording contains every kind of request and message', () => {
     const count = (path: RegExp) => sent.answers.filter(answer => path.test(answer.path)).length;
     for (const path of [/stream\/msgapp/, /stream\/message/, /probing/, /version/, /hashkv/]) {
       expect(count(path), String(path)).toBeGreaterThan(2);
@@ -175,7 +179,7 @@ describe.each(releases)('a seat in a source of three (etcd $version)', programs 
     expect(sent.termsGiven.size).toBeGreaterThanOrEqual(2);
   });
 
-  test("/version is the members' own answer, word for word", async () => {
+  test("relays the members' /version response verbatim", async () => {
     const url = cluster.members[0]?.peerUrl ?? '';
     const own = await (await fetch(`${url}/version`)).text();
     const relayed = sent.answers
@@ -183,12 +187,12 @@ describe.each(releases)('a seat in a source of three (etcd $version)', programs 
         ({ path, method, status }) => path === '/version' && method === 'GET' && status === 200,
       )
       .map(({ answer }) => answer?.body.toString());
-    // A young cluster has no version yet: its members say so, and we with them.
+    // A new cluster has no cluster version yet, and the learner relays that too.
     const young = own.replace(/"etcdcluster":"[^"]*"/, '"etcdcluster":"not_decided"');
     expect(new Set(relayed.filter(answer => answer !== young))).toEqual(new Set([own]));
   });
 
-  test('what we say of ourselves is the ID and the URL that the source has', () => {
+  test('identifies itself with the cluster ID and the peer URL that the source has', () => {
     for (const { path, request } of sent.requests) {
       expect(header(request, 'x-etcd-cluster-id'), path).toMatch(/^[1-9a-f][0-9a-f]{0,15}$/);
       expect(header(request, 'x-peerurls')).toBe(tap.url);
@@ -196,13 +200,13 @@ describe.each(releases)('a seat in a source of three (etcd $version)', programs 
     }
   });
 
-  test('whatever strangers asked, the source kept its leader and its term', () => {
+  test('the source keeps its leader and term despite arbitrary requests to the learner', () => {
     expect(quiet.after.map(({ leader, term }) => ({ leader, term }))).toEqual(
       quiet.before.map(({ leader, term }) => ({ leader, term })),
     );
   });
 
-  test('at the end all members run, are healthy, and raised no alarm', async () => {
+  test('all members end up running and healthy, with no alarms', async () => {
     expect(cluster.members.map(member => member.isRunning)).toEqual([true, true, true]);
     expect(await cluster.etcdctl(['alarm', 'list'])).toBe('');
     await cluster.etcdctl(['endpoint', 'health']);

@@ -12,7 +12,9 @@ import { statesOf, Wiretap } from './wiretap.ts';
 
 const releases = await releasesForLongSuites(1);
 
-/** The compiled program in a source whose every connection with it is recorded. */
+/**
+ * Runs the compiled program as a learner, with all of its peer connections to the source recorded.
+ */
 class Seated implements AsyncDisposable {
   readonly source: EtcdCluster;
   readonly tap: Wiretap;
@@ -37,7 +39,7 @@ class Seated implements AsyncDisposable {
   static async start(programs: EtcdBinaries, size: number): Promise<Seated> {
     const source = await EtcdCluster.start({ programs, size });
     const destination = await EtcdCluster.start({ programs });
-    // The proxy needs the port that the program will listen on, and the program the proxy's URL.
+    // The proxy needs the program's listen port, and the program needs the proxy's URL.
     const args = [`--dest-endpoints=${destination.endpoints.join(',')}`];
     const syncer = await Syncer.create(args);
     const tap = await Wiretap.on(source, syncer.peerUrl);
@@ -51,11 +53,15 @@ class Seated implements AsyncDisposable {
     await this.source.etcdctl(['member', 'promote', this.id.toString(16)]);
   }
 
-  /** Nothing forbidden was sent, and of proposals only the removal, byte by byte. */
+  /**
+   * Asserts that nothing forbidden was sent, and that every proposal is exactly the learner's own
+   * removal.
+   */
   async judge(version: string): Promise<void> {
     const lastIndex = Math.max(...(await statesOf(this.source)).map(({ index }) => index));
     const sent = this.tap.sent(this.id);
-    // A member that has not heard of the removal asks a process that has ended, and is told so by its socket.
+    // A member that has not yet applied the removal may still call the exited process, and gets a
+    // socket error.
     const facts = { seat: this.id, version, lastIndex, isPromoted: true, wasAway: true };
     expect(allForbidden(sent, facts)).toEqual([]);
     const proposals = sent.messages.filter(({ name }) => name === 'MsgProp');
@@ -84,8 +90,8 @@ function varint(value: bigint): number[] {
   return [...bytes, Number(rest)];
 }
 
-describe.each(releases)('a promoted seat (etcd $version)', programs => {
-  test.each([1, 3])('in a source of %i proposes its own removal and nothing else', async size => {
+describe.each(releases)('a learner that is promoted to a voter (etcd $version)', programs => {
+  test.each([1, 3])('proposes its own removal and nothing else when the source has %i member(s)', async size => {
     await using seated = await Seated.start(programs, size);
     const { source, syncer, tap } = seated;
     syncer.start();
@@ -104,13 +110,13 @@ describe.each(releases)('a promoted seat (etcd $version)', programs => {
     await seated.judge(programs.version);
   });
 
-  // Two of two: without our vote such a source stays without a leader for ever.
-  test('while it was away, from a source of one: gives its vote, then leaves', async () => {
+  // The quorum is now two of two, so without this vote the source would never elect a leader.
+  test('votes and then leaves if a single-member source promoted it while it was down', async () => {
     await using seated = await Seated.start(programs, 1);
     const { source, syncer, tap } = seated;
     syncer.start();
     await syncer.caughtUp();
-    // Only a learner that has acknowledged nine entries of ten can be promoted.
+    // etcd promotes a learner only after it has acknowledged 90% of the entries.
     await syncer.until(({ positions }) => positions.durable === positions.committed);
     await syncer.kill('SIGKILL');
     await seated.promote();
@@ -120,7 +126,7 @@ describe.each(releases)('a promoted seat (etcd $version)', programs => {
           () => false,
           () => true,
         ),
-      'the source has lost its quorum',
+      'the source to lose its quorum',
     );
     await sleep(2_000);
     syncer.start();
@@ -132,7 +138,7 @@ describe.each(releases)('a promoted seat (etcd $version)', programs => {
           () => true,
           () => false,
         ),
-      'the source takes puts again',
+      'the source to accept puts again',
     );
     expect(await source.etcdctl(['member', 'list'])).not.toContain(tap.url);
     await seated.judge(programs.version);

@@ -10,7 +10,7 @@ import { statesOf, Wiretap } from './wiretap.ts';
 
 const releases = await releasesForLongSuites(1);
 const WATCH_MS = 5_000;
-/** Three at once, then one a second; twice, since a leader may ask at two places. */
+/** A burst of three, then one per second. Doubled, because a leader may probe at two indexes. */
 const FEW = 2 * (3 + WATCH_MS / 1_000);
 const LARGE = 100_000;
 const MANY = 300;
@@ -41,16 +41,14 @@ describe.each(releases)('rejections (etcd $version)', programs => {
     return messages.filter(({ name, reject }) => name === 'MsgAppResp' && reject).length;
   }
 
-  test(`a log that lost what was acknowledged: ${
-    goesBack ? 'the leader goes back' : 'the leader never goes back, and is not kept busy'
-  }`, async () => {
+  test(`after the log loses acknowledged entries, ${goesBack ? 'the leader resends them' : 'the leader never resends them and gets few rejections'}`, async () => {
     await using cluster = await EtcdCluster.start({ programs });
     await using tap = await Wiretap.on(cluster);
     await addSeat(cluster, tap.url);
     {
       await using first = await seatIn(cluster, tap);
       for (let i = 0; i < 20; i += 1) await cluster.etcdctl(['put', `before/${i}`, 'v']);
-      await until(async () => (await first.count('before/19')) > 0, 'the first log has it all');
+      await until(async () => (await first.count('before/19')) > 0, 'the first log to receive all entries');
     }
     const before = await statesOf(cluster);
     // The same member with an empty log.
@@ -61,15 +59,16 @@ describe.each(releases)('rejections (etcd $version)', programs => {
     expect(count).toBeGreaterThan(0);
     expect(count).toBeLessThanOrEqual(FEW);
     if (goesBack) {
-      await until(async () => (await second.count('after')) > 0, 'it has all again');
+      await until(async () => (await second.count('after')) > 0, 'the second log to catch up');
     } else {
-      // Unless the leader had not seen the last acknowledgements, or sends a snapshot: then all is well.
+      // The loss is reported, unless the leader missed the last acknowledgements or sends a
+      // snapshot. Then the learner recovers.
       await until(
         async () =>
           second.events.some(({ kind }) => kind === 'lost-log') ||
           second.snapshots.length > 0 ||
           (await second.count('after')) > 0,
-        'it is said, or there is nothing to say',
+        'the loss to be reported or repaired',
       );
     }
     const after = await statesOf(cluster);
@@ -77,19 +76,17 @@ describe.each(releases)('rejections (etcd $version)', programs => {
     await expectUnharmed(cluster, tap, second.memberId);
   });
 
-  test(`a burst of large entries${
-    line === '3.7' ? ', which this line sends in reverse,' : ''
-  } is not sent again and again`, async () => {
+  test(`a burst of large entries${line === '3.7' ? ', which this version sends in reverse,' : ''} is not resent repeatedly`, async () => {
     await using cluster = await EtcdCluster.start({ programs });
     await using tap = await Wiretap.on(cluster);
     await addSeat(cluster, tap.url);
     await using follower = await seatIn(cluster, tap);
     await until(
       () => follower.transport.peers().every(peer => peer.servedMessageStream),
-      'served streams',
+      'the members to dial the learner',
     );
     await cluster.etcdctl(['put', 'first', 'v']);
-    await until(async () => (await follower.count('first')) > 0, 'the stream runs');
+    await until(async () => (await follower.count('first')) > 0, 'the first entry to arrive');
     const { stats } = follower.transport;
     const earlier = { bytes: stats.receivedBytes, count: rejections(tap, follower.memberId) };
     const client = new Etcd3({ hosts: cluster.members.map(member => member.clientUrl) });
@@ -102,9 +99,9 @@ describe.each(releases)('rejections (etcd $version)', programs => {
       client.close();
     }
     await cluster.etcdctl(['put', 'last', 'v']);
-    await until(async () => (await follower.count('last')) > 0, 'all has arrived');
+    await until(async () => (await follower.count('last')) > 0, 'all entries to arrive');
     expect(await follower.count('large/')).toBe(MANY);
-    // A seat that rejects what comes out of order has 3.7 send it more than thirty times.
+    // If the learner rejected out-of-order appends, 3.7 would send the burst more than 30 times.
     expect(stats.receivedBytes - earlier.bytes).toBeLessThan(TIMES * MANY * LARGE);
     expect(rejections(tap, follower.memberId) - earlier.count).toBeLessThan(MANY / 10);
     await expectUnharmed(cluster, tap, follower.memberId);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { PeerHttp } from '../../src/transport/peer-http.ts';
 import { VersionCache } from '../../src/transport/version-cache.ts';
 
-test('what a member that kept us waiting says after the end is told to nobody', async () => {
+test('ignores a version that arrives after the cache was stopped', async () => {
   const told: string[] = [];
   let answer: () => void = () => undefined;
   const asked = new Promise<void>(resolve => {

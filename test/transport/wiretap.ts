@@ -5,25 +5,25 @@ import { freePort } from '../kit/ports.ts';
 import { readFrames, readMessage, readMsgappFrames, type SeenMessage } from '../kit/raftpb.ts';
 import { until } from '../kit/until.ts';
 
-/** What a seat has sent, as seen from outside of it. */
+/** The traffic that a learner sent, as recorded outside its process. */
 export interface Sent {
-  /** Requests to our peer port, with our answers. */
+  /** Requests to the learner's peer port, with its responses. */
   readonly answers: readonly Exchange[];
-  /** Requests of ours to members, with their answers. */
+  /** The learner's requests to members, with their responses. */
   readonly requests: readonly Exchange[];
   /** Raft messages on served message streams and in POSTs, without link heartbeats. */
   readonly messages: readonly SeenMessage[];
   /** Everything on served msgapp streams. */
   readonly msgapp: Buffer;
-  /** Terms that members have given us on the streams that we dialed. */
+  /** Terms that members sent on the streams that the learner dialed. */
   readonly termsGiven: ReadonlySet<number>;
 }
 
-/** Proxies in front of a seat's peer port and in front of every member's, all recording. */
+/** Recording proxies in front of the peer ports of a learner and of every member. */
 export class Wiretap {
   readonly #front: FaultLink;
   readonly #backs: readonly FaultLink[];
-  /** Where the seat has to listen; what the source knows is `url`. */
+  /** The URL that the learner must listen on. The source knows it by `url`. */
   readonly listenUrl: string;
 
   private constructor(listenUrl: string, front: FaultLink, backs: readonly FaultLink[]) {
@@ -33,8 +33,8 @@ export class Wiretap {
   }
 
   /**
-   * Puts proxies in place; the members' peer URLs become those of the proxies.
-   * @param listenUrl where the seat will listen; a free port when left out
+   * Starts the proxies and changes the members' peer URLs to point to them.
+   * @param listenUrl where the learner will listen; defaults to a free port
    */
   static async on(cluster: EtcdCluster, listenUrl?: string): Promise<Wiretap> {
     const backs: FaultLink[] = [];
@@ -48,19 +48,19 @@ export class Wiretap {
     return new Wiretap(target, await FaultLink.start(target, { records: true }), backs);
   }
 
-  /** The peer URLs of the members, as they name them: those of the proxies in front. */
+  /** The members' advertised peer URLs, which point to their proxies. */
   get memberUrls(): readonly string[] {
     return this.#backs.map(({ url }) => url);
   }
 
-  /** The peer URL of the seat. */
+  /** The learner's advertised peer URL. */
   get url(): string {
     return this.#front.url;
   }
 
   /**
-   * What the seat has sent, at a moment when no member waits for its version. Members ask every few seconds, and a question that is just
-   * on its way would pass for one that is never answered.
+   * Like `sent`, but waits until no /version request is in flight. Members poll every few seconds,
+   * and a request in flight would look unanswered.
    */
   async settled(seat: bigint): Promise<Sent> {
     const isWaiting = ({ path, status }: Exchange): boolean => path === '/version' && status === 0;
@@ -68,11 +68,11 @@ export class Wiretap {
     await until(() => {
       sent = this.sent(seat);
       return !sent.answers.some(isWaiting);
-    }, 'an answer to /version');
+    }, 'a response to /version');
     return sent;
   }
 
-  /** What the seat with this ID has sent until now. */
+  /** Returns what the learner with this ID has sent so far. */
   sent(seat: bigint): Sent {
     const answers = exchangesOn(this.#front);
     const requests = this.#backs
@@ -106,14 +106,17 @@ export class Wiretap {
   }
 }
 
-/** All requests so far with their answers. Throws when the bytes of a connection are not HTTP/1.1. */
+/**
+ * Returns all requests so far with their responses. Throws if a connection's bytes are not
+ * HTTP/1.1.
+ */
 function exchangesOn({ recorded }: FaultLink): Exchange[] {
   return recorded.flatMap(({ sent, answered }) =>
     readExchanges(Buffer.concat(sent), Buffer.concat(answered)),
   );
 }
 
-/** What `etcdctl endpoint status -w fields` says of one member. */
+/** One member's part of `etcdctl endpoint status -w fields`. */
 export interface MemberState {
   readonly id: string;
   readonly leader: string;
@@ -121,7 +124,7 @@ export interface MemberState {
   readonly index: number;
 }
 
-/** Of every running member of a cluster. */
+/** Returns the state of every running member. */
 export async function statesOf(cluster: EtcdCluster): Promise<MemberState[]> {
   return readStates(await cluster.etcdctl(['endpoint', 'status', '-w', 'fields']));
 }

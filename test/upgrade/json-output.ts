@@ -3,13 +3,15 @@ import { binariesFor } from '../kit/binaries.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { BULK, Sample } from './sample.ts';
 
-/** By path, such as `pairs[].index`: the JSON type. */
+/** Maps each path, such as `pairs[].index`, to its JSON type. */
 export type Fields = Readonly<Record<string, string>>;
 
 export const CONFIGURATIONS = ['raft', 'watch', 'zookeeper', 'replica'] as const;
 type Configuration = (typeof CONFIGURATIONS)[number];
 
-/** Fields that are there only when something is amiss, such as a nearly full disk, or that is a matter of timing. */
+/**
+ * Fields that depend on timing, or appear only when something is wrong, such as a nearly full disk.
+ */
 const OCCASIONAL = /^(findings\[\]\.code|warnings\[\]|progress|leases\.)/;
 
 /** Runs every command that prints JSON on a restored sample, and returns the fields of each. */
@@ -20,7 +22,7 @@ export async function listJsonFields(
   await using sample = await Sample.restore(`370c6cc/${configuration}`, program);
   const syncer = await sample.run();
   await syncer.caughtUp();
-  // A difference, so that `check` prints the fields of one.
+  // Plant a difference, so that `check` prints the fields that describe one.
   if (configuration !== 'replica') await sample.destination.put(`${BULK.prefix}1000`, 'changed');
   const fields: Record<string, Fields> = {};
   for (const [name, args] of Object.entries(await commandsFor(configuration, sample))) {

@@ -15,7 +15,9 @@ interface RangeResponse {
 const encode = (text: string): string => Buffer.from(text).toString('base64');
 const decode = (base64 = ''): string => Buffer.from(base64, 'base64').toString();
 
-/** A single etcd member, accessed through its JSON gateway so that no code of the product takes part. */
+/**
+ * A single etcd member, accessed through its JSON gateway so that no etcd-syncer code is involved.
+ */
 export class SampleServer extends EtcdMember {
   async call<Response>(path: string, request: object): Promise<Response> {
     const response = await fetch(`${this.clientUrl}/v3/${path}`, {
@@ -78,7 +80,7 @@ export class SampleServer extends EtcdMember {
     return await this.#sumOf('etcd_network_peer_received_bytes_total');
   }
 
-  /** @param names a pattern for names of metrics */
+  /** @param names a regular expression for metric names */
   async #sumOf(names: string): Promise<number> {
     const response = await fetch(`${this.clientUrl}/metrics`, { headers: { connection: 'close' } });
     const series = (await response.text()).matchAll(new RegExp(`^${names}\\S* (\\S+)$`, 'gm'));

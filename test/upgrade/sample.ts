@@ -34,18 +34,22 @@ export const LEASE_TTL = 300;
 
 const ETCD_VERSION = '3.5.30';
 const MANIFEST = 'sample.json';
-/** Offsets from a sample's first port. Instances share the peer port, where only the active one listens, and take one each from `http` on. */
+/**
+ * Offsets from a sample's first port. Instances share the peer port, where only the active one
+ * listens. Each has its own HTTP port, counting up from `http`.
+ */
 const PORTS = { lock: 0, source: 1, destination: 3, virtualMembers: 5, peer: 7, http: 8 };
 const PORT_COUNT = 10;
 
 export interface Manifest {
   readonly configuration: 'raft' | 'watch' | 'zookeeper' | 'zookeeper-client' | 'replica';
   /**
-   * Member URLs are stored in etcd's data and in ours, so a sample always runs on the ports that it was recorded on. They
-   * lie above the range of freePort() and below the system's ephemeral ports.
+   * Member URLs are stored in both etcd's and etcd-syncer's data, so a sample always runs on the
+   * ports that it was recorded on. They are above the range of freePort() and below the system's
+   * ephemeral ports.
    */
   readonly firstPort: number;
-  /** Further flags of both `run` and `check`. */
+  /** Extra flags for both `run` and `check`. */
   readonly flags: readonly string[];
 }
 
@@ -90,7 +94,9 @@ export class Sample implements AsyncDisposable {
     writeFileSync(join(dir, 'token'), 'a-token-of-the-tests', { mode: 0o600 });
   }
 
-  /** Starts empty servers. `program` is the main file of the etcd-syncer that is to run between them. */
+  /**
+   * Starts empty servers. `program` is the main file of the etcd-syncer build to run between them.
+   */
   static async create(manifest: Manifest, program: string): Promise<Sample> {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-sample-'));
     writeFileSync(join(dir, MANIFEST), JSON.stringify(manifest));
@@ -197,7 +203,7 @@ export class Sample implements AsyncDisposable {
     return syncer;
   }
 
-  /** Runs any other command to its end; `signal` sends it SIGTERM. */
+  /** Runs any other command to completion. Aborting `signal` sends it SIGTERM. */
   async command(args: readonly string[], signal?: AbortSignal): Promise<CommandResult> {
     const child = spawn(process.execPath, [this.#program, ...args], {
       cwd: this.dir,

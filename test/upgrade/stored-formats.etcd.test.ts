@@ -82,7 +82,8 @@ describe.concurrent('an upgrade continues without a new copy', () => {
     await using sample = await Sample.restore(name);
     expect(await sample.checkpointFormat()).toBe(format);
     await expectNoCopy(sample, [NEW_KEY], async () => {
-      // The formerly passive instance may keep the learner only because of the hand-over in the record.
+      // The formerly passive instance can reuse the learner only because of the `handOver` field in
+      // the learner record.
       const active = await sample.run(1, ['--ha', '--replica-name=b']);
       await expectReplicating(sample, active);
       const passive = await sample.run(0, ['--ha', '--replica-name=a']);
@@ -147,10 +148,10 @@ describe.concurrent('an upgrade continues without a new copy', () => {
   });
 });
 
-describe.concurrent('an upgrade keeps what a command has begun or done', () => {
+describe.concurrent('an upgrade keeps the progress of earlier commands', () => {
   test('370c6cc: check resumes from check mark 1', async () => {
     await using sample = await Sample.restore('370c6cc/check');
-    // Both sides are equal by now: only the mark knows of the difference.
+    // The clusters are equal by now, so the difference can only come from the saved check mark.
     await expectEqual(sample);
     const args = ['check', ...sample.checkFlags, '--resume=check.json', '--json'];
     const { exitCode, stdout, stderr } = await sample.command(args);
@@ -164,7 +165,7 @@ describe.concurrent('an upgrade keeps what a command has begun or done', () => {
   });
 
   test.each(RELEASES)(
-    '%s: checkpoint 2 keeps run away from a promoted destination',
+    '%s: checkpoint 2 stops run from writing to a promoted destination',
     async release => {
       await using sample = await Sample.restore(`${release}/promoted`);
       expect(await sample.checkpointFormat()).toBe(2);

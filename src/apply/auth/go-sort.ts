@@ -1,24 +1,31 @@
 /*
- * The order that Go's sort.Sort leaves equal elements in. etcd sorts the permissions of a role by key
- * alone, with an unstable sort, and stores the outcome: to hold the same role, equal keys must end up
- * in the same places. Up to twelve elements it is an insertion sort, above that a pattern-defeating
- * quicksort without randomness (Go 1.19 and later). Before Go 1.20 its scattering step takes other numbers; the
- * quicksort of before Go 1.19 is not modelled.
+ * A port of Go's sort.Sort that leaves equal elements in the same order. etcd sorts a role's
+ * permissions by key alone, with this unstable sort, and stores the result. To reproduce the role
+ * exactly, equal keys must end up in the same positions.
+ *
+ * It is an insertion sort for up to twelve elements, and a deterministic pattern-defeating
+ * quicksort above that (Go 1.19 and later). Go 1.19 uses different constants to break patterns. The
+ * quicksort of earlier Go versions is not modelled.
  */
 
 const MAX_INSERTION = 12;
 const SHORTEST_NINTHER = 50;
 const SHORTEST_SHIFTING = 50;
 const MAX_SHIFTS = 5;
-/** Exchanges made by choosing a pivot among nine when all of them run downwards. */
+/**
+ * Number of swaps made when choosing a pivot among nine elements that are all in descending order.
+ */
 const ALL_DESCENDING = 12;
-/** Shifts of the xorshift generator; Go 1.19 took those for 32 bits. */
+/** Shift amounts of the xorshift generator. Go 1.19 used the 32-bit constants. */
 const SHIFTS = [13n, 7n, 17n] as const;
 const SHIFTS_OF_GO_119 = [13n, 17n, 5n] as const;
 
 type Trend = 'increasing' | 'decreasing' | 'unknown';
 
-/** Sorts `items` in place, exactly as Go's sort.Sort does with this `less`; `asGo119` as that of Go 1.19. */
+/**
+ * Sorts `items` in place, exactly as Go's sort.Sort would with this `less`. `asGo119` selects the
+ * behavior of Go 1.19.
+ */
 export function goSort<Item>(
   items: Item[],
   less: (a: Item, b: Item) => boolean,
@@ -29,7 +36,10 @@ export function goSort<Item>(
   new Sorter(items, less, shifts).sort(0, items.length, bitLength(items.length));
 }
 
-/** Go's sort.Search: the smallest index in [0, length) that satisfies `holds`, else `length`. */
+/**
+ * Go's sort.Search: returns the smallest index in [0, length) for which `holds` is true, or
+ * `length` if there is none.
+ */
 export function goSearch(length: number, holds: (index: number) => boolean): number {
   let low = 0;
   let high = length;
@@ -56,7 +66,7 @@ class Sorter<Item> {
     this.#shifts = shifts;
   }
 
-  /** Sorts [from, to). After `badPivots` very uneven partitions it falls back to a heap sort. */
+  /** Sorts [from, to). Falls back to heapsort after `badPivots` badly unbalanced partitions. */
   sort(from: number, to: number, badPivots: number): void {
     let [a, b, left] = [from, to, badPivots];
     let balanced = true;
@@ -78,7 +88,8 @@ class Sorter<Item> {
       }
       const looksSorted = balanced && partitioned && trend === 'increasing';
       if (looksSorted && this.#finishNearlySorted(a, b)) return;
-      // The element before is no less than the pivot: many are equal to it, so set them aside.
+      // The preceding element is not less than the pivot, so many elements equal it. Partition
+      // those off.
       if (a > 0 && !this.#less(a - 1, pivot)) {
         a = this.#partitionEqual(a, b, pivot);
         continue;
@@ -134,7 +145,10 @@ class Sorter<Item> {
     }
   }
 
-  /** Moves what is less than the pivot to its left; tells whether everything was in place already. */
+  /**
+   * Moves smaller elements to the left of the pivot, and reports whether the range was already
+   * partitioned.
+   */
   #partition(a: number, b: number, pivot: number): { middle: number; already: boolean } {
     this.#swap(a, pivot);
     let [i, j] = [a + 1, b - 1];
@@ -152,7 +166,10 @@ class Sorter<Item> {
     return { middle: j, already };
   }
 
-  /** [a, b) holds nothing less than the pivot: moves what equals it to the front, returns where the rest begins. */
+  /**
+   * Given that [a, b) has nothing less than the pivot, moves equal elements to the front and
+   * returns where the rest starts.
+   */
   #partitionEqual(a: number, b: number, pivot: number): number {
     this.#swap(a, pivot);
     let [i, j] = [a + 1, b - 1];
@@ -166,7 +183,7 @@ class Sorter<Item> {
     }
   }
 
-  /** Mends a few pairs that are out of order; true when everything is sorted then. */
+  /** Fixes a few out-of-order pairs, and returns true if that leaves the range sorted. */
   #finishNearlySorted(a: number, b: number): boolean {
     let i = a + 1;
     for (let step = 0; step < MAX_SHIFTS; step += 1) {
@@ -175,7 +192,8 @@ class Sorter<Item> {
       if (b - a < SHORTEST_SHIFTING) return false;
       this.#swap(i, i - 1);
       if (i - a >= 2) {
-        // Go stops this walk at the start of the data, not of the part; what lies before is not greater.
+        // Go runs this loop to the start of the data, not of the range. No element before the range
+        // is greater.
         for (let j = i - 1; j >= 1 && this.#less(j, j - 1); j -= 1) this.#swap(j, j - 1);
       }
       if (b - i >= 2) {
@@ -185,7 +203,10 @@ class Sorter<Item> {
     return false;
   }
 
-  /** Exchanges three elements of the middle with others, after an uneven partition. Deterministic. */
+  /**
+   * Deterministically swaps three middle elements with others after an unbalanced partition, as
+   * Go's breakPatterns does.
+   */
   #scatter(a: number, b: number): void {
     const length = b - a;
     const [first, second, third] = this.#shifts;
@@ -237,7 +258,7 @@ class Sorter<Item> {
   }
 }
 
-/** Bits needed to write a positive number below 2^32. */
+/** Number of bits in a positive integer below 2^32. */
 function bitLength(value: number): number {
   return 32 - Math.clz32(value);
 }

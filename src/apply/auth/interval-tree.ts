@@ -1,14 +1,15 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 
 /**
- * Keys from `begin` up to but not including `end`; '' is above every key in both places. Degenerate ones are allowed.
+ * The keys in [begin, end). In either position, '' is greater than every key. Degenerate intervals
+ * are allowed.
  */
 export interface Interval {
   readonly begin: ByteString;
   readonly end: ByteString;
 }
 
-/** Order of bounds: bytewise, but the empty one comes last (adt.BytesAffineComparable). */
+/** Compares bounds bytewise, except that the empty bound sorts last (adt.BytesAffineComparable). */
 function compareBounds(a: ByteString, b: ByteString): number {
   if (a === b) return 0;
   if (a === '') return 1;
@@ -17,8 +18,8 @@ function compareBounds(a: ByteString, b: ByteString): number {
 }
 
 /**
- * Where `a` lies relative to `b`: below (-1), above (1) or overlapping (0), as adt.Interval.Compare says
- * it. For degenerate intervals the answer is not what the set of keys would suggest.
+ * Returns whether `a` is below (-1), above (1) or overlapping (0) `b`, as adt.Interval.Compare
+ * does. For degenerate intervals the result differs from what their key sets would suggest.
  */
 function position(a: Interval, b: Interval): -1 | 0 | 1 {
   if (compareBounds(a.begin, b.begin) < 0 && compareBounds(a.end, b.begin) <= 0) return -1;
@@ -38,17 +39,17 @@ interface Node {
 type Side = 'left' | 'right';
 
 /**
- * The tree that etcd asks for permissions (pkg/adt intervalTree): a red-black tree of intervals. Its
- * shape shows through when a stored or an asked interval is degenerate, so the shape is etcd's: the
- * same inserts in the same order give the same tree.
+ * A port of the red-black interval tree that etcd uses for permission checks (pkg/adt
+ * intervalTree). When a stored or queried interval is degenerate, the result depends on the tree's
+ * shape, so the same inserts in the same order must build the same tree as in etcd.
  */
 export class IntervalTree {
   readonly #sortsByEnd: boolean;
   #root: Node | undefined;
 
   /**
-   * @param sortsByEnd among intervals with the same begin the one with the smaller end comes first (3.7), else the
-   * one that was there first
+   * @param sortsByEnd orders intervals with the same begin by their end (3.7), instead of by
+   *   insertion order
    */
   constructor(sortsByEnd: boolean) {
     this.#sortsByEnd = sortsByEnd;
@@ -75,7 +76,7 @@ export class IntervalTree {
     this.#rebalance(node);
   }
 
-  /** Whether some interval overlaps the one given, found on a single way down (adt Intersects). */
+  /** True if a single descent finds an interval that overlaps `wanted` (adt Intersects). */
   intersects(wanted: Interval): boolean {
     let at = this.#root;
     while (at !== undefined && position(wanted, at.interval) !== 0) {
@@ -131,7 +132,7 @@ export class IntervalTree {
     if (this.#root !== undefined) this.#root.red = false;
   }
 
-  /** Moves `node` down to `side`; its child of the other side takes its place. */
+  /** Rotates `node` down to `side`. Its child on the other side takes its place. */
   #rotate(node: Node, side: Side): void {
     const other: Side = side === 'left' ? 'right' : 'left';
     const child = node[other];
@@ -158,7 +159,10 @@ function refreshMax(node: Node): void {
   node.max = max;
 }
 
-/** The overlapping intervals in tree order; a subtree is skipped by the same rules as in etcd (adt visit). */
+/**
+ * Collects the overlapping intervals in tree order, pruning subtrees by the same rules as etcd (adt
+ * visit).
+ */
 function collect(node: Node | undefined, wanted: Interval, found: Interval[]): void {
   if (node === undefined) return;
   const where = position(wanted, node.interval);

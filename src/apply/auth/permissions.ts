@@ -6,7 +6,7 @@ import { Refusal } from '../refusal.ts';
 import type { Semantics } from '../types.ts';
 import { type Interval, IntervalTree } from './interval-tree.ts';
 
-/** The sender of a request, as the serving member wrote it into the header. */
+/** The sender of a request, as recorded in the header by the member that received it. */
 export interface Caller {
   readonly username: ByteString;
   readonly authRevision: number;
@@ -19,8 +19,10 @@ const READWRITE = 2;
 type Access = 'read' | 'write';
 
 /**
- * authStore.isOpPermitted: the auth revision is checked for everybody, root included. Throws Refusal.
- * `rangeEnd` as in a request: '' = the single key, '\0' = from the key on.
+ * Checks access to a key range (authStore.isOpPermitted). The auth revision is checked for every
+ * user, including root. Throws Refusal.
+ *
+ * @param rangeEnd as in a request: '' for the single key, '\0' for all keys from `key` on
  */
 export function checkAccess(
   auth: AuthState,
@@ -40,7 +42,10 @@ export function checkAccess(
     throw new Refusal('permission denied');
 }
 
-/** authStore.IsAdminPermitted: no revision check. Throws Refusal. */
+/**
+ * Checks for the root role (authStore.IsAdminPermitted), ignoring the auth revision. Throws
+ * Refusal.
+ */
 export function checkAdmin(auth: AuthState, caller: Caller): void {
   if (!auth.enabled) return;
   if (caller.username === '') throw new Refusal('user name is empty');
@@ -53,13 +58,16 @@ export function callerIsAdmin(auth: AuthState, caller: Caller): boolean {
   return user !== undefined && isAdmin(user);
 }
 
-/** Reading and writing rights of a user: all permissions of all its roles together. */
+/** A user's read and write permissions, merged across all its roles. */
 interface MergedPermissions {
   readonly read: IntervalTree;
   readonly write: IntervalTree;
 }
 
-/** Kept per version of the auth store, which is immutable, as etcd keeps its rangePermCache between mutations. */
+/**
+ * Cached per immutable version of the auth state, much as etcd keeps its rangePermCache between
+ * mutations.
+ */
 type MergedByUser = WeakMap<AuthState, Map<ByteString, MergedPermissions>>;
 const MERGED: MergedByUser = new WeakMap();
 const MERGED_BY_END: MergedByUser = new WeakMap();
@@ -80,8 +88,8 @@ function mergedPermissions(auth: AuthState, user: User, sortsByEnd: boolean): Me
 }
 
 /**
- * getMergedPerms (range_perm_cache.go): roles in the user's order, permissions in the role's; roles that don't exist
- * are passed over.
+ * Merges roles in the user's order and permissions in each role's order, skipping roles that do not
+ * exist (getMergedPerms in range_perm_cache.go).
  */
 function merge(auth: AuthState, user: User, sortsByEnd: boolean): MergedPermissions {
   const read = new IntervalTree(sortsByEnd);
@@ -114,7 +122,10 @@ function point(key: ByteString): Interval {
   return { begin: key, end: successor(key) };
 }
 
-/** A range end as an interval's bound: one zero byte stands for infinity, which a bound writes as ''. */
+/**
+ * Converts a range end to an interval bound. Infinity is a single zero byte in a request, and '' in
+ * a bound.
+ */
 function toBound(rangeEnd: ByteString): ByteString {
   return rangeEnd === FROM_KEY ? ('' as ByteString) : rangeEnd;
 }

@@ -22,13 +22,13 @@ const ADMIN_REQUESTS: ReadonlySet<Request['kind']> = new Set([
 ]);
 const SINGLE = '' as ByteString;
 
-/** needAdminPermission of apply_auth.go. */
+/** True if the request requires the root role (needAdminPermission in apply_auth.go). */
 export function needsAdmin(request: Request, semantics: Semantics): boolean {
   if (request.kind === 'auth-status') return semantics.authStatusNeedsAdmin;
   return ADMIN_REQUESTS.has(request.kind);
 }
 
-/** Makes the checks of the auth applier before a request reaches the store (authApplierV3, apply_auth.go). Throws Refusal. */
+/** Runs the auth applier's permission checks (authApplierV3, apply_auth.go). Throws Refusal. */
 export function checkRequest(
   request: Request,
   caller: Caller,
@@ -68,7 +68,10 @@ function checkPut(
   if (request.prevKv) checkAccess(state.auth, caller, request.key, SINGLE, 'read', semantics);
 }
 
-/** checkLeasePuts: whoever binds or revokes a lease must be able to write all keys bound to it. */
+/**
+ * Attaching a key to a lease, or revoking it, requires write access to all of the lease's keys
+ * (checkLeasePuts).
+ */
 function checkLease(id: bigint, caller: Caller, state: StateReader, semantics: Semantics): void {
   if (id === 0n || state.getLease(id) === undefined) return;
   if (semantics.adminLeaseShortcut && callerIsAdmin(state.auth, caller)) return;
@@ -76,7 +79,7 @@ function checkLease(id: bigint, caller: Caller, state: StateReader, semantics: S
     checkAccess(state.auth, caller, key, SINGLE, 'write', semantics);
 }
 
-/** checkTxnAuth: both branches, taken or not. */
+/** Checks both branches, regardless of which is taken (checkTxnAuth). */
 function checkTxn(
   request: TxnRequest,
   caller: Caller,

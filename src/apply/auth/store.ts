@@ -21,8 +21,8 @@ export type AuthRequest = Extract<
 >;
 
 /**
- * Applies a request to the auth store (authStore in auth/store.go). Every success but the ones that
- * change nothing adds one to the auth revision; AuthEnable does not. Throws Refusal.
+ * Applies a request to the auth store (authStore in auth/store.go). Every change except AuthEnable
+ * increments the auth revision. Throws Refusal.
  */
 export function applyAuth(request: AuthRequest, auth: AuthState, semantics: Semantics): Change[] {
   switch (request.kind) {
@@ -61,7 +61,7 @@ function enable(auth: AuthState): Change[] {
   const root = auth.users.get(ROOT);
   if (root === undefined) throw new Refusal('root user does not exist');
   if (!isAdmin(root)) throw new Refusal('root user does not have root role');
-  // The one mutation without a new revision.
+  // The only mutation that does not increment the revision.
   return [{ kind: 'auth', auth: { ...auth, enabled: true }, mutation: { kind: 'enable' } }];
 }
 
@@ -82,9 +82,9 @@ function userAdd(
 }
 
 /**
- * The bcrypt string that members store (selectPassword). A 3.4 entry holds the plaintext, which each member hashes with
- * its own salt. So did we before the entry was stored (seat/password-sealing.ts); where that failed, the result is
- * 'unknown'. Throws Refusal.
+ * Returns the bcrypt hash that members store (selectPassword). A 3.4 entry holds the plaintext,
+ * which each member hashes with its own salt. etcd-syncer does the same before it stores the entry
+ * (see `withPasswordHash`), and the result is 'unknown' if that failed. Throws Refusal.
  */
 function storedPassword(
   {
@@ -186,9 +186,10 @@ function roleGrant(
 }
 
 /**
- * RoleGrantPermission: the first entry whose key is not below the new one's is looked at alone. With the
- * same key and end its type is replaced; else the new one is appended, even if another entry of that key
- * has the same end, and the list is sorted by key alone.
+ * Returns the permissions after a grant (RoleGrantPermission). Only the first permission whose key
+ * is not less than the new key is examined. If its key and end match, its type is replaced.
+ * Otherwise the new permission is appended, even if a later one has the same key and end, and the
+ * list is sorted by key alone.
  */
 function granted(
   permissions: readonly Permission[],
@@ -210,7 +211,7 @@ function isValidRange({ key, rangeEnd }: Permission): boolean {
   return rangeEnd === '' || rangeEnd === FROM_KEY || rangeEnd > key;
 }
 
-/** Removes every copy of the entry: duplicates exist (see `granted`). */
+/** Removes every copy of the permission, since `withPermission` can create duplicates. */
 function roleRevoke(
   request: Extract<Request, { kind: 'role-revoke-permission' }>,
   auth: AuthState,
@@ -240,7 +241,10 @@ function changed(auth: AuthState, mutation: AuthMutation): Change[] {
   return [{ kind: 'auth', auth: { ...auth, revision: auth.revision + 1 }, mutation }];
 }
 
-/** Go's base64.StdEncoding: padded, strict alphabet, line breaks ignored. Throws Refusal as etcd does. */
+/**
+ * Decodes like Go's base64.StdEncoding: padding required, strict alphabet, line breaks ignored.
+ * Throws Refusal where etcd would fail.
+ */
 function decodeBase64(text: string): Uint8Array {
   const clean = text.replaceAll(/[\r\n]/g, '');
   if (clean.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(clean)) {

@@ -11,8 +11,9 @@ import { SOURCE_ERRORS } from './codes/source.ts';
 import { ZOOKEEPER_ERRORS } from './codes/zookeeper.ts';
 
 /**
- * The catalogue: every error that an operator can meet. `docs/errors.md` and `etcd-syncer explain` are made from it, and
- * what the code does about an error follows from what is said here, never from how its code is spelled.
+ * The catalogue of every error that an operator can see. `docs/errors.md` and `etcd-syncer explain`
+ * are generated from it. Error handling must depend on an entry's `about` and `effect`, never on
+ * how its code is spelled.
  */
 export const ERROR_CODES = {
   ...about('request', REQUEST_ERRORS),
@@ -28,7 +29,10 @@ export const ERROR_CODES = {
 
 export type ErrorCode = keyof typeof ERROR_CODES;
 
-/** True when a text from elsewhere, such as an answer of another release, is an error code of this release. */
+/**
+ * True if untrusted input, such as a response from another version, is an error code that this
+ * version knows.
+ */
 export function isErrorCode(code: unknown): code is ErrorCode {
   return typeof code === 'string' && Object.hasOwn(ERROR_CODES, code);
 }
@@ -38,7 +42,10 @@ export function actionOf(code: ErrorCode, configuration: Configuration): string 
   return actionIn?.[configuration] ?? action;
 }
 
-/** The advice that differs by configuration, a line for each text: "With --source=watch: ...". */
+/**
+ * Formats the configuration-specific advice, one line per distinct text: "With --source=watch:
+ * ...".
+ */
 export function otherActionsOf({ actionIn = {} }: ErrorDescription): readonly string[] {
   return [...new Set(Object.values(actionIn))].map(action => {
     const flags = CONFIGURATIONS.filter(each => actionIn[each] === action).map(flagsOf);
@@ -46,22 +53,22 @@ export function otherActionsOf({ actionIn = {} }: ErrorDescription): readonly st
   });
 }
 
-/** True when an operation that failed with this code may succeed later by itself. */
+/** True if the error may be transient, so that the operation should be retried. */
 export function isRetried(code: ErrorCode): boolean {
   return ERROR_CODES[code].effect === 'retried';
 }
 
-/** True when our user at the source lacks a permission, or cannot log in at all. */
+/** True if the source rejected the login or denied a permission. */
 export function isForbiddenAtSource(code: ErrorCode): boolean {
   return code === 'SOURCE_PERMISSION' || code === 'SOURCE_UNAUTHORISED';
 }
 
-/** True when the error is about the source, or our seat there. */
+/** True if the error concerns the source, or the learner in it. */
 export function isOfSource(code: ErrorCode): boolean {
   return ['source', 'seat'].includes(ERROR_CODES[code].about);
 }
 
-/** True when a request to the source can fail with this code because of the source or the way to it, TLS included. */
+/** True if the source, or the connection to it (including TLS), can cause this error. */
 export function isSourceFailure(code: ErrorCode): boolean {
   return isOfSource(code) || ERROR_CODES[code].about === 'connection';
 }

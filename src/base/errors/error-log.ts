@@ -11,7 +11,7 @@ export interface NotedError {
   readonly message: string;
 }
 
-/** The last errors with their codes, for status, metrics and the log. */
+/** Records recent errors for /status, and counts all errors by code in the metrics. */
 export class ErrorLog {
   readonly #logger: Logger;
   readonly #metrics: Metrics;
@@ -26,7 +26,7 @@ export class ErrorLog {
     return this.#recent;
   }
 
-  /** Keeps an error without logging it; a repeated error replaces its earlier occurrence. */
+  /** Records an error without logging it. A repeated error replaces its earlier occurrence. */
   note(error: SyncerError): SyncerError {
     const { code, message } = error;
     this.#metrics.add('etcd_syncer_errors_total', 1, { code });
@@ -37,7 +37,7 @@ export class ErrorLog {
     return error;
   }
 
-  /** Keeps an error and logs it; the process goes on. */
+  /** Records and logs an error that does not stop the process. */
   report(error: SyncerError): void {
     this.note(error);
     this.#logger.error({ code: error.code, ...error.details }, error.message);

@@ -1,14 +1,16 @@
 import type { ErrorCode } from './error-codes.ts';
 
-/*
- * What a service needs whatever it does, errors with a code, logs, metrics, files, TLS and HTTP. Read this file, then
- * util/retry.ts. It knows neither etcd nor what is replicated.
- */
 
-/** The error every part throws for what an operator can meet; the catalogue explains its code. */
+/**
+ * The type of every error that an operator can see. The catalogue in error-codes.ts explains each
+ * code.
+ */
 export class SyncerError extends Error {
   readonly code: ErrorCode;
-  /** Facts of this case for logs and `--json`; never a value, password or hash. */
+  /**
+   * Structured context for logs and `--json`. Must never contain a key's value, a password or a
+   * hash.
+   */
   readonly details: Readonly<Record<string, unknown>>;
 
   constructor(
@@ -24,7 +26,10 @@ export class SyncerError extends Error {
   }
 }
 
-/** Any thrown value as a SyncerError; what is none becomes INTERNAL with the original as its cause. */
+/**
+ * Returns a SyncerError unchanged, and wraps anything else as INTERNAL with the original as its
+ * cause.
+ */
 export function toSyncerError(error: unknown): SyncerError {
   if (error instanceof SyncerError) return error;
   return new SyncerError('INTERNAL', errorText(error), {}, { cause: error });
@@ -34,7 +39,10 @@ export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** The code of a Node.js system error (ENOENT, ECONNREFUSED ...); undefined for others. */
+/**
+ * Returns the code of a Node.js system error, such as ENOENT or ECONNREFUSED; undefined for other
+ * errors.
+ */
 export function systemCode(error: unknown): string | undefined {
   if (!(error instanceof Error) || !('code' in error)) return undefined;
   return typeof error.code === 'string' ? error.code : undefined;

@@ -1,7 +1,10 @@
 import type { ErrorCode } from './error-codes.ts';
 import { toSyncerError } from './errors.ts';
 
-/** The result of one check. notice: it concerns only some users; unknown: the check could not be made, which is no fault. */
+/**
+ * The result of one check. `notice` matters only in some deployments. `unknown` means that the
+ * check could not be run, which is not a failure.
+ */
 type FindingState = 'ok' | 'notice' | 'warning' | 'error' | 'unknown';
 
 export interface Finding {
@@ -32,7 +35,7 @@ export function unknown(check: string, text: string): Finding {
   return { check, state: 'unknown', text };
 }
 
-/** Runs a check; an exception becomes a finding with the state 'error'. */
+/** Runs a check, and turns an exception into a finding with the state 'error'. */
 export async function look(
   check: string,
   work: () => Promise<Finding | readonly Finding[]>,

@@ -1,13 +1,17 @@
-/** Refusals that are remembered. */
 const KEPT = 1_000;
 const AGAIN_MS = 10 * 60_000;
 
-/** Decides which refusals are worth a warning: a refused client may come back ten times a second, for weeks. */
+/**
+ * Rate-limits warnings about rejected clients, which may reconnect ten times a second for weeks.
+ */
 export class Refusals {
-  /** When each refusal was last reported, the oldest first. */
+  /** When each key was last warned about, oldest first. */
   readonly #toldMs = new Map<string, number>();
 
-  /** True when this refusal is the first of its kind, or the first for some time. */
+  /**
+   * Returns true, and starts a new interval, unless this key has been warned about within the
+   * current one.
+   */
   isNews(refusal: string): boolean {
     const nowMs = performance.now();
     if (nowMs - (this.#toldMs.get(refusal) ?? Number.NEGATIVE_INFINITY) < AGAIN_MS) return false;
@@ -18,7 +22,7 @@ export class Refusals {
     return true;
   }
 
-  /** Forgets all refusals, for when their cause may have changed. */
+  /** Forgets all keys. Call it when the cause of the rejections may have changed. */
   forget(): void {
     this.#toldMs.clear();
   }

@@ -12,20 +12,23 @@ export interface Call {
   readonly path: string;
   /** Sent as JSON. */
   readonly body?: unknown;
-  /** An operator's token. */
+  /** The bearer token for admin requests. */
   readonly token?: string | undefined;
-  /** The CA that we trust, and our certificate as an operator; undefined = the system's CAs, and no certificate. */
+  /**
+   * The trusted CA and the client certificate. If undefined, the system's CAs are used, without a
+   * client certificate.
+   */
   readonly tls?: TlsSource | undefined;
   /** Connects to this Unix socket. The URL then only names the server in errors. */
   readonly socketPath?: string;
-  /** Time limit until the head of the answer, and between two parts of it; default 5 s. */
+  /** Timeout for the response headers, and between two chunks of the body. Defaults to 5 s. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }
 
 /**
- * Asks an etcd-syncer at `url` (http(s)://host:port) and returns its JSON.
- * Errors: STATUS_UNREACHABLE, TLS_*, or the code of its answer; the signal's reason.
+ * Sends a request to the etcd-syncer at `url` (http(s)://host:port) and returns the parsed JSON
+ * response. Throws STATUS_UNREACHABLE, a TLS_* error, or the error that the server returned.
  */
 export async function call(url: string, options: Call): Promise<unknown> {
   const response = await openStream(url, options);
@@ -37,7 +40,9 @@ export async function call(url: string, options: Call): Promise<unknown> {
   }
 }
 
-/** Asks as `call` does, and leaves the answer to the caller: a stream that ends when the other side ends it. */
+/**
+ * Like `call`, but returns the response unread, for bodies that stream until the server ends them.
+ */
 export async function openStream(url: string, options: Call): Promise<IncomingMessage> {
   let response: IncomingMessage;
   try {
@@ -68,7 +73,7 @@ function send(url: string, options: Call): Promise<IncomingMessage> {
         ? secureRequest(target, { ...common, ...tls?.material })
         : plainRequest(target, { ...common, socketPath });
     request.setTimeout(timeoutMs, () =>
-      request.destroy(new Error(`no answer within ${timeoutMs / 1_000} s`)),
+      request.destroy(new Error(`no response within ${timeoutMs / 1_000} s`)),
     );
     request.on('response', resolve);
     request.on('error', reject);
@@ -82,7 +87,7 @@ async function errorOf(url: string, path: string, response: IncomingMessage): Pr
     const { code, message } = JSON.parse(await textOf(response)) as Record<string, unknown>;
     if (isErrorCode(code)) return new SyncerError(code, `${url}${path}: ${String(message)}`);
   } catch {
-    // The server is no etcd-syncer: its status says enough.
+    // The body is not an etcd-syncer error, so report the HTTP status.
   }
   return new SyncerError('HTTP_REQUEST', `${url}${path}: ${status}`);
 }
@@ -92,7 +97,7 @@ async function textOf(response: IncomingMessage): Promise<string> {
   let length = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
     length += chunk.length;
-    if (length > MAX_ANSWER_BYTES) throw new Error(`more than ${MAX_ANSWER_BYTES} bytes`);
+    if (length > MAX_ANSWER_BYTES) throw new Error(`the response is larger than ${MAX_ANSWER_BYTES} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString('utf8');

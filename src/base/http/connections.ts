@@ -5,7 +5,7 @@ import { IDLE_MS, MAX_CONNECTIONS } from './limits.ts';
 /** One connection: the TCP socket, and the TLS socket over it. */
 interface Connection {
   readonly sockets: Set<Socket>;
-  /** Requests in flight that protect it from eviction. */
+  /** The number of in-flight requests that protect the connection from eviction. */
   protectedRequests: number;
 }
 
@@ -59,7 +59,11 @@ export class Connections {
     socket.on('error', () => socket.destroy());
   }
 
-  /** @param socket the one that carries requests: with TLS, the TLS socket after its handshake */
+  /**
+   * Closes the connection if it stays idle before its first request.
+   *
+   * @param socket the socket that carries requests: with TLS, the TLS socket after its handshake
+   */
   #awaitRequest(socket: Socket): void {
     this.#all.get(keyOf(socket))?.sockets.add(socket);
     socket.on('timeout', () => socket.destroy());

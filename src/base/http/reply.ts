@@ -5,7 +5,7 @@ import { SyncerError, toSyncerError } from '../errors/errors.ts';
 /** Size limit of a request's body, unless the route sets another. */
 const MAX_BODY_BYTES = 64 * 1024;
 
-/** A request that can't be answered, with the status that says so. */
+/** An invalid request, with the HTTP status to respond with. */
 export class RequestError extends SyncerError {
   readonly status: number;
 
@@ -15,7 +15,10 @@ export class RequestError extends SyncerError {
   }
 }
 
-/** The HTTP status for an error code; all other codes get 409: not possible in the current state. */
+/**
+ * The HTTP status for each error code. All other codes get 409 Conflict: not possible in the
+ * current state.
+ */
 const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   HTTP_UNAUTHORISED: 401,
   HTTP_FORBIDDEN: 403,
@@ -41,7 +44,10 @@ export function replyJson(response: ServerResponse, value: unknown, status = 200
   replyText(response, status, `${JSON.stringify(value, null, 2)}\n`, 'application/json');
 }
 
-/** Answers `{code, message}`; a body that was not read ends the connection. */
+/**
+ * Responds with `{code, message}`. Closes the connection if the request body has not been read
+ * completely.
+ */
 export function replyError(response: ServerResponse, thrown: unknown): void {
   const error = toSyncerError(thrown);
   const { code, message } = error;
@@ -50,7 +56,9 @@ export function replyError(response: ServerResponse, thrown: unknown): void {
   replyJson(response, { code, message }, status);
 }
 
-/** The whole body. Errors: HTTP_REQUEST when it is longer than `maxBytes` (413) or breaks off. */
+/**
+ * Reads the whole body. Throws HTTP_REQUEST if it is truncated, or longer than `maxBytes` (413).
+ */
 export async function readBody(
   request: IncomingMessage,
   maxBytes: number = MAX_BODY_BYTES,
@@ -64,20 +72,20 @@ export async function readBody(
       chunks.push(chunk);
     }
   } catch (error) {
-    throw new SyncerError('HTTP_REQUEST', 'the body broke off', {}, { cause: error });
+    throw new SyncerError('HTTP_REQUEST', 'the request body is incomplete', {}, { cause: error });
   }
   if (length > maxBytes) {
-    throw new RequestError(413, `the body has more than ${maxBytes} bytes`);
+    throw new RequestError(413, `the request body is larger than ${maxBytes} bytes`);
   }
   return Buffer.concat(chunks);
 }
 
-/** The body as JSON; an empty one is {}. Errors: HTTP_REQUEST. */
+/** Reads the body as JSON, treating an empty body as {}. Throws HTTP_REQUEST if it is invalid. */
 export async function readJson(request: IncomingMessage, maxBytes?: number): Promise<unknown> {
   const text = (await readBody(request, maxBytes)).toString('utf8');
   try {
     return text.trim() === '' ? {} : JSON.parse(text);
   } catch {
-    throw new RequestError(400, 'the body is not JSON');
+    throw new RequestError(400, 'the request body is not valid JSON');
   }
 }

@@ -1,10 +1,10 @@
 import type { ByteString } from './bytes.ts';
 import type { AuthState, User } from './changes.ts';
 
-/** Approximate bytes of one user or role in the map that holds all of them. */
+/** Approximate size of one entry in the map of users or roles. */
 const NAME_BYTES = 64;
 
-/** A new auth store: off, nobody in it, revision 1 (auth/store.go NewAuthStore). */
+/** The state of a new auth store (auth/store.go NewAuthStore). */
 export const NEW_AUTH_STATE: AuthState = {
   enabled: false,
   revision: 1,
@@ -12,14 +12,16 @@ export const NEW_AUTH_STATE: AuthState = {
   roles: new Map(),
 };
 
-/** Estimates the bytes that each change of a user or a role allocates: a change copies the maps. */
+/**
+ * Estimates the memory that one change to a user or role allocates. Every change copies the maps.
+ */
 export function authBytes({ users, roles }: AuthState): number {
   return NAME_BYTES * (users.size + roles.size);
 }
 
 export const ROOT = 'root' as ByteString;
 
-/** The root role counts by its name alone; the role itself need not exist. */
+/** As in etcd, having a role named root is enough: the role itself need not exist. */
 export function isAdmin(user: User): boolean {
   return user.roles.includes(ROOT);
 }

@@ -1,9 +1,7 @@
 /**
- * Bytes and byte strings.
- *
- * Keys are bytes and are ordered as unsigned bytes. Ordered maps and hash maps in JavaScript want
- * strings, so inside the process a key is a {@link ByteString}: one UTF-16 code unit (0..255) per byte.
- * Comparing two of them with `<` compares unsigned bytes, which no other string form guarantees.
+ * etcd keys are byte sequences, ordered as unsigned bytes. JavaScript maps need string keys, so
+ * within the process a key is a {@link ByteString}, with one UTF-16 code unit (0..255) per byte.
+ * Comparing two of them with `<` gives etcd's order, which no other string encoding guarantees.
  */
 declare const byteString: unique symbol;
 
@@ -13,22 +11,26 @@ export type ByteString = string & { readonly [byteString]: true };
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
 /**
- * Allocates zeroed bytes outside V8's heap, for data that may be a password. V8 keeps arrays of up to 64 bytes on its
- * heap, and when such an array is sliced or given away, a copy stays on the heap.
+ * Allocates zeroed bytes outside V8's heap, for data that may be a password. V8 keeps arrays of up
+ * to 64 bytes on its heap, and leaves a copy there when such an array is sliced or handed to other
+ * code.
  */
 export function bytesOutsideOfHeap(length: number): Uint8Array {
   return new Uint8Array(new ArrayBuffer(length));
 }
 
-/** Eight bytes from `at` on, which must be there, as a big-endian number; rounded above 2^53. */
+/**
+ * Reads a big-endian uint64 at offset `at`, without a bounds check. Values above 2^53 are rounded.
+ */
 export function uint64At(bytes: Uint8Array, at: number): number {
   const high = uint32At(bytes, at);
   const low = uint32At(bytes, at + 4);
-  // No product where none is needed, so that V8 keeps a small number as an integer (see Reader.uint).
+  // Skip the multiplication if possible, so that V8 keeps a small number as an integer (see
+  // Reader.uint).
   return high === 0 ? low : high * 2 ** 32 + low;
 }
 
-/** Six bytes from `at` on, which must be there, as a big-endian number. */
+/** Reads a big-endian uint48 at offset `at`, without a bounds check. */
 export function uint48At(bytes: Uint8Array, at: number): number {
   const high = ((bytes[at] as number) << 8) | (bytes[at + 1] as number);
   const low = uint32At(bytes, at + 2);
@@ -41,39 +43,44 @@ function uint32At(bytes: Uint8Array, at: number): number {
   return ((a << 24) | (b << 16) | (c << 8) | d) >>> 0;
 }
 
-/** Bytes to byte string; the bytes are copied. */
+/** Copies bytes into a byte string. */
 export function toByteString(bytes: Uint8Array): ByteString {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString(
     'latin1',
   ) as ByteString;
 }
 
-/** `bytes[start..end)` as a byte string. For code that runs for every entry: it creates no view of the bytes first. */
+/**
+ * Copies `bytes[start..end)` into a byte string without allocating a view first. Meant for the hot
+ * path.
+ */
 export function sliceToByteString(bytes: Uint8Array, start: number, end: number): ByteString {
   return latin1Slice.call(bytes, start, end) as ByteString;
 }
 
-/** The Node function that Buffer.toString calls; it takes any Uint8Array. */
+/** The Node.js function behind Buffer.toString. It works on any Uint8Array. */
 const { latin1Slice } = Buffer.prototype as unknown as {
   readonly latin1Slice: (this: Uint8Array, start: number, end: number) => string;
 };
 
-/** Byte string to freshly allocated bytes. */
+/** Copies a byte string into a new buffer. */
 export function fromByteString(text: ByteString): Buffer {
   return Buffer.from(text, 'latin1');
 }
 
-/** UTF-8 text (an option, a test's literal) to a byte string. */
+/** Encodes text, such as an option value, as UTF-8 in a byte string. */
 export function utf8ToByteString(text: string): ByteString {
   return toByteString(Buffer.from(text, 'utf8'));
 }
 
-/** -1, 0 or 1 by unsigned bytes, a prefix first. */
+/** Compares as unsigned bytes and returns -1, 0 or 1. A prefix sorts first. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return Buffer.compare(a, b);
 }
 
-/** The 8 bytes of a 64-bit two's complement number, big-endian, as a byte string that sorts unsigned. */
+/**
+ * Encodes an int64 as 8 big-endian bytes in two's complement. The results sort as unsigned numbers.
+ */
 export function int64ToByteString(value: bigint): ByteString {
   const bytes = Buffer.allocUnsafe(8);
   bytes.writeBigInt64BE(BigInt.asIntN(64, value));
@@ -81,8 +88,8 @@ export function int64ToByteString(value: bigint): ByteString {
 }
 
 /**
- * The first key behind all keys with a prefix: its last byte below 0xff raised by one; undefined = there is none
- * (clientv3 GetPrefixRangeEnd).
+ * Returns the first key after all keys with this prefix, by incrementing its last byte below 0xff;
+ * undefined if there is no such key (clientv3 GetPrefixRangeEnd).
  */
 export function prefixEnd(prefix: ByteString): ByteString | undefined {
   for (let i = prefix.length - 1; i >= 0; i -= 1) {

@@ -1,11 +1,11 @@
 import type { ByteString } from './bytes.ts';
 
 /*
- * The types that all other folders share: keys, leases, users and their changes, as etcd has them. Pure:
- * types and small helpers, no file, socket or clock. It imports no other folder.
+ * etcd's data model, shared by all other folders: keys, leases, users and the changes to them. The
+ * model is pure: it uses no files, sockets or clocks.
  */
 
-/** The newest record of a live key. Revisions and version are safe integers. */
+/** The latest record of a live key. Revisions and version are safe integers. */
 export interface KeyRecord {
   readonly createRevision: number;
   readonly modRevision: number;
@@ -14,10 +14,10 @@ export interface KeyRecord {
   readonly value: Uint8Array;
 }
 
-/** A record without its value: all that most decisions need. */
+/** A record without its value, which is enough for most decisions. */
 export type KeyHead = Omit<KeyRecord, 'value'>;
 
-/** TTLs in seconds. `remainingTtl` is 0 when no checkpoint was taken. */
+/** TTLs are in seconds. `remainingTtl` is 0 if the lease has never been checkpointed. */
 export interface LeaseRecord {
   readonly ttl: number;
   readonly remainingTtl: number;
@@ -25,11 +25,15 @@ export interface LeaseRecord {
 
 export interface User {
   readonly name: ByteString;
-  /** The stored bcrypt string; empty = no password; 'unknown' when only members know it (3.4 sources). */
+  /**
+   * The stored bcrypt hash, or empty if the user has no password. 'unknown' if the hash is not
+   * available: the user was read through the client API, or a plaintext password in a 3.4 log could
+   * not be hashed.
+   */
   readonly password: Uint8Array | 'unknown';
   /** Sorted bytewise. */
   readonly roles: readonly ByteString[];
-  /** undefined = record without options (users made before 3.4). */
+  /** Undefined if the record has no options, as for users created before etcd 3.4. */
   readonly noPassword: boolean | undefined;
 }
 
@@ -39,7 +43,7 @@ export interface Role {
   readonly permissions: readonly Permission[];
 }
 
-/** Immutable: every mutation makes a new one, so that an older reader keeps its view. */
+/** Immutable. Every mutation creates a new state, so earlier readers keep a consistent view. */
 export interface AuthState {
   readonly enabled: boolean;
   readonly revision: number;
@@ -47,13 +51,16 @@ export interface AuthState {
   readonly roles: ReadonlyMap<ByteString, Role>;
 }
 
-/** NONE 0 (3.4 stores it), NOSPACE 1, CORRUPT 2. */
+/** `type` is 0 for NONE (which etcd 3.4 stores), 1 for NOSPACE or 2 for CORRUPT. */
 export interface Alarm {
   readonly memberId: bigint;
   readonly type: number;
 }
 
-/** Alarms, and which applier a 3.4/3.5 member runs that saw them being raised (EtcdServer.applyV3 in those lines). */
+/**
+ * The active alarms, and the applier used by a 3.4 or 3.5 member that was running when they were
+ * raised (EtcdServer.applyV3 in those versions).
+ */
 export interface AlarmState {
   readonly alarms: readonly Alarm[];
   readonly runtimeApplier: 'normal' | 'capped' | 'corrupt';
@@ -67,52 +74,61 @@ export interface Member {
   readonly isLearner: boolean;
 }
 
-/** Immutable, like AuthState. `removed` holds IDs that may never come back. */
+/** Immutable, like AuthState. `removed` holds the member IDs that can never rejoin. */
 export interface MembershipState {
   readonly members: ReadonlyMap<bigint, Member>;
   readonly removed: ReadonlySet<bigint>;
-  /** '' until the cluster has agreed on one. */
+  /** Empty until the members have agreed on a version. */
   readonly clusterVersion: string;
 }
 
 /**
- * The state after the entries resolved so far, as `applyEntry` reads it. Synchronous by design: apply is pure and
- * sequential.
+ * The state after all entries resolved so far, as `applyEntry` reads it. It is synchronous because
+ * applying entries is pure and sequential.
  */
 export interface StateReader {
   /** Current revision; 1 on an empty store. */
   readonly revision: number;
-  /** -1 = never compacted; 0 is a different, legal state. */
+  /** -1 if the store was never compacted. 0 is a distinct, valid state. */
   readonly compactRevision: number;
   readonly auth: AuthState;
   readonly alarms: AlarmState;
   readonly membership: MembershipState;
   getKey(key: ByteString): KeyRecord | undefined;
-  /** A key without its value, which would have to be copied. */
+  /** Like `getKey`, but avoids copying the value. */
   getKeyHead(key: ByteString): KeyHead | undefined;
-  /** Live keys in [start, end) ascending by bytes; `end` undefined = to the last key. */
+  /**
+   * Yields the live keys in [start, end) in byte order. An undefined `end` means no upper bound.
+   */
   scanKeys(
     start: ByteString,
     end: ByteString | undefined,
   ): Iterable<readonly [ByteString, KeyRecord]>;
-  /** Live keys of a range without their records, which a delete does not need. */
+  /**
+   * Returns the live keys in a range without reading their records, which a delete does not need.
+   */
   liveKeys(start: ByteString, end: ByteString | undefined): readonly ByteString[];
   getLease(id: bigint): LeaseRecord | undefined;
   /**
-   * True when the lessor's map binds the key to the lease. A record can name a lease that is long gone; its key is then
-   * bound to nothing.
+   * True if the lessor's map attaches the key to the lease. A record can name a lease that no
+   * longer exists, in which case the key is attached to nothing.
    */
   isAttached(id: bigint, key: ByteString): boolean;
-  /** Keys attached to the lease, ascending by bytes (the lessor's map, not the records' lease fields). */
+  /**
+   * Yields the keys attached to the lease in byte order, according to the lessor's map rather than
+   * the records' lease fields.
+   */
   scanAttachments(id: bigint): Iterable<ByteString>;
-  /** The live keys attached to the lease, ascending by bytes. */
+  /** Returns the live keys attached to the lease, in byte order. */
   liveKeysOf(id: bigint): readonly ByteString[];
 }
 
 /**
- * One change to the state, in execution order. `put` and `delete` also take the key off `previousLease`, and `put`
- * binds it to the lease of its record (mvcc storeTxnWrite). `delete-keys` stands for very many deletes, ascending by
- * bytes: an entry can delete a million keys, and all code that handles them shares this one list.
+ * One change to the state. Changes are listed in execution order.
+ *
+ * `put` and `delete` also detach the key from `previousLease`, and `put` attaches it to the lease
+ * in its record (mvcc storeTxnWrite). `delete-keys` is a bulk delete in byte order: one entry can
+ * delete a million keys, so all consumers share this one list.
  */
 export type Change =
   | {
@@ -125,21 +141,27 @@ export type Change =
   | {
       readonly kind: 'delete-keys';
       readonly keys: readonly ByteString[];
-      /** The lease that all the keys were bound to; undefined = each may have had any lease. */
+      /** The lease that all the keys were attached to; undefined if each may have had any lease. */
       readonly previousLease?: bigint;
     }
   | { readonly kind: 'revision'; readonly revision: number }
   | { readonly kind: 'compact'; readonly revision: number }
   | { readonly kind: 'lease-grant'; readonly id: bigint; readonly ttl: number }
   | { readonly kind: 'lease-revoke'; readonly id: bigint }
-  /** The lease was revoked and granted anew under its ID, and the source could tell only the new TTL, in seconds. */
+  /**
+   * The lease was revoked and granted again with the same ID, and the source can report only the
+   * new TTL, in seconds.
+   */
   | { readonly kind: 'lease-ttl'; readonly id: bigint; readonly ttl: number }
   | { readonly kind: 'lease-checkpoint'; readonly id: bigint; readonly remainingTtl: number }
   | { readonly kind: 'auth'; readonly auth: AuthState; readonly mutation: AuthMutation }
   | { readonly kind: 'alarms'; readonly alarms: AlarmState }
   | { readonly kind: 'membership'; readonly membership: MembershipState };
 
-/** The change that an auth entry made, to be repeated at the destination. Passwords are masked by `describe`. */
+/**
+ * The change that an auth entry made, in a form that can be replayed at the destination. It can
+ * hold a password hash, so mask it before printing.
+ */
 export type AuthMutation =
   | { readonly kind: 'enable' }
   | { readonly kind: 'disable' }
@@ -163,9 +185,12 @@ export type AuthMutation =
     };
 
 /**
- * The result of applying an entry. `refused` changed nothing (reason is etcd's error in a few words); `none` is an
- * entry that changes nothing by nature; `left-out` changed keys of the v2 API, which are not replicated; `ambiguous`
- * names the possible readings, and the changes are those of a member that did not propose the entry.
+ * The result of applying an entry.
+ * - `refused`: etcd rejected it and nothing changed. `reason` summarizes etcd's error.
+ * - `none`: entries of this type change nothing.
+ * - `left-out`: it changed v2 API keys, which are not replicated.
+ * - `ambiguous`: members may disagree. `readings` names the possible interpretations, and the
+ *   changes are those of a member that did not propose the entry.
  */
 export type Outcome =
   | { readonly kind: 'applied' }
@@ -178,18 +203,20 @@ export interface Applied {
   readonly outcome: Outcome;
   readonly changes: readonly Change[];
   /**
-   * The compact form of a single DeleteRange whose changes are exactly its keys, for destinations that can't take
-   * them one by one.
+   * Set if the changes are exactly the deletes of one DeleteRange. The destination can then be sent
+   * the range when there are too many keys to delete individually.
    */
   readonly range?: { readonly start: ByteString; readonly end: ByteString | undefined };
   /**
-   * The possible results of an ambiguous entry, the chosen one first. Each is named after the first reading that gives
-   * it; a reading that ends in a crash is left out.
+   * The possible results of an ambiguous entry, with the chosen one first. Each is named after the
+   * first reading that produces it. Readings that would crash the member are omitted.
    */
   readonly alternatives?: readonly Alternative[];
 }
 
-/** The result of an entry under one reading. */
+/**
+ * The result of an entry under one reading, which is one way that a member could have applied it.
+ */
 export interface Alternative {
   readonly reading: string;
   readonly applied: Applied;

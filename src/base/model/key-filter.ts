@@ -2,50 +2,56 @@ import { SyncerError } from '../errors/errors.ts';
 import { type ByteString, prefixEnd } from './bytes.ts';
 
 export interface FilterOptions {
-  /** Replicate keys under any of these; none = all keys. */
+  /** Keys under any of these prefixes are replicated. An empty list selects all keys. */
   readonly prefixes: readonly ByteString[];
   readonly excludePrefixes: readonly ByteString[];
-  /** The replacement for the prefix at the destination; undefined = the prefix is kept. */
+  /** Replaces the source prefix at the destination. If undefined, keys keep their names. */
   readonly destPrefix: ByteString | undefined;
-  /** Keys under it are positions of syncers and are never replicated. */
+  /** Keys under this prefix are etcd-syncer checkpoints, and are never replicated. */
   readonly checkpointPrefix: ByteString;
   /**
-   * True when keys are paths of a service registry: a prefix is a whole path, `/dubbo` is not `/dubbo2`. A service that
-   * is registered at the destination as well has keys of the same names there, which stay its own.
+   * True if keys are paths in a service registry. A prefix then matches whole path segments:
+   * `/dubbo` does not match `/dubbo2`. A service that also registers at the destination creates
+   * keys with the same names, and those remain its own.
    */
   readonly isRegistry?: boolean;
 }
 
-/** A range in the form of etcd's requests: key and range_end. */
+/** A range as etcd requests express it: key and range_end. */
 interface KeyRange {
   readonly key: ByteString;
   readonly rangeEnd: ByteString;
 }
 
-/** The zero byte. At the end of a range it means behind the last key; at the start, the first possible key. */
+/**
+ * As a range end, the zero byte means no upper bound. As a range start, it is the smallest possible
+ * key.
+ */
 const ZERO = '\0' as ByteString;
 
 /**
- * Which keys are replicated, and where they land: the prefix that matched is replaced by
- * --dest-prefix, as make-mirror does.
+ * Decides which keys are replicated, and what they are called at the destination. As with `etcdctl
+ * make-mirror`, --dest-prefix replaces the prefix that matched.
  */
 export class KeyFilter {
   readonly #options: FilterOptions;
   /**
-   * Earlier releases concatenated a registry's prefixes as text. Where that gave other keys than joining them as paths
-   * does, this is the `text` that they stored in the checkpoint; otherwise undefined.
+   * Checkpoints from earlier releases identify a registry's filter by prefixes that were
+   * concatenated as text. If that maps keys differently from joining them as paths, this is the
+   * `text` of that filter; otherwise undefined.
    */
   readonly concatenatedText: string | undefined;
 
   /**
-   * Errors: CONFIG_INVALID when two source keys could land on one destination key, or one key is under two prefixes.
+   * Throws CONFIG_INVALID if two source keys could map to one destination key, or one key could
+   * match two prefixes.
    */
   constructor(options: FilterOptions) {
     const { prefixes, destPrefix } = options;
     if (destPrefix !== undefined && prefixes.length > 1) {
       throw new SyncerError(
         'CONFIG_INVALID',
-        'a destination prefix needs a single --prefix: keys of several would fall together',
+        'a destination prefix needs a single --prefix: keys from several prefixes could collide',
       );
     }
     const nested = prefixes.find((a, i) =>
@@ -60,7 +66,7 @@ export class KeyFilter {
     if (destPrefix?.startsWith(options.checkpointPrefix)) {
       throw new SyncerError(
         'CONFIG_INVALID',
-        'the destination prefix is that of the checkpoints, under which nothing is replicated',
+        'the destination prefix is under --checkpoint-prefix, where no keys are replicated: choose another --dest-prefix',
       );
     }
     const joined = options.isRegistry === true ? joinableDestPrefix(options) : destPrefix;
@@ -68,38 +74,40 @@ export class KeyFilter {
     this.concatenatedText = joined === destPrefix ? undefined : textOf(options);
   }
 
-  /** True when every key is replicated under its own name but those of checkpoints. */
+  /** True if every key except checkpoints is replicated under its own name. */
   get isIdentity(): boolean {
     const { prefixes, excludePrefixes, destPrefix } = this.#options;
     return prefixes.length === 0 && excludePrefixes.length === 0 && destPrefix === undefined;
   }
 
-  /** Where positions are kept at the destination. */
   get checkpointPrefix(): ByteString {
     return this.#options.checkpointPrefix;
   }
 
-  /** True when others may have keys of the same names at the destination, bound to leases of theirs. */
+  /**
+   * True if other clients may own keys with the same names at the destination, attached to their
+   * own leases.
+   */
   get sharesKeys(): boolean {
     return this.#options.isRegistry === true;
   }
 
-  /** True when keys may have another name at the destination. */
+  /** True if keys may have a different name at the destination. */
   get renames(): boolean {
     return this.#options.destPrefix !== undefined;
   }
 
-  /** A text that is equal for filters with equal options, in whatever order. */
+  /** A canonical form of the filter, independent of the order in which the prefixes were given. */
   get text(): string {
     return textOf(this.#options);
   }
 
-  /** True when --exclude-prefix covers a source key, and so every key under it. */
+  /** True if --exclude-prefix covers this source key, and therefore every key under it. */
   isExcluded(key: ByteString): boolean {
     return this.#options.excludePrefixes.some(prefix => isUnder(key, prefix, this.#options));
   }
 
-  /** True when some key under `other` can be under a --prefix. */
+  /** True if some key under `other` can also be under a --prefix. */
   overlapsPrefixes(other: ByteString): boolean {
     const options = this.#options;
     const overlaps = (prefix: ByteString): boolean =>
@@ -107,7 +115,7 @@ export class KeyFilter {
     return options.prefixes.length === 0 || options.prefixes.some(overlaps);
   }
 
-  /** The destination's key; undefined when the key is not replicated. */
+  /** Returns a source key's name at the destination, or undefined if the key is not replicated. */
   map(key: ByteString): ByteString | undefined {
     const { prefixes, destPrefix, checkpointPrefix } = this.#options;
     if (key.startsWith(checkpointPrefix)) return undefined;
@@ -117,13 +125,14 @@ export class KeyFilter {
     if (prefix === undefined) return undefined;
     if (destPrefix === undefined) return key;
     const mapped = (destPrefix + key.slice(prefix.length)) as ByteString;
-    // An empty key can't exist, and a checkpoint must never be written as data.
+    // etcd has no empty key, and replicated data must never overwrite a checkpoint.
     return mapped === '' || mapped.startsWith(checkpointPrefix) ? undefined : mapped;
   }
 
   /**
-   * Maps a range of source keys to the destination's names, both as in requests (rangeEnd '' = the single key). Only
-   * the part under the replaced prefix is mapped; undefined = there is no such part.
+   * Maps a range of source keys to destination keys. Both use request form, where an empty rangeEnd
+   * means a single key. Only the part under the replaced prefix is mapped; returns undefined if
+   * that part is empty.
    */
   mapRange(key: ByteString, rangeEnd: ByteString): KeyRange | undefined {
     const { destPrefix } = this.#options;
@@ -148,17 +157,17 @@ export class KeyFilter {
       : undefined;
   }
 
-  /** Returns true when a key of the destination is where a replicated source key lands. */
+  /** True if some replicated source key maps to this destination key. */
   isTarget(destinationKey: ByteString): boolean {
     const { destPrefix } = this.#options;
     if (destPrefix !== undefined && !destinationKey.startsWith(destPrefix)) return false;
     const key = this.unmap(destinationKey);
-    // With the whole tree under /zk, the key /zk2/a is not ours: 2/a is no path.
+    // If the whole tree is mapped to /zk, the key /zk2/a is not a target: 2/a is not a path.
     if (this.sharesKeys && destPrefix !== undefined && !key.startsWith('/')) return false;
     return this.map(key) !== undefined;
   }
 
-  /** The source's key that lands on a key under our prefixes of the destination. */
+  /** The inverse of `map`. The key must be under one of `destinationPrefixes`. */
   unmap(destinationKey: ByteString): ByteString {
     const { prefixes, destPrefix } = this.#options;
     if (destPrefix === undefined) return destinationKey;
@@ -166,8 +175,9 @@ export class KeyFilter {
   }
 
   /**
-   * The source's prefixes under which keys are replicated, ascending, none within another; [''] = all. Destination keys ascend
-   * with them. There may be other keys under them.
+   * The source prefixes that cover all replicated keys, sorted and non-overlapping; [''] means all
+   * keys. Their destination keys sort in the same order. They may also cover keys that are not
+   * replicated.
    */
   get sourcePrefixes(): readonly ByteString[] {
     const { prefixes } = this.#options;
@@ -175,14 +185,14 @@ export class KeyFilter {
     return prefixes.filter(b => !prefixes.some(a => a !== b && b.startsWith(a))).sort();
   }
 
-  /** The destination's prefixes that replicated keys can have, ascending; [''] = all. */
+  /** The destination prefixes that cover all replicated keys, sorted; [''] means all keys. */
   get destinationPrefixes(): readonly ByteString[] {
     const { destPrefix } = this.#options;
     return destPrefix === undefined ? this.sourcePrefixes : [destPrefix];
   }
 }
 
-/** The format is fixed: checkpoints store its hash. */
+/** This format must not change, because checkpoints store its hash. */
 function textOf({ prefixes, excludePrefixes, destPrefix }: FilterOptions): string {
   return JSON.stringify([[...prefixes].sort(), [...excludePrefixes].sort(), destPrefix ?? null]);
 }

@@ -1,12 +1,18 @@
 import type { ByteString } from './bytes.ts';
 import type { KeyHead, StateReader } from './changes.ts';
 
-/** From this many keys on (some 10 ms of work), keys are read over turns of the event loop and deleted by one change. */
+/**
+ * At this many keys (about 10 ms of work), a delete reads them over several turns of the event loop
+ * and becomes one `delete-keys` change.
+ */
 export const MANY_KEYS = 2_000;
 
 type Bound = Pick<StateReader, 'isAttached'>;
 
-/** The lease that a live key is bound to in the lessor's map; 0n when none (etcd mvcc put: GetLease). */
+/**
+ * Returns the lease that the lessor's map attaches a live key to, or 0n if there is none (etcd mvcc
+ * put: GetLease).
+ */
 export function attachedLease(state: Bound, key: ByteString, record: KeyHead | undefined): bigint {
   if (record === undefined || record.lease === 0n) return 0n;
   return state.isAttached(record.lease, key) ? record.lease : 0n;
@@ -29,7 +35,7 @@ export function* liveKeysAmong(
   for (const key of keys) if (state.getKeyHead(key) !== undefined) yield key;
 }
 
-/** Returns true when the key is in the ascending list, by binary search. */
+/** Binary search for a key in a sorted list. */
 export function isAmong(keys: readonly ByteString[], key: ByteString): boolean {
   let low = 0;
   let high = keys.length;

@@ -1,9 +1,11 @@
 import type { Position } from './position.ts';
 
 /**
- * Which term each index of the log has, as runs: a log of millions of entries has a handful of terms.
- * Pure bookkeeping, kept by the learner for what it has decided to append and by the log for what
- * it holds.
+ * Maps each log index to its term. Terms are stored as runs, because a log of millions of entries
+ * has only a few.
+ *
+ * The learner keeps one instance for the entries that it has decided to append, and the log keeps
+ * one for the entries that it holds.
  */
 export class LogTerms {
   #base: Position;
@@ -28,7 +30,6 @@ export class LogTerms {
     return this.#runs.at(-1)?.term ?? this.#base.term;
   }
 
-  /** Returns an independent copy. */
   clone(): LogTerms {
     const copy = new LogTerms(this.#base);
     copy.#last = this.#last;
@@ -36,21 +37,24 @@ export class LogTerms {
     return copy;
   }
 
-  /** Term of base.index..lastIndex; undefined outside. */
+  /** Returns the term at `index`, or undefined outside base.index..lastIndex. */
   termAt(index: number): number | undefined {
     if (index === this.#base.index) return this.#base.term;
     if (index < this.#base.index || index > this.#last) return undefined;
     return this.#runs[this.#firstRun(({ first }) => first > index) - 1]?.term;
   }
 
-  /** The first index whose term is at least `term`, where terms never fall; behind the last index when there is none. */
+  /**
+   * Returns the first index whose term is at least `term`, or lastIndex + 1 if there is none. Terms
+   * must never decrease.
+   */
   firstIndexOfTerm(term: number): number {
     return this.#runs[this.#firstRun(run => run.term >= term)]?.first ?? this.#last + 1;
   }
 
   /**
-   * Finds the first run for which `isFound` holds, as it must for all later ones; the number of runs when there is
-   * none.
+   * Binary search for the first run that satisfies `predicate`, which must also hold for all later
+   * runs. Returns the number of runs if there is none.
    */
   #firstRun(isFound: (run: { first: number; term: number }) => boolean): number {
     let low = 0;
@@ -63,19 +67,19 @@ export class LogTerms {
     return low;
   }
 
-  /** Adds lastIndex+1 with its term. */
+  /** Appends an entry with this term at lastIndex + 1. */
   push(term: number): void {
     this.#last += 1;
     if (this.#runs.at(-1)?.term !== term) this.#runs.push({ first: this.#last, term });
   }
 
-  /** Forgets everything after `index` (not below the base). */
+  /** Discards everything after `index`, but never the base. */
   truncate(index: number): void {
     this.#last = Math.max(this.#base.index, Math.min(this.#last, index));
     while ((this.#runs.at(-1)?.first ?? 0) > this.#last) this.#runs.pop();
   }
 
-  /** Moves the base up to `index`, which must be held. */
+  /** Advances the base to `index`, which must be in the log. */
   trim(index: number): void {
     const term = this.termAt(index);
     if (term === undefined || index <= this.#base.index) return;
@@ -91,8 +95,8 @@ export class LogTerms {
   }
 
   /**
-   * Highest index at or below `index` whose term is at most `term`; the base when there is none (raft
-   * log.findConflictByTerm).
+   * Returns the highest index at or below `index` whose term is at most `term`, or the base if
+   * there is none (raft log.findConflictByTerm).
    */
   lastIndexWithTermAtMost(index: number, term: number): number {
     let at = Math.min(index, this.#last);

@@ -1,26 +1,37 @@
-/** How a source is followed. Positions are compared within a kind only. */
+/** How a source is read. Positions are comparable only within one kind. */
 export type SourceKind = (typeof SOURCE_KINDS)[number];
 
 export const SOURCE_KINDS = ['raft', 'watch', 'zookeeper'] as const;
 
-/** Names a step in the history of a source; in etcd's log, that is an entry. */
+/** Identifies an entry in a source's history. `index` is a raft index, a revision or a zxid. */
 export interface Position {
   readonly index: number;
   readonly term: number;
 }
 
-/** One step in the history of a source: an entry of its log, a revision, a transaction. */
+/**
+ * One ordered unit of change from a source: a raft entry, a revision or a ZooKeeper transaction.
+ */
 export interface Step extends Position {
-  /** Kind of request, as raftpb.EntryType numbers them. */
+  /** The entry type, numbered as in raftpb.EntryType. */
   readonly type: number;
-  /** The request as the source keeps it, which may have an ID: see entryId. Empty when a source reports only results. */
+  /**
+   * The request as the source logged it, which may carry an ID (see `entryId`). Empty if the source
+   * reports only results.
+   */
   readonly data: Uint8Array;
 }
 
-/** ZooKeeper counts the transactions of each leader from the next multiple of this. */
+/**
+ * A zxid has the leader's epoch in its upper 32 bits, so each new leader starts at the next
+ * multiple of this.
+ */
 const EPOCH = 2 ** 32;
 
-/** Counts the steps after `from` up to `to`; across a change of ZooKeeper's leader, those of the last one. */
+/**
+ * Counts the entries in (from, to]. If the range spans a ZooKeeper leader change, only those of the
+ * last epoch are counted.
+ */
 export function stepsBetween(from: number, to: number): number {
   const isOtherEpoch = to - from > EPOCH / 2 && to >= EPOCH;
   return isOtherEpoch ? to % EPOCH : Math.max(0, to - from);

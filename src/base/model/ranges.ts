@@ -1,17 +1,18 @@
 import type { ByteString } from './bytes.ts';
 
-/** A half-open interval of keys; `end` undefined = to the last key. */
+/** A half-open interval of keys. An undefined `end` means no upper bound. */
 export interface KeyRange {
   readonly start: ByteString;
   readonly end: ByteString | undefined;
 }
 
-/** The range_end that means all keys from the key on. */
+/** The range_end that selects all keys from `key` onwards. */
 export const FROM_KEY = '\0' as ByteString;
 
 /**
- * Returns the range that a request's key and range_end stand for (apply mkGteRange, mvcc index): no end = the single
- * key, one zero byte = all keys from `key` on, else [key, end). Undefined when it can match nothing.
+ * Converts a request's key and range_end to a range (apply mkGteRange, mvcc index). An empty
+ * range_end selects the single key, a zero byte selects all keys from `key` onwards, and anything
+ * else selects [key, range_end). Returns undefined if the range is empty.
  */
 export function requestRange(key: ByteString, rangeEnd: ByteString): KeyRange | undefined {
   if (rangeEnd === '') return { start: key, end: successor(key) };
@@ -19,7 +20,7 @@ export function requestRange(key: ByteString, rangeEnd: ByteString): KeyRange | 
   return rangeEnd > key ? { start: key, end: rangeEnd } : undefined;
 }
 
-/** The next key after `key`. */
+/** Returns the smallest key greater than `key`. */
 export function successor(key: ByteString): ByteString {
   return `${key}\0` as ByteString;
 }

@@ -1,4 +1,4 @@
-/** Compares two releases, as in 3.5.30: below 0 when `a` is the older one. */
+/** Compares two versions such as 3.5.30. The result is negative if `a` is older. */
 export function compareVersions(a: string, b: string): number {
   const [x, y] = [numbersOf(a), numbersOf(b)];
   for (let i = 0; i < 3; i += 1) {
@@ -8,7 +8,7 @@ export function compareVersions(a: string, b: string): number {
   return 0;
 }
 
-/** Major, minor and patch; NaN for a part that is not a number. */
+/** Returns major, minor and patch, with NaN for a part that is not a number. */
 export function numbersOf(version: string): number[] {
   return version.split(/[.+-]/).map(part => Number.parseInt(part, 10));
 }

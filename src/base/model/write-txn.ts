@@ -5,7 +5,7 @@ import { successor } from './ranges.ts';
 
 /** The state of a key after a transaction has written to it. */
 interface Written {
-  /** undefined = deleted. */
+  /** Undefined if the key was deleted. */
   readonly record: KeyRecord | undefined;
   readonly attached: bigint;
 }
@@ -29,8 +29,8 @@ export function putRecord(
 }
 
 /**
- * One write transaction of the mvcc store: at most one new revision, reads see its own writes
- * (mvcc storeTxnWrite, all versions).
+ * Models one write transaction of etcd's mvcc store (storeTxnWrite, all versions). It creates at
+ * most one revision, and its reads see its own writes.
  */
 export class WriteTxn {
   /** The state before the transaction. */
@@ -38,10 +38,10 @@ export class WriteTxn {
   readonly #revision: number;
   readonly #changes: Change[] = [];
   readonly #written = new Map<ByteString, Written>();
-  /** Long lists of keys, each deleted at once; the writes in `#written` came after them. */
+  /** The key lists of bulk deletes. Writes in `#written` are newer and take precedence. */
   readonly #deleted: (readonly ByteString[])[] = [];
 
-  /** @param revision the revision that the transaction creates; the next one unless given */
+  /** @param revision the revision that the transaction creates; defaults to the next one */
   constructor(state: StateReader, revision = state.revision + 1) {
     this.state = state;
     this.#revision = revision;
@@ -52,7 +52,7 @@ export class WriteTxn {
     return written === undefined ? this.state.getKey(key) : written.record;
   }
 
-  /** @param revision the revision stored in the key's record; the transaction's unless given */
+  /** @param revision the revision stored in the key's record; defaults to the transaction's */
   put(key: ByteString, value: Uint8Array, lease: bigint, revision = this.#revision): void {
     const before = this.#head(key);
     const previousLease = this.#attached(key, before);
@@ -61,13 +61,16 @@ export class WriteTxn {
     this.#written.set(key, { record, attached: lease });
   }
 
-  /** Tombstones every live key of the range, ascending by bytes. */
+  /** Deletes every live key in the range, in byte order. */
   deleteRange(start: ByteString, end: ByteString | undefined): void {
     if (end === successor(start)) this.#delete(start);
     else this.#deleteAll(this.#liveIn(start, end));
   }
 
-  /** Tombstones the live keys bound to a lease, ascending by bytes; the first writes of the transaction. */
+  /**
+   * Deletes the live keys attached to a lease, in byte order. Must be the transaction's first
+   * write.
+   */
   deleteLeased(id: bigint): void {
     this.#deleteAll(this.state.liveKeysOf(id), id);
   }
@@ -90,14 +93,14 @@ export class WriteTxn {
     this.#written.set(key, DELETED);
   }
 
-  /** The changes in execution order, with the new revision last when there is one. */
+  /** Returns the changes in execution order, followed by the new revision if anything changed. */
   finish(): Change[] {
     if (this.#changes.length > 0)
       this.#changes.push({ kind: 'revision', revision: this.#revision });
     return this.#changes;
   }
 
-  /** Returns the transaction's last write to the key; undefined = it has not written to it. */
+  /** Returns the transaction's last write to the key, or undefined if there is none. */
   #writtenTo(key: ByteString): Written | undefined {
     const written = this.#written.get(key);
     if (written !== undefined || this.#deleted.length === 0) return written;

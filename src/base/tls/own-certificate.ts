@@ -8,7 +8,10 @@ const ANY = '2.5.29.37.0';
 const SERVERS = '1.3.6.1.5.5.7.3.1';
 const CLIENTS = '1.3.6.1.5.5.7.3.2';
 
-/** The limit on a certificate's use, as the end of a sentence; undefined = it is for servers and for clients. */
+/**
+ * Describes how the extended key usage restricts a certificate, as the end of a sentence. Returns
+ * undefined if it is valid for both servers and clients.
+ */
 export function limitOf(certificate: X509Certificate): string | undefined {
   // keyUsage is undefined for a certificate without this extension, which may be used for anything.
   const uses: readonly string[] | undefined = certificate.keyUsage;
@@ -20,7 +23,10 @@ export function limitOf(certificate: X509Certificate): string | undefined {
   return 'is neither for servers nor for clients (extended key usage)';
 }
 
-/** Why nobody who dials `urls` will take the certificate that is shown there; undefined = nothing speaks against it. */
+/**
+ * Explains why clients that connect to `urls` would reject this server certificate. Returns
+ * undefined if there is no known reason.
+ */
 export function flawWhenDialed(
   certificate: X509Certificate,
   urls: readonly string[],
@@ -36,8 +42,9 @@ export function flawWhenDialed(
 }
 
 /**
- * True when members accept the certificate from a client at this address (etcd client/pkg/transport/listener_tls.go): a
- * certificate that names addresses or hosts must name this address, or a host that resolves to it.
+ * True if etcd members accept the certificate from a client at this address (etcd
+ * client/pkg/transport/listener_tls.go). A certificate that lists any addresses or hosts must list
+ * this address, or a host that resolves to it.
  */
 export async function isFrom(certificate: X509Certificate, address: string): Promise<boolean> {
   const { hosts, addresses } = namesOf(certificate.subjectAltName);

@@ -1,6 +1,9 @@
 import { BlockList, isIP } from 'node:net';
 
-/** A name or an address of the extension, as Node.js prints it; what could be taken for two of them is in quotes. */
+/**
+ * Matches one subject alternative name as Node.js prints it. A value that could be mistaken for two
+ * is quoted.
+ */
 const ALTERNATIVE = /(?:^|, )([^:,"]+):(?:("(?:[^"\\]|\\.)*")|([^,"]*))/g;
 const LABEL = /^[A-Za-z0-9_][A-Za-z0-9_-]*$/;
 
@@ -23,9 +26,9 @@ export function namesOf(text: string | undefined): CertificateNames {
 }
 
 /**
- * True when a certificate is for a host by the rule of Go (crypto/x509 VerifyHostname), and so of etcd and etcdctl.
- * Node.js has another rule: it refuses `*.etcd` for `etcd-0.etcd`, and takes the common name where there is no
- * alternative name.
+ * True if a certificate is valid for a host under Go's rules (crypto/x509 VerifyHostname), which
+ * etcd and etcdctl use. Node.js differs: it rejects `*.etcd` for `etcd-0.etcd`, and falls back to
+ * the common name if there is no alternative name.
  */
 export function isNamedFor(text: string | undefined, host: string): boolean {
   const { hosts, addresses } = namesOf(text);
@@ -38,7 +41,7 @@ export function isNamedFor(text: string | undefined, host: string): boolean {
   );
 }
 
-/** For `checkServerIdentity` of Node's TLS and of gRPC. */
+/** The `checkServerIdentity` callback for Node.js's TLS and for gRPC. */
 export function checkServerIdentity(
   host: string,
   certificate: { readonly subjectaltname?: string },
@@ -70,7 +73,7 @@ function isHostname(name: string): boolean {
   return name.split('.').every(label => LABEL.test(label));
 }
 
-/** The first label may be a wildcard as a whole, if another one follows. */
+/** A pattern is a host name whose first label may be `*`, provided that another label follows. */
 function isPattern(name: string): boolean {
   return isHostname(name.replace(/^\*\./, ''));
 }
@@ -84,7 +87,7 @@ function matches(pattern: string, host: string): boolean {
   );
 }
 
-/** Lowers ASCII letters only: lowering other letters could turn a name into a different one. */
+/** Lowercases ASCII letters only. Lowercasing other letters could turn one name into another. */
 function lower(text: string): string {
   return text.replace(/[A-Z]/g, letter => letter.toLowerCase());
 }

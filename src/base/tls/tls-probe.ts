@@ -13,17 +13,19 @@ import {
 } from './tls-files.ts';
 
 const PROBE_MS = 2_000;
-/** From TLS 1.3 on the server judges our certificate after the handshake has ended for us. */
+/**
+ * How long to wait for a rejection. In TLS 1.3, the server verifies the client certificate after
+ * the client has completed its handshake.
+ */
 const REFUSAL_MS = 500;
 
 /** OpenSSL's reasons (X509_verify_cert_error) for a certificate that has expired or is not valid yet. */
 const EXPIRED = /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/;
 const NAME = /ALTNAME_INVALID/;
-/** The other side's verdict on what we sent; RFC 8446 section 6. */
+/** A TLS alert, by which the other side rejects the handshake (RFC 8446 section 6). */
 const ALERT = /alert/i;
 const PLAIN = /wrong version number|packet length too long|http request/i;
 
-/** A server as its URL names it. */
 interface ProbeTarget {
   readonly url: string;
   readonly host: string;
@@ -42,7 +44,10 @@ export function targetOf(url: string): ProbeTarget {
   };
 }
 
-/** The certificate that a server shows now, trusted or not; undefined when it is not reached. Nothing is sent. */
+/**
+ * Fetches a server's certificate, trusted or not, without sending a request. Returns undefined if
+ * the server is unreachable.
+ */
 export async function serverCertificate(
   url: string,
   material: TlsMaterial,
@@ -51,9 +56,9 @@ export async function serverCertificate(
 }
 
 /**
- * Finds out by a connection of its own whether TLS is why another one failed, and names the
- * certificates: neither HTTP nor gRPC tell whose certificate it was. Nothing of ours is sent.
- * Returns undefined when TLS is not the cause.
+ * Opens a separate connection to find out whether TLS caused another connection to fail. HTTP and
+ * gRPC errors do not identify the certificate at fault, so the returned error does. No application
+ * data is sent. Returns undefined if TLS is not the cause.
  */
 export async function probeTls(
   target: ProbeTarget,
@@ -64,21 +69,21 @@ export async function probeTls(
   const { url } = target;
   if (!target.secure) {
     if (!seen.isTls) return undefined;
-    return new SyncerError('TLS_MISMATCH', `${url} speaks TLS: name it with https://`, { url });
+    return new SyncerError('TLS_MISMATCH', `${url} expects TLS: use https:// in the URL`, { url });
   }
   const subject = subjectOf(seen.certificate);
   const issuer = issuerOf(seen.certificate);
   const details = { url, subject, issuer };
-  const its = `${url} shows the certificate of ${subject}, issued by ${issuer}`;
+  const its = `${url} presents a certificate for ${subject}, issued by ${issuer}`;
   if (seen.verdict !== undefined) {
     if (EXPIRED.test(seen.verdict)) {
       const { validFrom, validTo } = seen.certificate ?? {};
-      const text = `${its}, which is valid from ${validFrom} to ${validTo} only`;
+      const text = `${its}, which is only valid from ${validFrom} to ${validTo}`;
       return new SyncerError('TLS_EXPIRED', text, details);
     }
     if (NAME.test(seen.verdict)) {
       const names = seen.certificate?.subjectAltName ?? 'no name';
-      return new SyncerError('TLS_NAME', `${its}, which is for ${names}`, details);
+      return new SyncerError('TLS_NAME', `${its}, which is only valid for ${names}`, details);
     }
     const text = `${its}, which ${distrust(files, material)} (${seen.verdict})`;
     return new SyncerError('TLS_UNTRUSTED', text, details);
@@ -90,15 +95,18 @@ export async function probeTls(
   if (seen.error === undefined) return undefined;
   const hasAnswered = PLAIN.test(seen.error) || ALERT.test(seen.error);
   if (PLAIN.test(seen.error) || (!hasAnswered && (await speaksHttp(target)))) {
-    return new SyncerError('TLS_MISMATCH', `${url} does not speak TLS: name it with http://`, {
+    return new SyncerError('TLS_MISMATCH', `${url} does not use TLS: use http:// in the URL`, {
       url,
     });
   }
   if (!ALERT.test(seen.error)) return undefined;
-  return await refusal(target, `${url} refuses us (${alertOf(seen.error)})`, files, material);
+  return await refusal(target, `${url} rejected the TLS handshake (${alertOf(seen.error)})`, files, material);
 }
 
-/** @param from the address of ours that the server saw, where that may be why */
+/**
+ * @param from the local address of the connection, if the server may have rejected the certificate
+ *   because of it
+ */
 async function refusal(
   { url }: ProbeTarget,
   text: string,
@@ -110,7 +118,7 @@ async function refusal(
   const isMisplaced = own !== undefined && from !== undefined && !(await isFrom(own, from));
   const names = own?.subjectAltName;
   const reason = isMisplaced
-    ? `, which is for ${names} and does not name ${from}, the address that we come from`
+    ? `, which is for ${names} and does not name ${from}, the address that etcd-syncer connects from`
     : '';
   return new SyncerError('TLS_REFUSED', `${text}: ${shownCertificate(files, material)}${reason}`, {
     url,
@@ -119,13 +127,16 @@ async function refusal(
 }
 
 interface Seen {
-  /** The server took part in a handshake. */
+  /** True if the server took part in a TLS handshake. */
   isTls: boolean;
   certificate?: X509Certificate | undefined;
-  /** The reason why OpenSSL or the check of the name rejects the server's certificate. */
+  /** Why OpenSSL or the host name check rejected the server's certificate. */
   verdict?: string | undefined;
   error?: string;
-  /** Our address, when the server closed the connection after the handshake without a word. */
+  /**
+   * The local address, set if the server closed the connection after the handshake without an
+   * alert.
+   */
   droppedFrom?: string | undefined;
 }
 
@@ -140,10 +151,10 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Seen> {
       ...material,
       ...(isIP(host) === 0 ? { servername: host } : {}),
       ALPNProtocols: ['h2', 'http/1.1'],
-      // Only looked at: nothing is sent.
+      // The certificate is only inspected, and no data is sent.
       rejectUnauthorized: false,
     });
-    // Our own address, saved because the socket forgets it when it closes.
+    // Saved here because a closed socket no longer reports its local address.
     let from: string | undefined;
     const done = (): void => {
       clearTimeout(timer);
@@ -169,7 +180,7 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Seen> {
         return;
       }
       seen.error = errorText(error);
-      // A server that refuses by an alert speaks TLS.
+      // A server that sends an alert does use TLS.
       seen.isTls ||= ALERT.test(seen.error);
       done();
     });
@@ -179,12 +190,12 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Seen> {
   });
 }
 
-/** True when the target answers plain HTTP; all of etcd's ports know /version. */
+/** True if the target responds to plain HTTP. Every etcd port serves /version. */
 function speaksHttp({ host, port }: ProbeTarget): Promise<boolean> {
   return new Promise(resolve => {
     const sent = request({ host, port, path: '/version', agent: false, timeout: PROBE_MS });
     sent.once('response', response => {
-      // With 400 Go's net/http tells a plain client that TLS is wanted.
+      // Go's net/http responds with 400 to a plain HTTP request on a TLS port.
       resolve(response.statusCode !== 400);
       sent.destroy();
     });
@@ -195,19 +206,19 @@ function speaksHttp({ host, port }: ProbeTarget): Promise<boolean> {
   });
 }
 
-/** True when the other side has ended a handshake with a TLS alert: its verdict on what we sent. */
+/** True if the other side rejected the handshake with a TLS alert. */
 export function isAlert(error: unknown): boolean {
   return ALERT.test(errorText(error));
 }
 
-/** Extracts the alert from OpenSSL's error text; just 'alert' when the text names none. */
+/** Extracts the alert from OpenSSL's error text, or returns just 'alert' if it names none. */
 export function alertOf(text: string): string {
   return /alert [a-z ]+/i.exec(text)?.[0] ?? 'alert';
 }
 
 function distrust({ ca }: TlsFiles, material: TlsMaterial): string {
-  if (ca === undefined || material.ca === undefined) return "none of the system's CAs vouches for";
-  return `${ca} (${certificatesOf(material.ca, ca).map(subjectOf).join('; ')}) does not vouch for`;
+  if (ca === undefined || material.ca === undefined) return 'is not trusted by any system CA';
+  return `is not trusted by the CAs in ${ca} (${certificatesOf(material.ca, ca).map(subjectOf).join('; ')})`;
 }
 
 function ownCertificate({ cert }: TlsFiles, material: TlsMaterial): X509Certificate | undefined {
@@ -215,11 +226,11 @@ function ownCertificate({ cert }: TlsFiles, material: TlsMaterial): X509Certific
   return certificatesOf(material.cert, cert)[0];
 }
 
-/** Describes the certificate that we show, and any limit on its use. */
+/** Describes the certificate that etcd-syncer presents, including any usage restriction. */
 export function shownCertificate(files: TlsFiles, material: TlsMaterial): string {
   const own = ownCertificate(files, material);
-  if (own === undefined) return 'it wants a certificate, and none is given';
+  if (own === undefined) return 'a certificate is required, and none is configured';
   const limit = limitOf(own);
-  const text = `we show that of ${subjectOf(own)} from ${files.cert}`;
+  const text = `etcd-syncer presents the certificate of ${subjectOf(own)} from ${files.cert}`;
   return limit === undefined ? text : `${text}, which ${limit}`;
 }

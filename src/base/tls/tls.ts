@@ -8,21 +8,24 @@ import { probeTls, shownCertificate, targetOf } from './tls-probe.ts';
 export type { TlsFiles, TlsMaterial } from './tls-files.ts';
 
 const POLL_MS = 5_000;
-/** The time after which files that are being replaced one by one should match each other again. */
+/** How long to wait for files that are being replaced one by one to match each other again. */
 const REPLACED_MS = 1_000;
-/** A server that fails is looked at this often at most. */
+/** The minimum interval between probes of one failing server. */
 const PROBE_EVERY_MS = 5_000;
 const MAX_PROBED = 64;
-/** Errors of a server that was not reached at all: TLS is not their cause. */
+/** Errors that mean the server was not reached at all, so TLS cannot be the cause. */
 const NOT_REACHED =
   /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|EADDRNOTAVAIL/;
 
-/** Called for unusable files, at each look until they are mended, and for our certificates outside their validity. */
+/**
+ * Called on every poll while the files are unusable, and for each configured certificate that has
+ * expired or is not valid yet.
+ */
 export type OnTlsTrouble = (error: SyncerError) => void;
 
 /**
- * Certificate files that are read again when they change. Files that can't be used are logged once
- * and the last good ones stay in use.
+ * Provides TLS material from files, and reloads it when they change. If the new files are unusable,
+ * the error is logged once and the last valid material stays in use.
  */
 export class TlsSource {
   readonly #files: TlsFiles;
@@ -49,7 +52,7 @@ export class TlsSource {
     this.#stamp = stamp;
   }
 
-  /** Reads the files, and watches them until it is closed. Errors: TLS_FILES. */
+  /** Loads the files, and polls them for changes until `close`. Throws TLS_FILES. */
   static async open(files: TlsFiles, logger: Logger, onTrouble?: OnTlsTrouble): Promise<TlsSource> {
     const stamp = await stampOf(files);
     const source = new TlsSource(files, logger, onTrouble, await loadReplaced(files), stamp);
@@ -65,7 +68,7 @@ export class TlsSource {
     return this.#material;
   }
 
-  /** Describes the certificate that we show, and any limit on its use. */
+  /** Describes the certificate that etcd-syncer presents, including any usage restriction. */
   get shown(): string {
     return shownCertificate(this.#files, this.#material);
   }
@@ -74,7 +77,7 @@ export class TlsSource {
     this.#onChange.push(handler);
   }
 
-  /** Looks at the files now. */
+  /** Reloads the files now if they have changed. */
   async refresh(): Promise<void> {
     try {
       const stamp = await stampOf(this.#files);
@@ -84,23 +87,23 @@ export class TlsSource {
       this.#reported = '';
       this.#probed.clear();
       const { ca, cert } = this.#files;
-      this.#logger.info({ ca, cert }, 'certificate files have changed and are in use');
+      this.#logger.info({ ca, cert }, 'reloaded certificate files');
       this.#warnOfExpired();
       for (const handler of this.#onChange) handler();
     } catch (cause) {
       const error = toSyncerError(cause);
-      // Reported at each look, so that the error count shows that the trouble lasts.
+      // Reported on every poll, so that the error counter shows that the problem persists.
       this.#onTrouble?.(error);
       if (error.message === this.#reported) return;
       this.#reported = error.message;
-      this.#logger.error({ code: error.code, error }, 'new certificate files cannot be used');
+      this.#logger.error({ code: error.code, error }, 'the new certificate files cannot be used, keeping the previous ones');
     }
   }
 
   /**
-   * Why a connection to `url` (http(s)://host:port) failed, when TLS is the cause: TLS_UNTRUSTED,
-   * TLS_EXPIRED, TLS_NAME, TLS_REFUSED or TLS_MISMATCH with the certificates' subjects; else
-   * undefined. Connects to look, every few seconds at most.
+   * Diagnoses a failed connection to `url` (http(s)://host:port). If TLS is the cause, returns
+   * TLS_UNTRUSTED, TLS_EXPIRED, TLS_NAME, TLS_REFUSED or TLS_MISMATCH with the certificates'
+   * subjects; otherwise undefined. Probes each server at most once every few seconds.
    */
   async explain(url: string, failure: unknown): Promise<SyncerError | undefined> {
     const isOurs = failure instanceof Error && failure.name === 'AbortError';
@@ -122,14 +125,14 @@ export class TlsSource {
   #warnOfExpired(): void {
     for (const expired of expiredOf(this.#files, this.#material, Date.now())) {
       const { file, subject, from, until } = expired;
-      const text = `our certificate in ${file} (${subject}) is valid from ${from} until ${until}`;
+      const text = `the certificate in ${file} (${subject}) is only valid from ${from} until ${until}`;
       this.#onTrouble?.(new SyncerError('TLS_EXPIRED', text));
       this.#logger.error({ code: 'TLS_EXPIRED', ...expired }, text);
     }
   }
 }
 
-/** The text and the system's code of an error and its causes. */
+/** Joins the system codes and messages of an error and of any errors that it aggregates. */
 function reasonOf(failure: unknown): string {
   if (!(failure instanceof Error)) return String(failure);
   const code = 'code' in failure ? String(failure.code) : '';
@@ -137,7 +140,10 @@ function reasonOf(failure: unknown): string {
   return [code, failure.message, ...parts].join(' ');
 }
 
-/** Changes when any of the files does, also when a symbolic link is turned (Kubernetes secrets). */
+/**
+ * Returns a value that changes whenever a file does, including when a symbolic link is repointed,
+ * as with Kubernetes secrets.
+ */
 async function stampOf(files: TlsFiles): Promise<string> {
   const stamps: string[] = [];
   for (const path of [files.ca, files.cert, files.key]) {
@@ -152,12 +158,15 @@ async function stampOf(files: TlsFiles): Promise<string> {
   return stamps.join(' ');
 }
 
-/** Loads the files, with a second try in case they are just being replaced one by one: that must not end a start. */
+/**
+ * Loads the files, and retries once in case they are being replaced one by one. A rotation must not
+ * make startup fail.
+ */
 async function loadReplaced(files: TlsFiles): Promise<TlsMaterial> {
   try {
     return await loadTlsFiles(files);
   } catch {
-    // If the files are really unusable, the second try throws the reason.
+    // If the files really are unusable, the second attempt throws the reason.
     await sleep(REPLACED_MS);
     return await loadTlsFiles(files);
   }

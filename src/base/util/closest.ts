@@ -1,6 +1,5 @@
-/** How many names a suggestion lists at most. */
 const MAX_SUGGESTIONS = 3;
-/** A shorter word is part of too many names to say anything. */
+/** Shorter words are substrings of too many names to give useful suggestions. */
 const MIN_PART_LENGTH = 4;
 
 /**

@@ -1,5 +1,5 @@
 export interface WaitOptions {
-  /** Ends the wait with the signal's reason. */
+  /** Aborting it rejects the wait with the signal's reason. */
   readonly signal?: AbortSignal;
   readonly timeoutMs?: number;
 }
@@ -8,7 +8,7 @@ export interface WaitOptions {
 export class Condition {
   readonly #waiters = new Set<() => void>();
 
-  /** Costs nothing while nobody waits. */
+  /** Allocates nothing if there are no waiters. */
   notify(): void {
     if (this.#waiters.size > 0) for (const check of [...this.#waiters]) check();
   }
@@ -19,7 +19,10 @@ export class Condition {
     await this.until(() => ++checks > 1, { signal, timeoutMs });
   }
 
-  /** Resolves with true once `holds` is true, or with false at the timeout. The timer does not keep the process alive. */
+  /**
+   * Resolves with true once `predicate` holds, or with false at the timeout. The timer does not
+   * keep the process alive.
+   */
   until(holds: () => boolean, options: WaitOptions = {}): Promise<boolean> {
     const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;
     if (holds()) return Promise.resolve(true);

@@ -12,10 +12,13 @@ import { dirname, join } from 'node:path';
 import { systemCode } from '../errors/errors.ts';
 import { formatBytes } from './units.ts';
 
-/** Disk space that large files must leave free for the log and the state: without room for them the process ends. */
+/**
+ * Disk space that large files must leave free for the log and the state. The process exits if it
+ * cannot write those.
+ */
 const RESERVE_BYTES = 256 * 1024 ** 2;
 
-/** The text of a file; undefined when there is none. Errors: those of the file system. */
+/** Reads a text file, or returns undefined if it does not exist. */
 export async function readIfThere(path: string): Promise<string | undefined> {
   try {
     return await readFile(path, 'utf8');
@@ -25,32 +28,32 @@ export async function readIfThere(path: string): Promise<string | undefined> {
   }
 }
 
-/** Room for us on the disk of a directory. Errors: those of the file system. */
+/** Returns the space available to unprivileged users on a directory's file system. */
 export async function freeBytes(dir: string): Promise<number> {
   const { bavail, bsize } = await statfs(dir);
   return bavail * bsize;
 }
 
 /**
- * Says why a file of `bytes` must not be written in a directory, whose disk also holds log and state; undefined = there
- * is room. Errors: those of the file system.
+ * Checks that a file of `bytes` fits into `dir` while leaving the reserve for the log and the
+ * state. Returns a description of the shortage, or undefined if there is enough space.
  */
 export async function lackOfRoom(dir: string, bytes: number): Promise<string | undefined> {
   const free = await freeBytes(dir);
   if (free >= bytes + RESERVE_BYTES) return undefined;
-  const needed = `${formatBytes(bytes)}, and ${formatBytes(RESERVE_BYTES)} beside it`;
-  return `${formatBytes(free)} free, needed are ${needed}`;
+  const needed = `${formatBytes(bytes)} plus a reserve of ${formatBytes(RESERVE_BYTES)}`;
+  return `${formatBytes(free)} free, need ${needed}`;
 }
 
-/** A name that was made, replaced or removed survives a power cut only when its directory was synced. */
+/** Fsyncs a directory. Creating, renaming or deleting a file is durable only after this. */
 export async function syncDirectory(path: string): Promise<void> {
   await using dir = await open(path, 'r');
   await dir.sync();
 }
 
 /**
- * Replaces a file, or makes it, with mode 0600: a crash leaves the old text or the new one. Errors: those of the file
- * system.
+ * Atomically creates or replaces a file, with mode 0600. A crash leaves either the old or the new
+ * contents.
  */
 export async function replaceFile(path: string, text: string): Promise<void> {
   const file = await open(`${path}.tmp`, 'w', 0o600);
@@ -65,8 +68,9 @@ export async function replaceFile(path: string, text: string): Promise<void> {
 }
 
 /**
- * When run as root, gives all files in a directory to its owner: otherwise a service could not read what a command run by
- * hand has left there. Files that can't be given away, as in some containers, stay as they are.
+ * When run as root, changes the owner of everything in a directory to the directory's owner.
+ * Otherwise the service could not read files left there by a manually run command. Failures, as in
+ * some containers, are ignored.
  */
 export async function giveToOwner(dir: string): Promise<void> {
   if (process.getuid?.() !== 0) return;
@@ -76,11 +80,14 @@ export async function giveToOwner(dir: string): Promise<void> {
     for (const name of await readdir(dir, { recursive: true }))
       await lchown(join(dir, name), uid, gid);
   } catch {
-    // The next process to start fails on the file, and names it.
+    // The next process to start reports the file that it cannot access.
   }
 }
 
-/** Writes all buffers at `offset`: on a disk that fills up, one write may take a part of them and report no error. */
+/**
+ * Writes all buffers at `offset`, continuing after short writes. On a nearly full disk, a write can
+ * be short without reporting an error.
+ */
 export async function writeAll(
   file: FileHandle,
   buffers: readonly Uint8Array[],

@@ -1,6 +1,6 @@
 /**
- * Does the work for all items, at most `width` at a time. Rejects with the first error, after which no further item
- * is begun.
+ * Runs `work` for all items, at most `concurrency` at a time. Rejects with the first error, and
+ * starts no further items after it.
  */
 export async function inParallel<T>(
   items: readonly T[],

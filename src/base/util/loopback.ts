@@ -1,2 +1,2 @@
-/** Matches loopback hosts, also in the form that they have in a URL. */
+/** Matches loopback hosts, including the bracketed IPv6 form used in URLs. */
 export const LOOPBACK = /^(127\.|\[?::1\]?$|localhost$)/;

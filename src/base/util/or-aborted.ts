@@ -1,4 +1,7 @@
-/** Waits for work that takes no signal. Errors: those of the work, or the signal's reason while the work may go on. */
+/**
+ * Waits for work that cannot be cancelled. If the signal is aborted first, rejects with its reason
+ * and leaves the work running.
+ */
 export async function orAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   let stop = (): void => undefined;
   const aborted = new Promise<never>((_, reject) => {

@@ -1,12 +1,18 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Waits `delayMs`, or not at all if negative. Errors: the signal's reason, in place of the timer's own AbortError. */
+/**
+ * Waits for `delayMs`, treating a negative delay as 0. On abort, rejects with the signal's reason
+ * instead of an AbortError.
+ */
 export async function pause(delayMs: number, signal: AbortSignal): Promise<void> {
   await sleep(Math.max(0, delayMs), undefined, { signal }).catch(() => signal.throwIfAborted());
 }
 
-/** Repeats `work` with a pause of `delayMs` after each run, until the signal is aborted. Errors: those of `work`. */
+/**
+ * Repeats `work` with a pause of `delayMs` after each run, until the signal is aborted or `work`
+ * throws.
+ */
 export async function repeat(
   work: () => Promise<unknown>,
   delayMs: number,
@@ -19,8 +25,8 @@ export async function repeat(
 }
 
 /**
- * A signal that is aborted with `signal`, or after so many milliseconds. AbortSignal.timeout will not do: within
- * AbortSignal.any Node.js 20 collects it as garbage, and it never fires.
+ * Returns a signal that is aborted with `signal`, or after `timeoutMs`. AbortSignal.timeout cannot
+ * be used here: inside AbortSignal.any, Node.js 20 garbage-collects it and it never fires.
  */
 export function withTimeout(signal: AbortSignal, timeoutMs: number): AbortSignal {
   const late = new AbortController();

@@ -5,16 +5,19 @@ import type { Logger } from '../logger.ts';
 
 const INITIAL_DELAY_MS = 100;
 const MAX_DELAY_MS = 10_000;
-/** Below this a retry is nothing unusual; above WARN_DELAY_MS somebody should look. */
+/**
+ * Retries are logged at info level until the backoff reaches WARN_DELAY_MS, and at error level from
+ * ERROR_DELAY_MS.
+ */
 const WARN_DELAY_MS = 1_000;
 const ERROR_DELAY_MS = 5_000;
 
 export interface RetryOptions {
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** The action being tried, for the log: "reach the destination". */
+  /** The operation, worded to follow "could not" in the log: "reach the destination". */
   readonly what: string;
-  /** True for errors that a retry cannot fix; by default the catalogue says which those are. */
+  /** Identifies errors that a retry cannot fix. By default the error catalogue decides. */
   readonly isPermanent?: (error: SyncerError) => boolean;
   readonly onRetry?: (error: SyncerError) => void;
   readonly maxDelayMs?: number;
@@ -23,9 +26,11 @@ export interface RetryOptions {
 }
 
 /**
- * The one retry loop: full jitter over a growing delay, a log level that grows with it, permanent
- * errors thrown at once. An error that repeats is logged at its 1st, 2nd, 4th, 8th ... time: an outage may last a night.
- * Resolves with the first success; rejects with the permanent error, or with the signal's reason when it is aborted.
+ * Retries `attempt` with exponential backoff and full jitter, until it succeeds, fails with a
+ * permanent error, or the signal is aborted.
+ *
+ * The log level rises with the backoff. An outage may last all night, so a repeated error is logged
+ * only on its 1st, 2nd, 4th, 8th ... occurrence.
  */
 export async function retry<T>(attempt: () => Promise<T>, options: RetryOptions): Promise<T> {
   const { logger, signal, what } = options;
@@ -64,7 +69,7 @@ async function defaultSleep(delayMs: number, signal: AbortSignal): Promise<void>
   try {
     await sleep(delayMs, undefined, { signal });
   } catch (error) {
-    // On abort, throw the signal's reason in place of the timer's own AbortError.
+    // On abort, throw the signal's reason instead of the timer's AbortError.
     signal.throwIfAborted();
     throw error;
   }

@@ -25,7 +25,7 @@ export async function socketPath(directory: string, name: string): Promise<Socke
     const fd = openSync(dir, 'r');
     return { path: `/proc/self/fd/${fd}/${name}`, free: async () => closeSync(fd) };
   }
-  // TMPDIR may be long itself.
+  // Use /tmp, because TMPDIR may itself be too long.
   const links = await mkdtemp('/tmp/etcd-syncer-');
   await symlink(dir, join(links, 'dir'));
   return { path: join(links, 'dir', name), free: () => rm(links, { recursive: true }) };

@@ -11,7 +11,7 @@ export function formatBytes(bytes: number): string {
   return `${unit === 0 ? Math.round(value) : value.toFixed(1)} ${UNITS[unit]}`;
 }
 
-/** "1,234,567": digits in groups, as people read them. */
+/** "1,234,567". */
 export function formatCount(count: number): string {
   return count.toLocaleString('en-US');
 }

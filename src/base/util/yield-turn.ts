@@ -1,4 +1,4 @@
-/** Lets the event loop do what else is due: timers, and what came from the network and the disk. */
+/** Yields to the event loop, so that pending timers and I/O callbacks can run. */
 export function yieldTurn(): Promise<void> {
   return new Promise(resolve => setImmediate(resolve));
 }

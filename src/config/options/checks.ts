@@ -2,13 +2,13 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import type { OptionTable, ValuesOf } from '../option.ts';
 import { count, duration, percent, timer } from '../values.ts';
 
-/** Comparisons that `run` makes from time to time. */
+/** Options for the comparisons that `run` performs on a schedule. */
 export const CHECKS_OPTIONS = {
   checkInterval: {
     schema: timer,
     default: '0',
     placeholder: '<duration>',
-    help: 'compare the destination with the source this often, as `check` does (in replica mode: by their hashes); needs --source-endpoints; 0 = never',
+    help: 'how often to compare the destination with the source, as `check` does (in replica mode: by hash); needs --source-endpoints; 0 = never',
     commands: ['run'],
     appliesTo: APPLIES.etcdSource,
     refusedIn: {
@@ -20,7 +20,7 @@ export const CHECKS_OPTIONS = {
     schema: count,
     default: '5000',
     placeholder: '<n>',
-    help: 'keys a second that --check-interval reads of each side; 0 = no limit',
+    help: 'maximum keys per second that a scheduled check reads from each cluster; 0 = no limit',
     commands: ['run'],
     appliesTo: APPLIES.etcdMirror,
     needs: { option: 'checkInterval' },
@@ -29,7 +29,7 @@ export const CHECKS_OPTIONS = {
     schema: percent,
     default: '50',
     placeholder: '<percent>',
-    help: 'share of the time that --check-interval may read each side: the slower it answers, the longer it is left alone',
+    help: 'maximum percentage of time that a scheduled check spends reading each cluster; slower responses lead to longer pauses',
     commands: ['run'],
     appliesTo: APPLIES.etcdMirror,
     needs: { option: 'checkInterval' },
@@ -38,7 +38,7 @@ export const CHECKS_OPTIONS = {
     schema: duration,
     default: '5s',
     placeholder: '<duration>',
-    help: '--check-interval waits while replication lags more than this; 0 = it does not look',
+    help: 'pause a scheduled check while the replication lag exceeds this; 0 = never pause',
     commands: ['run'],
     appliesTo: APPLIES.etcdMirror,
     needs: { option: 'checkInterval' },
@@ -47,7 +47,7 @@ export const CHECKS_OPTIONS = {
     schema: percent,
     default: '100',
     placeholder: '<percent>',
-    help: 'share of the values and TTLs that --check-interval compares, another part each time; keys and bindings are compared all',
+    help: 'percentage of values and TTLs that a scheduled check compares, a different part each time; key names and their leases are always compared in full',
     commands: ['run'],
     appliesTo: APPLIES.etcdMirror,
     needs: { option: 'checkInterval' },

@@ -2,18 +2,18 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import { file, NEEDING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { count, endpoint, flag, list, size, text, word } from '../values.ts';
 
-/** The cluster that is replicated to. */
+/** Options for the cluster that is written to. */
 export const DESTINATION_OPTIONS = {
   destEndpoints: {
     schema: list(endpoint),
     default: [],
     placeholder: '<urls>',
-    help: 'client URLs of the destination; in replica mode those of the standby, which only check and probe use',
+    help: 'client URLs of the destination; in replica mode, those of the standby, used only by check and probe',
     commands: NEEDING.destination,
     appliesTo: APPLIES.always,
   },
   destCacert: {
-    ...file('CA that signed the certificates of the destination'),
+    ...file("CA bundle that verifies the destination's server certificates"),
     commands: NEEDING.destination,
     appliesTo: APPLIES.always,
     needs: { option: 'destEndpoints' },
@@ -25,7 +25,7 @@ export const DESTINATION_OPTIONS = {
     needs: { option: 'destEndpoints' },
   },
   destKey: {
-    ...secretFile('key of --dest-cert'),
+    ...secretFile('private key for --dest-cert'),
     commands: NEEDING.destination,
     appliesTo: APPLIES.always,
     needs: { option: 'destEndpoints' },
@@ -34,7 +34,7 @@ export const DESTINATION_OPTIONS = {
     schema: text.optional(),
     placeholder: '<name>',
     secret: 'login',
-    help: 'user at the destination; its password comes from --dest-password-file, the environment, or `name:password`',
+    help: 'user at the destination; set its password with --dest-password-file, the environment, or `name:password` (visible in the process list)',
     commands: NEEDING.destination,
     appliesTo: APPLIES.always,
     needs: { option: 'destEndpoints' },
@@ -49,7 +49,7 @@ export const DESTINATION_OPTIONS = {
     schema: word('refuse', 'merge', 'prune'),
     default: 'refuse',
     placeholder: '<mode>',
-    help: 'destination not empty at the first start: refuse, merge (keep foreign keys, also at later starts) or prune (delete them, also at a later start)',
+    help: 'what to do if the destination is not empty at the first start: refuse, merge (keep keys that the source does not have) or prune (delete them); merge and prune also apply to later starts',
     commands: NEEDING.writing,
     appliesTo: APPLIES.mirror,
   },
@@ -57,14 +57,14 @@ export const DESTINATION_OPTIONS = {
     schema: text.min(1),
     default: '__etcd_syncer__/',
     placeholder: '<prefix>',
-    help: 'where positions are kept at the destination; keys under it are never replicated',
+    help: 'prefix under which the replication checkpoint is stored at the destination; keys under it are never replicated',
     commands: NEEDING.destination,
     appliesTo: APPLIES.always,
   },
   destIsClone: {
     schema: flag,
     default: false,
-    help: 'the destination is not the cluster of the same ID that is replicated to the source, but a clone of it at the end of a chain: go on in spite of PAIR_REVERSED',
+    help: 'skip the replication loop check (PAIR_REVERSED); for a destination at the end of a chain that is a clone of an upstream cluster and shares its ID',
     commands: NEEDING.replication,
     appliesTo: APPLIES.etcdMirror,
   },
@@ -72,7 +72,7 @@ export const DESTINATION_OPTIONS = {
     schema: count,
     default: '128',
     placeholder: '<n>',
-    help: "the destination's limit of operations in a transaction",
+    help: "maximum operations per transaction; set it to the destination's --max-txn-ops",
     commands: NEEDING.replication,
     appliesTo: APPLIES.mirror,
   },
@@ -80,7 +80,7 @@ export const DESTINATION_OPTIONS = {
     schema: size,
     default: '1.5MiB',
     placeholder: '<size>',
-    help: "the destination's limit of request bytes",
+    help: "maximum request size; set it to the destination's --max-request-bytes",
     commands: NEEDING.replication,
     appliesTo: APPLIES.mirror,
   },

@@ -2,12 +2,15 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import type { OptionTable, ValuesOf } from '../option.ts';
 import { flag, httpUrl, text, timer, wholeSeconds } from '../values.ts';
 
-/** Several replicas, of which one writes. */
+/**
+ * Options for running several instances, of which one is active. The released names say "replica"
+ * for an instance.
+ */
 export const HA_OPTIONS = {
   ha: {
     schema: flag,
     default: false,
-    help: 'one of several replicas: one writes, the others stand by; needs --source-endpoints, and --join with --source=raft',
+    help: 'run as one of several instances, one active and the others passive; needs --source-endpoints, and --join with --source=raft',
     commands: ['run', 'promote'],
     appliesTo: APPLIES.mirror,
     refusedIn: {
@@ -18,7 +21,7 @@ export const HA_OPTIONS = {
   replicaName: {
     schema: text.optional(),
     placeholder: '<name>',
-    help: 'what this replica is called with --ha (default: the host name)',
+    help: 'name of this instance with --ha (default: the host name)',
     commands: ['run', 'promote'],
     appliesTo: APPLIES.mirror,
     needs: { option: 'ha' },
@@ -26,16 +29,16 @@ export const HA_OPTIONS = {
   replicaUrl: {
     schema: httpUrl.optional(),
     placeholder: '<url>',
-    help: 'where other replicas reach the HTTP port of this one with --ha (default: --http-listen)',
+    help: "URL at which other instances reach this instance's HTTP port with --ha (default: --http-listen)",
     commands: ['run', 'promote'],
     appliesTo: APPLIES.mirror,
     needs: { option: 'ha' },
   },
   haLeaseTtl: {
-    schema: timer.pipe(wholeSeconds.min(1, 'must be 1s or more')),
+    schema: timer.pipe(wholeSeconds.min(1, 'must be at least 1s')),
     default: '2s',
     placeholder: '<duration>',
-    help: 'after how long without a sign of life another replica takes over; the destination raises what is below three halves of its election timeout',
+    help: "how long the active instance may be unresponsive before another takes over; the effective minimum is 1.5 times the destination's election timeout",
     commands: ['run', 'promote'],
     appliesTo: APPLIES.mirror,
     needs: { option: 'ha' },

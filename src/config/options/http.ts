@@ -2,34 +2,34 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import { file, NEEDING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { listenAddress, url } from '../values.ts';
 
-/** The HTTP port of a running process, and how commands ask there. */
+/** Options for the HTTP port of a running process, and for the commands that connect to it. */
 export const HTTP_OPTIONS = {
   httpListen: {
     schema: listenAddress,
     default: '127.0.0.1:9380',
     placeholder: '<host:port>',
-    help: 'health, metrics and status',
+    help: 'address to listen on for health checks, metrics, status and admin requests',
     commands: NEEDING.httpServer,
     appliesTo: APPLIES.always,
   },
   httpCertFile: {
-    ...file('certificate of --http-listen, which then is https'),
+    ...file('server certificate for --http-listen; enables HTTPS'),
     commands: NEEDING.httpServer,
     appliesTo: APPLIES.always,
   },
   httpKeyFile: {
-    ...secretFile('key of --http-cert-file'),
+    ...secretFile('private key for --http-cert-file'),
     commands: NEEDING.httpServer,
     appliesTo: APPLIES.always,
   },
   httpClientCaFile: {
-    ...file('CA whose client certificates are those of operators'),
+    ...file('CA bundle that verifies client certificates for admin requests'),
     commands: NEEDING.httpServer,
     appliesTo: APPLIES.always,
   },
   httpTokenFile: {
     ...secretFile(
-      'file with the token for remote admin requests, 16 bytes or more; commands on the same host need only --data-dir',
+      'file with the token for remote admin requests, at least 16 bytes; commands on the same host need only --data-dir',
     ),
     commands: NEEDING.httpServer,
     appliesTo: APPLIES.always,
@@ -42,17 +42,17 @@ export const HTTP_OPTIONS = {
     appliesTo: APPLIES.always,
   },
   httpServerCaFile: {
-    ...file('CA that signed the certificate of --http-url'),
+    ...file('CA bundle that verifies the server certificate of --http-url'),
     commands: NEEDING.httpClient,
     appliesTo: APPLIES.always,
   },
   httpClientCertFile: {
-    ...file('our certificate as an operator at --http-url'),
+    ...file('client certificate for admin requests to --http-url'),
     commands: NEEDING.httpClient,
     appliesTo: APPLIES.always,
   },
   httpClientKeyFile: {
-    ...secretFile('key of --http-client-cert-file'),
+    ...secretFile('private key for --http-client-cert-file'),
     commands: NEEDING.httpClient,
     appliesTo: APPLIES.always,
   },

@@ -2,13 +2,13 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import { file, NEEDING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { dialedPeerUrl, flag, list, peerUrl, text } from '../values.ts';
 
-/** Our member at the source: its peer port, its certificate and its name. */
+/** Options for etcd-syncer's learner in the source: its peer port, certificates and name. */
 export const SEAT_OPTIONS = {
   listenPeerUrls: {
     schema: list(peerUrl),
     default: ['http://127.0.0.1:2390'],
     placeholder: '<urls>',
-    help: 'where to listen for the members of the source',
+    help: "URLs to listen on for peer traffic from the source's members",
     commands: NEEDING.seat,
     appliesTo: APPLIES.learner,
   },
@@ -16,22 +16,22 @@ export const SEAT_OPTIONS = {
     schema: list(dialedPeerUrl),
     default: [],
     placeholder: '<urls>',
-    help: 'how the members reach us: the peer URLs of the seat (default: --listen-peer-urls)',
+    help: "peer URLs of the learner, at which the source's members reach etcd-syncer (default: --listen-peer-urls)",
     commands: NEEDING.seat,
     appliesTo: APPLIES.learner,
   },
   peerTrustedCaFile: {
-    ...file('CA of the peer port, both directions; with it, members must show a certificate'),
+    ...file('CA bundle that verifies peers on inbound and outbound connections; if set, members must present a certificate'),
     commands: NEEDING.peerTls,
     appliesTo: APPLIES.learner,
   },
   peerCertFile: {
-    ...file('certificate of the peer port, both directions'),
+    ...file('certificate for inbound and outbound peer connections'),
     commands: NEEDING.peerTls,
     appliesTo: APPLIES.learner,
   },
   peerKeyFile: {
-    ...secretFile('key of --peer-cert-file'),
+    ...secretFile('private key for --peer-cert-file'),
     commands: NEEDING.peerTls,
     appliesTo: APPLIES.learner,
   },
@@ -39,7 +39,7 @@ export const SEAT_OPTIONS = {
     schema: list(text),
     default: [],
     placeholder: '<names>',
-    help: 'common names of the certificates that members may show at the peer port (default: any of the CA)',
+    help: 'accept only peer certificates with one of these common names (default: any signed by the CA)',
     commands: NEEDING.replication,
     appliesTo: APPLIES.learner,
   },
@@ -47,14 +47,14 @@ export const SEAT_OPTIONS = {
     schema: list(text),
     default: [],
     placeholder: '<hosts>',
-    help: 'instead of --peer-cert-allowed-cn: hosts or addresses of which those certificates must name one',
+    help: 'accept only peer certificates that name one of these hosts or addresses; an alternative to --peer-cert-allowed-cn',
     commands: NEEDING.replication,
     appliesTo: APPLIES.learner,
   },
   join: {
     schema: flag,
     default: false,
-    help: 'add the learner to the source when it is not there',
+    help: 'add the learner to the source if it is not a member yet',
     commands: NEEDING.replication,
     appliesTo: APPLIES.learner,
   },
@@ -62,14 +62,14 @@ export const SEAT_OPTIONS = {
     schema: text.regex(/^[\w.-]{1,64}$/, 'must be 1 to 64 letters, digits, dots or dashes'),
     default: 'etcd-syncer',
     placeholder: '<name>',
-    help: 'name of the member',
+    help: 'member name of the learner',
     commands: NEEDING.seat,
     appliesTo: APPLIES.learner,
   },
   publishName: {
     schema: flag,
     default: false,
-    help: 'propose --name to the source, so that `member list` shows the seat as started; an entry in its log, refused when in doubt',
+    help: "publish --name so that `member list` shows the learner as started; this adds an entry to the source's log, and is postponed while that may be unsafe",
     commands: ['run'],
     appliesTo: ['raft'],
     refusedIn: { replica: 'publishing a name is supported in mirror mode only' },

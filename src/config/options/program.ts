@@ -3,13 +3,13 @@ import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { file, NEEDING, type OptionTable, type ValuesOf } from '../option.ts';
 import { flag, logLevel, logSize, path, word } from '../values.ts';
 
-/** The data directory, the configuration file and the log lines. */
+/** Options for the process itself: its data directory, configuration file and logging. */
 export const PROGRAM_OPTIONS = {
   dataDir: {
     schema: path.transform(text => new DataDir(text)),
     default: 'etcd-syncer.data',
     placeholder: '<dir>',
-    help: 'local log and state',
+    help: 'directory for the local log and state',
     commands: NEEDING.anything,
     appliesTo: APPLIES.always,
   },
@@ -17,19 +17,19 @@ export const PROGRAM_OPTIONS = {
     schema: logSize,
     default: '8GiB',
     placeholder: '<size>',
-    help: 'size of the local log at which entries are no longer acknowledged',
+    help: 'maximum size of the local log of entries; when it is reached, new entries wait at the source',
     commands: NEEDING.replication,
     appliesTo: APPLIES.etcdSource,
   },
   afterPromote: {
     schema: flag,
     default: false,
-    help: 'when the destination was promoted: do what `promote` left to do and wait, instead of exiting with an error',
+    help: 'if the destination is already promoted, finish any remaining promotion steps and stay up instead of exiting with an error',
     commands: ['run'],
     appliesTo: APPLIES.always,
   },
   config: {
-    ...file('YAML file with options by their flag names'),
+    ...file('YAML configuration file whose keys are the flag names'),
     commands: NEEDING.anything,
     appliesTo: APPLIES.always,
   },
@@ -37,14 +37,14 @@ export const PROGRAM_OPTIONS = {
     schema: logLevel,
     default: 'info',
     placeholder: '<level>',
-    help: 'trace, debug, info, warn or error; `etcd-syncer log-level` changes that of a running process, SIGUSR2 switches it between debug and back',
+    help: 'trace, debug, info, warn or error; in a running process, `etcd-syncer log-level` changes it and SIGUSR2 toggles debug',
     commands: NEEDING.source,
     appliesTo: APPLIES.always,
   },
   logFormat: {
     schema: word('json', 'console').optional(),
     placeholder: '<format>',
-    help: 'json or console (default: console on a terminal, else json)',
+    help: 'json or console (default: console on a terminal, otherwise json)',
     commands: NEEDING.source,
     appliesTo: APPLIES.always,
   },

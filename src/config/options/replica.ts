@@ -5,13 +5,13 @@ import { flag, list, peerUrl, word } from '../values.ts';
 const NOT_FORWARDED =
   'writes at the destination would succeed there and never reach the source; only --mode=replica forwards them';
 
-/** How the destination comes to have what the source has, and what --mode=replica needs for it. */
+/** The --mode option, and the options for the standby in replica mode. */
 export const STANDBY_OPTIONS = {
   mode: {
     schema: word('mirror', 'replica'),
     default: 'mirror',
     placeholder: '<mode>',
-    help: "mirror writes to any cluster through its client API; replica leads the raft of one that was started for it, whose members then have the source's own revisions: see replica-mode.md",
+    help: "mirror writes to any cluster through its client API; replica acts as the raft leader of a dedicated standby, which then has the same revisions as the source: see replica-mode.md",
     commands: NEEDING.destination,
     appliesTo: APPLIES.always,
   },
@@ -19,7 +19,7 @@ export const STANDBY_OPTIONS = {
     schema: list(peerUrl),
     default: [],
     placeholder: '<urls>',
-    help: 'peer URLs of the real members of the standby, as its --initial-cluster has them',
+    help: "peer URLs of the standby's real members, as listed in its --initial-cluster",
     commands: NEEDING.standby,
     appliesTo: ['replica'],
   },
@@ -27,29 +27,29 @@ export const STANDBY_OPTIONS = {
     schema: list(peerUrl),
     default: [],
     placeholder: '<urls>',
-    help: 'where to listen for our members of the standby, one URL for each of them',
+    help: "URLs to listen on for etcd-syncer's virtual members of the standby, one per virtual member",
     commands: ['run'],
     appliesTo: ['replica'],
   },
   standbyPeerTrustedCaFile: {
-    ...file("CA of the standby's peer ports, both directions (default: --peer-trusted-ca-file)"),
+    ...file("CA bundle that verifies the standby's members on inbound and outbound peer connections (default: --peer-trusted-ca-file)"),
     commands: NEEDING.standby,
     appliesTo: ['replica'],
   },
   standbyPeerCertFile: {
-    ...file('our certificate towards the standby, both directions (default: --peer-cert-file)'),
+    ...file('certificate for inbound and outbound peer connections with the standby (default: --peer-cert-file)'),
     commands: NEEDING.standby,
     appliesTo: ['replica'],
   },
   standbyPeerKeyFile: {
-    ...secretFile('key of --standby-peer-cert-file'),
+    ...secretFile('private key for --standby-peer-cert-file'),
     commands: NEEDING.standby,
     appliesTo: ['replica'],
   },
   forwardWrites: {
     schema: flag,
     default: false,
-    help: 'pass writes and keepalives of clients of the standby on to the source, so that clients can move before it',
+    help: "forward writes and keepalives from the standby's clients to the source, so that clients can move before the promotion",
     commands: ['run'],
     appliesTo: ['replica'],
     refusedIn: { raft: NOT_FORWARDED, watch: NOT_FORWARDED, zookeeper: NOT_FORWARDED },

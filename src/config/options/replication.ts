@@ -7,13 +7,16 @@ const COPIES_ALL_KEYS =
 const COPIES_ALL_USERS =
   "the standby is an exact copy, and would receive all of the source's users and roles";
 
-/** Which keys, users and leases are replicated, and how they come out. */
+/**
+ * Options that select which keys, users and leases are replicated, and how they appear at the
+ * destination.
+ */
 export const REPLICATION_OPTIONS = {
   prefix: {
     schema: list(text),
     default: [],
     placeholder: '<prefixes>',
-    help: 'replicate keys under these prefixes (default: all); with --source=watch also auto: those that --source-user may read',
+    help: 'replicate keys under these prefixes (default: all); with --source=watch, `auto` selects those that --source-user may read',
     commands: NEEDING.destination,
     appliesTo: APPLIES.mirror,
     refusedIn: { replica: COPIES_ALL_KEYS },
@@ -30,7 +33,7 @@ export const REPLICATION_OPTIONS = {
   destPrefix: {
     schema: text.optional(),
     placeholder: '<prefix>',
-    help: 'what replaces --prefix at the destination',
+    help: 'prefix that replaces --prefix at the destination',
     commands: NEEDING.destination,
     appliesTo: APPLIES.mirror,
     refusedIn: { replica: COPIES_ALL_KEYS },
@@ -47,7 +50,7 @@ export const REPLICATION_OPTIONS = {
     schema: duration.pipe(wholeSeconds),
     default: '10m',
     placeholder: '<duration>',
-    help: 'least TTL of leases at the destination: an outage of etcd-syncer shorter than it expires nothing; a new value holds for leases granted from then on; 0 = the TTL of the source',
+    help: "minimum TTL of leases at the destination, so that they survive a shorter outage of etcd-syncer; a new value applies only to leases granted afterwards; 0 = use the source's TTL",
     commands: NEEDING.replication,
     appliesTo: APPLIES.mirror,
   },
@@ -55,7 +58,7 @@ export const REPLICATION_OPTIONS = {
     schema: word('replicate', 'skip'),
     default: 'replicate',
     placeholder: '<mode>',
-    help: "replicate users, roles and whether auth is on, or skip: leave the destination's alone",
+    help: "replicate (copy users, roles and whether auth is enabled) or skip (leave the destination's unchanged)",
     commands: NEEDING.writing,
     appliesTo: APPLIES.etcdMirror,
     fixedIn: { zookeeper: 'skip', replica: 'replicate' },
@@ -65,7 +68,7 @@ export const REPLICATION_OPTIONS = {
     schema: list(text.min(1)),
     default: [],
     placeholder: '<names>',
-    help: "users of the destination that are left as they are, beside --dest-user: the source's of the same name are not replicated",
+    help: 'destination users to leave unchanged, in addition to --dest-user; source users with these names are not replicated',
     commands: NEEDING.writing,
     appliesTo: APPLIES.etcdMirror,
     needs: { option: 'auth', value: 'replicate' },

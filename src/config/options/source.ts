@@ -2,13 +2,13 @@ import { APPLIES } from '../../base/model/configuration.ts';
 import { file, NEEDING, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { count, electionTimeout, endpoint, list, peerUrl, text, word } from '../values.ts';
 
-/** The cluster that is replicated from, and how its client API is reached. */
+/** Options for the cluster that is read, and for connecting to it. */
 export const SOURCE_OPTIONS = {
   source: {
     schema: word('raft', 'watch', 'zookeeper'),
     default: 'raft',
     placeholder: '<kind>',
-    help: "how the source is followed: raft takes a learner's seat in it, watch needs its client URLs alone, zookeeper observes a ZooKeeper ensemble",
+    help: 'how to read the source: raft joins it as a learner, watch uses only its client URLs, zookeeper replicates a ZooKeeper ensemble',
     commands: NEEDING.source,
     appliesTo: APPLIES.always,
   },
@@ -16,7 +16,7 @@ export const SOURCE_OPTIONS = {
     schema: text.regex(/^[\w.-]{1,64}$/, 'must be 1 to 64 letters, digits, dots or dashes'),
     default: 'zookeeper',
     placeholder: '<name>',
-    help: 'stands for the ensemble, which has no ID of its own; of several that are replicated to one destination each needs another',
+    help: 'name that identifies the ensemble, since ZooKeeper has no cluster ID; must be unique among the ensembles that share a destination',
     commands: NEEDING.writing,
     appliesTo: ['zookeeper'],
   },
@@ -24,7 +24,7 @@ export const SOURCE_OPTIONS = {
     schema: list(endpoint),
     default: [],
     placeholder: '<urls>',
-    help: 'client URLs of the source: finds its members, adds the seat with --join; with --source=zookeeper the quorum ports of all servers: host, host:2888 or host:2888:3888',
+    help: 'client URLs of the source; with --source=raft they are used to discover its members and for --join; with --source=zookeeper, the quorum ports of all servers: host, host:2888 or host:2888:3888',
     commands: NEEDING.source,
     appliesTo: APPLIES.always,
   },
@@ -32,12 +32,12 @@ export const SOURCE_OPTIONS = {
     schema: list(endpoint),
     default: [],
     placeholder: '<urls>',
-    help: 'where clients reach its servers: host, host:2181 or a zookeeper:// URL; check reads there and probe writes; run follows there, less exactly, when --source-endpoints is not given',
+    help: 'client ports of the ZooKeeper servers: host, host:2181 or a zookeeper:// URL; used by check and probe; without --source-endpoints, run replicates through them, with weaker guarantees',
     commands: ['run', 'bootstrap', 'check', 'probe', 'promote'],
     appliesTo: ['zookeeper'],
   },
   sourceCacert: {
-    ...file('CA that signed the client certificates of the source'),
+    ...file("CA bundle that verifies the source's server certificates"),
     commands: NEEDING.source,
     appliesTo: APPLIES.always,
   },
@@ -47,7 +47,7 @@ export const SOURCE_OPTIONS = {
     appliesTo: APPLIES.always,
   },
   sourceKey: {
-    ...secretFile('key of --source-cert'),
+    ...secretFile('private key for --source-cert'),
     commands: NEEDING.source,
     appliesTo: APPLIES.always,
   },
@@ -55,7 +55,7 @@ export const SOURCE_OPTIONS = {
     schema: text.optional(),
     placeholder: '<name>',
     secret: 'login',
-    help: 'user at the source, for --join, check and leave; its password comes from --source-password-file, the environment, or `name:password`',
+    help: 'user at the source; set its password with --source-password-file, the environment, or `name:password` (visible in the process list)',
     commands: NEEDING.source,
     appliesTo: APPLIES.always,
   },
@@ -69,14 +69,14 @@ export const SOURCE_OPTIONS = {
     schema: list(peerUrl),
     default: [],
     placeholder: '<urls>',
-    help: 'peer URLs of the source, instead of finding them through --source-endpoints',
+    help: 'peer URLs of the source, instead of discovering them through --source-endpoints',
     commands: NEEDING.seat,
     appliesTo: APPLIES.learner,
   },
   referenceMember: {
     schema: endpoint.optional(),
     placeholder: '<url>',
-    help: 'client URL of the one member of the source that counts where members may disagree on an entry: it is asked what it made of it',
+    help: 'client URL of the source member whose result wins when members may disagree on an entry',
     commands: NEEDING.replication,
     appliesTo: ['raft'],
   },
@@ -84,7 +84,7 @@ export const SOURCE_OPTIONS = {
     schema: electionTimeout,
     default: '1s',
     placeholder: '<duration>',
-    help: "--election-timeout of the source's members, when it is not etcd's default: the least TTL of a lease follows from it",
+    help: "--election-timeout of the source's members, if it is not etcd's default; it determines the minimum lease TTL",
     commands: NEEDING.replication,
     appliesTo: APPLIES.learner,
   },

@@ -1,23 +1,23 @@
 import type { FileHandle } from 'node:fs/promises';
 import { damaged, readFailed } from './faults.ts';
 
-/** A multiple of every page size, so that a page without overflow lies in one block. */
+/** A multiple of every page size, so that a page without overflow never spans two blocks. */
 export const BLOCK_BYTES = 64 * 1024;
 const CACHED_BLOCKS = 256;
-/** Blocks read at once when the last one read was the neighbour, before or behind. */
+/** Number of blocks read at once during sequential access, in either direction. */
 const READ_AHEAD = 16;
 
 /**
- * A file read in blocks that are cached: at most 16 MiB, the one asked for longest ago goes first. Blocks are never
- * used again for other bytes, so views of them stay right for as long as somebody holds them.
+ * Reads a file through an LRU cache of blocks, up to 16 MiB. Block buffers are never reused, so a
+ * view stays valid even after its block is evicted.
  */
 export class BlockFile {
   readonly path: string;
-  /** Bytes that may be read; the rest of the file is ignored. */
+  /** Number of readable bytes. The rest of the file is ignored. */
   readonly bytes: number;
   readonly #handle: FileHandle;
   readonly #blocks = new Map<number, Buffer>();
-  /** The blocks next to those read last. */
+  /** The blocks directly after and before the range that was read last. */
   #behind = -1;
   #before = -1;
 
@@ -27,7 +27,7 @@ export class BlockFile {
     this.#handle = handle;
   }
 
-  /** A view of the bytes if they lie in one cached block. Does not count as a use of that block. */
+  /** Returns a view of the bytes if they lie in one cached block. Does not update the LRU order. */
   cached(start: number, length: number): Buffer | undefined {
     const number = Math.floor(start / BLOCK_BYTES);
     const at = start - number * BLOCK_BYTES;
@@ -37,12 +37,12 @@ export class BlockFile {
   }
 
   /**
-   * The bytes; a view of a block, or a buffer of their own when they go beyond one. Errors: SNAPSHOT_READ,
+   * Returns a view of a block, or a new buffer if the range spans blocks. Throws SNAPSHOT_READ or
    * SNAPSHOT_DAMAGED.
    */
   async read(start: number, length: number): Promise<Buffer> {
     if (start + length > this.bytes) {
-      throw damaged(this.path, undefined, `it ends before byte ${start + length}`);
+      throw damaged(this.path, undefined, `the file ends before byte ${start + length}`);
     }
     const number = Math.floor(start / BLOCK_BYTES);
     const at = start - number * BLOCK_BYTES;
@@ -74,7 +74,7 @@ export class BlockFile {
     return read[number - first] as Buffer;
   }
 
-  /** The range of blocks to read for this one: several when the file is being read in order, in either direction. */
+  /** Returns the range of blocks to read for this one, with read-ahead if access is sequential. */
   #around(number: number): readonly [first: number, end: number] {
     const blocks = Math.ceil(this.bytes / BLOCK_BYTES);
     if (number === this.#behind) return [number, Math.min(number + READ_AHEAD, blocks)];
@@ -91,7 +91,7 @@ export class BlockFile {
     }
   }
 
-  /** Fills the buffers from the file. A read may give less than was asked for. */
+  /** Fills the buffers from the file, continuing after short reads. */
   async #fill(buffers: readonly Buffer[], start: number): Promise<void> {
     let rest = buffers.filter(buffer => buffer.length > 0);
     let position = start;
@@ -102,14 +102,14 @@ export class BlockFile {
       } catch (error) {
         throw readFailed(this.path, error);
       }
-      if (bytesRead === 0) throw damaged(this.path, undefined, `it ends at byte ${position}`);
+      if (bytesRead === 0) throw damaged(this.path, undefined, `the file ends at byte ${position}`);
       position += bytesRead;
       rest = behind(rest, bytesRead);
     }
   }
 }
 
-/** The parts of the buffers that are still unfilled after `bytes` were read. */
+/** Returns the parts of the buffers that remain unfilled after reading `bytes`. */
 function behind(buffers: readonly Buffer[], bytes: number): Buffer[] {
   let filled = bytes;
   const left: Buffer[] = [];

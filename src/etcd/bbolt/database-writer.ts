@@ -5,7 +5,7 @@ import { BUCKET_FLAG, PAGE_HEADER_BYTES, PageFlag } from './page.ts';
 import { PAGE_BYTES, PageFile, writeHeader } from './page-file.ts';
 import { type Element, TreeWriter } from './tree-writer.ts';
 
-/** u64 page of the root, u64 sequence. */
+/** u64 root page, u64 sequence. */
 const BUCKET_HEADER_BYTES = 16;
 
 export type { Element } from './tree-writer.ts';
@@ -16,19 +16,19 @@ export function elementOf(key: Uint8Array, value: Uint8Array): Element {
 }
 
 /**
- * Makes a new bbolt database, bucket by bucket, from front to back. Memory: what a batch of elements takes, and a page for
- * each level of the tree, whatever the size of the file. All methods may throw errors of the file system.
+ * Writes a new bbolt database sequentially, one bucket at a time. Regardless of the file's size, it
+ * holds only one batch of elements and one page per tree level in memory.
  */
 export class DatabaseWriter {
   readonly #file: PageFile;
   readonly #roots = new Map<ByteString, number | undefined>();
 
-  /** @param handle of an empty file */
+  /** @param handle an empty file */
   constructor(handle: FileHandle) {
     this.#file = new PageFile(handle);
   }
 
-  /** Writes a bucket whose elements come in the order of their keys. */
+  /** Writes a bucket. Its elements must be in key order. */
   async bucket(
     name: ByteString,
     batches: AsyncIterable<readonly Element[]> | Iterable<readonly Element[]>,
@@ -41,14 +41,17 @@ export class DatabaseWriter {
     this.#roots.set(name, tree.end());
   }
 
-  /** Writes the root bucket, the freelist and the meta pages; returns the size of the database in bytes. */
+  /**
+   * Writes the root bucket, the freelist and the meta pages. Returns the size of the database in
+   * bytes.
+   */
   async end(): Promise<number> {
     const all = new TreeWriter(this.#file, BUCKET_FLAG);
     for (const name of [...this.#roots.keys()].sort()) {
       all.add(elementOf(fromByteString(name), bucketValue(this.#roots.get(name))));
     }
     const root = all.end() ?? this.#file.page(PageFlag.Leaf, 0, PAGE_HEADER_BYTES).id;
-    // An empty freelist spares the first start a scan of all pages for free ones.
+    // An empty freelist saves etcd from scanning every page to rebuild it on first start.
     const freelist = this.#file.page(PageFlag.Freelist, 0, PAGE_HEADER_BYTES).id;
     const highWater = this.#file.pages;
     const metas = Buffer.alloc(2 * PAGE_BYTES);
@@ -68,7 +71,9 @@ export class DatabaseWriter {
   }
 }
 
-/** An empty bucket has its page in the place of a tree (Bucket.write). */
+/**
+ * Encodes a bucket's header. An empty bucket has an inline page instead of a tree (Bucket.write).
+ */
 function bucketValue(root: number | undefined): Buffer {
   if (root === undefined) {
     const value = Buffer.alloc(BUCKET_HEADER_BYTES + PAGE_HEADER_BYTES);

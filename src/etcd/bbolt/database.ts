@@ -13,19 +13,22 @@ import {
 } from './page.ts';
 import { PageSet } from './page-set.ts';
 
-/** A leaf holds two elements or more, however large their values, or what fits into one page. */
+/**
+ * A leaf can exceed a page: bbolt keeps at least two elements in it, however large their values
+ * are.
+ */
 const MAX_LEAF_BYTES = 2 * MAX_FRAME_BYTES;
-/** Keys are at most 32 KiB (bbolt MaxKeySize), and a branch splits when it is larger than a page. */
+/** Keys are at most 32 KiB (bbolt MaxKeySize), and a branch splits once it outgrows a page. */
 const MAX_BRANCH_BYTES = 4 * 1024 * 1024;
-/** A tree of this depth would hold more pages than any file. */
+/** A tree this deep would need more pages than any file can hold. */
 const MAX_DEPTH = 32;
 /** Limit on top-level buckets; etcd has ten. */
 const MAX_BUCKETS = 1_000;
 const BUCKET_HEADER_BYTES = 16;
-/** Buckets in buckets; etcd has none in its own. */
+/** Limit on the nesting depth of buckets; etcd does not nest them. */
 const MAX_NESTING = 16;
 
-/** A bucket: its tree, or the one page that stands in its parent in place of a tree. */
+/** A bucket: either the root page of its tree, or an inline page stored in its parent. */
 export interface Bucket {
   readonly root: number;
   readonly inline: Page | undefined;
@@ -33,18 +36,20 @@ export interface Bucket {
 
 export type Direction = 'ascending' | 'descending';
 
-/** A branch on the way to the current leaf, and the bounds that its keys lie in. */
+/** A branch page on the path to the current leaf, with the bounds of its keys. */
 interface Frame {
   readonly page: Page;
   readonly bounds: KeyBounds;
-  /** How many of the branch's elements have been visited. */
+  /** Number of children visited so far. */
   done: number;
 }
 
 /**
- * A bbolt database, read only and never believed: every page that is met is checked as a whole before
- * anything of it is used, and a walk that meets a page twice ends there. Memory: the blocks of the file's
- * cache, one page for each level of the tree, and one bit for each page of the file.
+ * A read-only bbolt database whose contents are not trusted. Every page is validated in full before
+ * it is used, and a traversal fails if it reaches the same page twice. Methods throw
+ * SNAPSHOT_DAMAGED for invalid data and SNAPSHOT_READ for I/O errors.
+ *
+ * Memory use is the file's block cache, one page per tree level, and one bit per page of the file.
  */
 export class Database {
   readonly file: BlockFile;
@@ -55,12 +60,15 @@ export class Database {
     this.meta = meta;
   }
 
-  /** A new set for a walk: pages that belong to buckets of one set may not be met twice. */
+  /**
+   * Returns an empty set of visited pages. Traversals that share a set fail if they reach the same
+   * page twice.
+   */
   pageSet(): PageSet {
     return new PageSet(this.meta.highWater);
   }
 
-  /** The top-level buckets by name. Errors: SNAPSHOT_DAMAGED, SNAPSHOT_READ. */
+  /** Returns the top-level buckets by name. */
   async buckets(seen: PageSet): Promise<Map<ByteString, Bucket>> {
     const found = new Map<ByteString, Bucket>();
     const all: Bucket = { root: this.meta.root, inline: undefined };
@@ -76,29 +84,29 @@ export class Database {
     return found;
   }
 
-  /** The bucket that an element of a leaf holds (Bucket.openBucket). Errors: SNAPSHOT_DAMAGED. */
+  /** Opens the bucket stored in a leaf element (Bucket.openBucket). */
   bucketAt(leaf: Page, index: number): Bucket {
     const value = leaf.value(index);
     if (value.length < BUCKET_HEADER_BYTES) {
-      throw this.#damaged(leaf.id, `bucket ${index} has ${value.length} bytes`);
+      throw this.#damaged(leaf.id, `the header of bucket ${index} is truncated (${value.length} bytes)`);
     }
     const root = value.readUInt32LE(0) + value.readUInt32LE(4) * 0x1_0000_0000;
     if (root !== 0) return { root, inline: undefined };
     const bytes = value.subarray(BUCKET_HEADER_BYTES);
     if (bytes.length < PAGE_HEADER_BYTES) {
-      throw this.#damaged(leaf.id, `the page in bucket ${index} has ${bytes.length} bytes`);
+      throw this.#damaged(leaf.id, `the inline page of bucket ${index} is truncated (${bytes.length} bytes)`);
     }
     const inline = Page.check(this.file.path, leaf.id, Buffer.from(bytes), NO_BOUNDS);
-    if (!inline.isLeaf) throw this.#damaged(leaf.id, `the page in bucket ${index} is a branch`);
+    if (!inline.isLeaf) throw this.#damaged(leaf.id, `the inline page of bucket ${index} is a branch`);
     for (let i = 0; i < inline.count; i += 1) {
-      if (inline.isBucket(i)) throw this.#damaged(leaf.id, `bucket ${index} has one inside`);
+      if (inline.isBucket(i)) throw this.#damaged(leaf.id, `inline bucket ${index} contains another bucket`);
     }
     return { root, inline };
   }
 
   /**
-   * The leaves of a bucket in the order of their keys, or from the last to the first. A leaf is a view
-   * that stays right. Errors: SNAPSHOT_DAMAGED, SNAPSHOT_READ.
+   * Yields the leaves of a bucket in ascending or descending key order. A leaf stays valid after
+   * the iteration has moved on.
    */
   async *leaves(
     bucket: Bucket,
@@ -115,7 +123,7 @@ export class Database {
     for (;;) {
       if (next?.isLeaf === true) {
         // bbolt removes leaves that lose their last element (node.rebalance).
-        if (next.count === 0 && path.length > 0) throw this.#damaged(next.id, 'an empty leaf');
+        if (next.count === 0 && path.length > 0) throw this.#damaged(next.id, 'the leaf is empty');
         yield next;
       } else if (next !== undefined) {
         if (path.length === MAX_DEPTH) throw this.#damaged(next.id, 'the tree is too deep');
@@ -136,14 +144,14 @@ export class Database {
         max: index + 1 < page.count ? page.key(index + 1) : frame.bounds.max,
       };
       const id = page.child(index);
-      // Most pages are in the cache, and waiting for each would cost more than reading it.
+      // Most pages are cached, and an await for each would cost more than reading it.
       next = this.#cachedPage(id, bounds, seen) ?? (await this.#page(id, bounds, seen));
     }
   }
 
   /**
-   * Walks a bucket and those in it; returns how many elements the bucket itself has. Errors: SNAPSHOT_DAMAGED,
-   * SNAPSHOT_READ.
+   * Validates a bucket and its nested buckets, and returns the number of elements in the bucket
+   * itself.
    */
   async count(bucket: Bucket, seen: PageSet, nesting = 0): Promise<number> {
     let count = 0;
@@ -151,7 +159,7 @@ export class Database {
       count += leaf.count;
       for (let i = 0; i < leaf.count; i += 1) {
         if (!leaf.isBucket(i)) continue;
-        if (nesting === MAX_NESTING) throw this.#damaged(leaf.id, 'buckets nested too deep');
+        if (nesting === MAX_NESTING) throw this.#damaged(leaf.id, 'buckets are nested too deeply');
         await this.count(this.bucketAt(leaf, i), seen, nesting + 1);
       }
     }
@@ -159,21 +167,21 @@ export class Database {
   }
 
   /**
-   * Checks the freelist's place, when there is one: its pages may belong to no tree of the set. Errors:
-   * SNAPSHOT_DAMAGED, SNAPSHOT_READ.
+   * Validates the freelist's header, if the file has a freelist. Its pages must not already be in
+   * `seen`.
    */
   async checkFreelist(seen: PageSet): Promise<void> {
     const id = this.meta.freelist;
     if (id === undefined) return;
     const header = await this.file.read(id * this.meta.pageSize, PAGE_HEADER_BYTES);
     const { id: says, flags, overflow } = readHeader(header);
-    if (says !== id) throw this.#damaged(id, `it says that it is page ${says}`);
-    if (flags !== PageFlag.Freelist) throw this.#damaged(id, `no freelist (flags ${flags})`);
-    if (id + overflow >= this.meta.highWater) throw this.#damaged(id, 'it goes past the end');
-    if (!seen.add(id, overflow + 1)) throw this.#damaged(id, 'the freelist is used twice');
+    if (says !== id) throw this.#damaged(id, `its header has page ID ${says}`);
+    if (flags !== PageFlag.Freelist) throw this.#damaged(id, `not a freelist page (flags ${flags})`);
+    if (id + overflow >= this.meta.highWater) throw this.#damaged(id, 'the freelist extends past the last page');
+    if (!seen.add(id, overflow + 1)) throw this.#damaged(id, 'the freelist overlaps a page that is in use');
   }
 
-  /** The page when all of it is in one cached block. */
+  /** Returns the page if it lies entirely within one cached block. */
   #cachedPage(id: number, bounds: KeyBounds, seen: PageSet): Page | undefined {
     const { pageSize, highWater } = this.meta;
     if (id < 2 || id >= highWater) return undefined;
@@ -189,27 +197,30 @@ export class Database {
   async #page(id: number, bounds: KeyBounds, seen: PageSet): Promise<Page> {
     const { pageSize, highWater } = this.meta;
     if (id < 2 || id >= highWater) {
-      throw this.#damaged(id, `it is named, and the file has pages 2 to ${highWater - 1}`);
+      throw this.#damaged(id, `the page ID is outside the valid range, 2 to ${highWater - 1}`);
     }
     const head = await this.file.read(id * pageSize, PAGE_HEADER_BYTES);
     const size = this.#claim(id, head, seen) * pageSize;
     return Page.check(this.file.path, id, await this.file.read(id * pageSize, size), bounds);
   }
 
-  /** Checks what the header says of the page's place and marks its pages as met; returns how many it has. */
+  /**
+   * Validates a page's ID and size, and marks it and its overflow pages as visited. Returns the
+   * number of pages it spans.
+   */
   #claim(id: number, head: Buffer, seen: PageSet): number {
     const { id: says, flags, overflow } = readHeader(head);
     const { pageSize, highWater } = this.meta;
-    if (says !== id) throw this.#damaged(id, `it says that it is page ${says}`);
+    if (says !== id) throw this.#damaged(id, `its header has page ID ${says}`);
     const pages = overflow + 1;
     if (id + pages > highWater) {
-      throw this.#damaged(id, `it has ${overflow} further pages, more than there are`);
+      throw this.#damaged(id, `its ${overflow} overflow pages extend past the last page`);
     }
     const limit = flags === PageFlag.Branch ? MAX_BRANCH_BYTES : MAX_LEAF_BYTES;
     if (pages * pageSize > limit) {
-      throw this.#damaged(id, `it has ${pages * pageSize} bytes, ${limit} are allowed`);
+      throw this.#damaged(id, `its size of ${pages * pageSize} bytes exceeds the limit of ${limit}`);
     }
-    if (!seen.add(id, pages)) throw this.#damaged(id, 'it is used twice');
+    if (!seen.add(id, pages)) throw this.#damaged(id, 'it is referenced twice');
     return pages;
   }
 

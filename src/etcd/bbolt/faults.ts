@@ -1,6 +1,8 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 
-/** The error for a damaged file, with the page where it shows (undefined = the file as a whole). */
+/**
+ * Builds a SNAPSHOT_DAMAGED error. `page` is undefined if the damage is not specific to one page.
+ */
 export function damaged(file: string, page: number | undefined, text: string): SyncerError {
   return page === undefined
     ? new SyncerError('SNAPSHOT_DAMAGED', `${file}: ${text}`, { file })
@@ -11,7 +13,7 @@ export function notBbolt(file: string, text: string): SyncerError {
   return new SyncerError('SNAPSHOT_NOT_BBOLT', `${file}: ${text}`, { file });
 }
 
-/** The file system refused to read. */
+/** Wraps a file system error as SNAPSHOT_READ. */
 export function readFailed(file: string, error: unknown): SyncerError {
   if (error instanceof SyncerError) return error;
   return new SyncerError(

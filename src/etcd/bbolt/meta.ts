@@ -1,45 +1,49 @@
 import { damaged, notBbolt } from './faults.ts';
 
 /*
- * bbolt meta page (bbolt db.go meta, page.go), little endian, after the 16 bytes of the page header:
+ * Layout of a bbolt meta page (bbolt db.go meta, page.go). Little endian, after the 16-byte page
+ * header:
  *
- *   u32 magic, u32 version, u32 page size, u32 flags, u64 root page of the bucket of buckets, u64 sequence,
- *   u64 freelist page, u64 high-water page, u64 transaction, u64 FNV-1a of the 56 bytes before
+ *   u32 magic, u32 version, u32 page size, u32 flags, u64 root page of the root bucket, u64
+ * sequence,
+ *   u64 freelist page, u64 high-water page, u64 transaction, u64 FNV-1a of the preceding 56 bytes
  *
- * It stands in pages 0 and 1; transactions write them in turn.
+ * Pages 0 and 1 are meta pages. Transactions alternate between them.
  */
 
 const HEADER_BYTES = 16;
 export const META_BYTES = HEADER_BYTES + 64;
 const MAGIC = 0xed0cdaed;
 const VERSION = 2;
-/** The freelist is not stored (NoFreelistSync, as etcd sets it). */
+/** Freelist page ID when no freelist is stored (NoFreelistSync, which etcd sets). */
 const NO_FREELIST = 0xffff_ffff_ffff_ffffn;
-/** Two metas, and two pages that bbolt gives a new file. */
+/** bbolt initializes a new file with two meta pages and two more pages. */
 const MIN_PAGES = 4;
 
 export interface Meta {
   readonly pageSize: number;
   readonly root: number;
   readonly freelist: number | undefined;
-  /** Pages from here on were never used. */
+  /** ID of the first page that has never been used. */
   readonly highWater: number;
   readonly transaction: bigint;
 }
 
-/** Reads bytes of the file; fewer, or none, at its end. */
+/** Reads from the file. Returns fewer bytes, or none, at the end of the file. */
 export type ReadAt = (start: number, length: number) => Promise<Buffer>;
 
 /**
- * The valid meta page with the larger transaction (DB.meta): after a crash in the middle of a commit the
- * other one is the state before. With a damaged first page the second is looked for at every page size
- * (getPageSizeFromSecondMeta). Errors: SNAPSHOT_NOT_BBOLT, SNAPSHOT_DAMAGED.
+ * Returns the valid meta page with the higher transaction ID (DB.meta). After a crash during a
+ * commit, that is the previous state. If the first page is damaged, every page size is tried to
+ * find the second (getPageSizeFromSecondMeta).
+ *
+ * Throws SNAPSHOT_NOT_BBOLT or SNAPSHOT_DAMAGED.
  */
 export async function readMeta(file: string, bytes: number, readAt: ReadAt): Promise<Meta> {
   return checkMeta(file, await newestMeta(file, readAt), bytes);
 }
 
-/** The transaction of the meta page that readMeta takes. Errors: as of readMeta. */
+/** Returns the transaction ID of the meta page that `readMeta` would choose. */
 export async function newestTransaction(file: string, readAt: ReadAt): Promise<bigint> {
   return (await newestMeta(file, readAt)).transaction;
 }
@@ -59,11 +63,14 @@ async function newestMeta(file: string, readAt: ReadAt): Promise<RawMeta> {
   }
   const [newest] = found.sort((a, b) => (a.transaction > b.transaction ? -1 : 1));
   if (newest !== undefined) return newest;
-  if (sawMagic) throw damaged(file, 0, 'no meta page is valid');
-  throw notBbolt(file, packingOf(first) ?? 'it does not start like a bbolt database');
+  if (sawMagic) throw damaged(file, 0, 'neither meta page is valid');
+  throw notBbolt(file, packingOf(first) ?? 'the file is not a bbolt database');
 }
 
-/** The first bytes of what backup tools make of a snapshot, with the program that undoes it. */
+/**
+ * Magic bytes of the formats that backup tools compress snapshots with, and the command that
+ * decompresses each.
+ */
 const PACKINGS = [
   ['1f8b', 'gzip', 'gunzip'],
   ['504b0304', 'zip', 'unzip'],
@@ -74,9 +81,9 @@ const PACKINGS = [
 ] as const;
 
 function packingOf(start: Buffer): string | undefined {
-  if (start.length === 0) return 'it is empty';
+  if (start.length === 0) return 'the file is empty';
   const found = PACKINGS.find(([bytes]) => start.toString('hex').startsWith(bytes));
-  return found && `it is packed with ${found[1]}: unpack it first, with ${found[2]}`;
+  return found && `the file is compressed with ${found[1]}: decompress it with ${found[2]} first`;
 }
 
 const PAGE_SIZES = [1, 2, 4, 8, 16, 32, 64].map(k => k * 1_024);
@@ -93,7 +100,7 @@ function hasMagic(page: Buffer): boolean {
   return page.length >= META_BYTES && page.readUInt32LE(HEADER_BYTES) === MAGIC;
 }
 
-/** undefined unless magic, version and checksum are right (meta.validate). */
+/** Returns undefined unless the magic, version and checksum are valid (meta.validate). */
 function parseMeta(page: Buffer): RawMeta | undefined {
   if (!hasMagic(page) || page.readUInt32LE(HEADER_BYTES + 4) !== VERSION) return undefined;
   if (fnv1a(page.subarray(HEADER_BYTES, HEADER_BYTES + 56)) !== page.readBigUInt64LE(72)) {
@@ -108,26 +115,26 @@ function parseMeta(page: Buffer): RawMeta | undefined {
   };
 }
 
-/** Checks the page numbers against the size of the file: a valid checksum does not prove that they fit. */
+/** Checks the page IDs against the file size, which a valid checksum does not vouch for. */
 function checkMeta(file: string, meta: RawMeta, bytes: number): Meta {
   const { pageSize, root, freelist, highWater, transaction } = meta;
-  if (!PAGE_SIZES.includes(pageSize)) throw damaged(file, 0, `pages of ${pageSize} bytes`);
+  if (!PAGE_SIZES.includes(pageSize)) throw damaged(file, 0, `unsupported page size of ${pageSize} bytes`);
   if (bytes % pageSize !== 0) {
     throw damaged(
       file,
       Math.floor(bytes / pageSize),
-      `the file ends inside it, after ${bytes} bytes`,
+      `the file is truncated in this page, after ${bytes} bytes`,
     );
   }
   const pages = BigInt(bytes / pageSize);
   if (highWater > pages || highWater < MIN_PAGES - 1) {
-    throw damaged(file, 0, `${highWater} pages should be used, the file holds ${pages}`);
+    throw damaged(file, 0, `the meta page claims ${highWater} pages in use, but the file has ${pages}`);
   }
   const outside = (page: bigint): boolean => page < 2n || page >= highWater;
-  if (outside(root)) throw damaged(file, 0, `the root should be page ${root} of ${highWater}`);
+  if (outside(root)) throw damaged(file, 0, `root page ${root} is out of range (${highWater} pages in use)`);
   const hasFreelist = freelist !== NO_FREELIST;
   if (hasFreelist && outside(freelist)) {
-    throw damaged(file, 0, `the freelist should be page ${freelist} of ${highWater}`);
+    throw damaged(file, 0, `freelist page ${freelist} is out of range (${highWater} pages in use)`);
   }
   return {
     pageSize,
@@ -138,7 +145,7 @@ function checkMeta(file: string, meta: RawMeta, bytes: number): Meta {
   };
 }
 
-/** Writes what readMeta reads, behind the header of a page. */
+/** Writes the meta fields and their checksum after the page header. The inverse of `readMeta`. */
 export function encodeMeta(page: Buffer, meta: Meta): void {
   const { pageSize, root, freelist, highWater, transaction } = meta;
   page.writeUInt32LE(MAGIC, HEADER_BYTES);

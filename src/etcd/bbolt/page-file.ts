@@ -1,22 +1,22 @@
 import type { FileHandle } from 'node:fs/promises';
 import { PAGE_HEADER_BYTES } from './page.ts';
 
-/** bbolt's page size for a new file on nearly every machine; it reads files of any page size. */
+/** bbolt's default page size on nearly all machines. bbolt can open files of any page size. */
 export const PAGE_BYTES = 4096;
-/** Pages of meta, which are written last. */
+/** The meta pages are reserved at the start of the file and written last. */
 const META_PAGES = 2;
 const CHUNK_BYTES = 1024 * 1024;
 
-/** A page to be filled: zeros, but for its header. */
+/** A newly allocated page: a header followed by zeros. */
 interface NewPage {
   readonly id: number;
   readonly bytes: Buffer;
 }
 
-/** The pages of a new database, one behind the other. They wait in memory until `flush`. */
+/** Allocates the pages of a new database sequentially, and buffers them in memory until `flush`. */
 export class PageFile {
   readonly #handle: FileHandle;
-  /** Filled, and not in the file yet. */
+  /** Full chunks that have not been written yet. */
   #full: Buffer[] = [];
   #chunk = Buffer.alloc(CHUNK_BYTES);
   #used = META_PAGES * PAGE_BYTES;
@@ -26,13 +26,14 @@ export class PageFile {
     this.#handle = handle;
   }
 
-  /** Pages so far, which is the number of the next one. */
+  /** Number of pages allocated so far, which is also the next page ID. */
   get pages(): number {
     return this.#pages;
   }
 
   /**
-   * Allocates the next page with room for `bytes`, header included; more than one page's worth takes overflow pages.
+   * Allocates the next page with room for `bytes`, including the header. Adds overflow pages as
+   * needed.
    */
   page(flags: number, count: number, bytes: number): NewPage {
     const pages = Math.ceil(bytes / PAGE_BYTES);
@@ -43,14 +44,14 @@ export class PageFile {
     return { id, bytes: room };
   }
 
-  /** Writes the filled chunks to the file. Errors: those of the file system. */
+  /** Writes the full chunks to the file. */
   async flush(): Promise<void> {
     const full = this.#full;
     this.#full = [];
     for (const chunk of full) await this.#handle.writeFile(chunk);
   }
 
-  /** Writes the rest, and the two pages at the beginning. Errors: those of the file system. */
+  /** Writes the remaining pages, then the two meta pages at the start of the file. */
   async end(metas: Buffer): Promise<void> {
     this.#full.push(this.#chunk.subarray(0, this.#used));
     await this.flush();
@@ -68,7 +69,7 @@ export class PageFile {
   }
 }
 
-/** @param overflow how many further pages the page extends over */
+/** @param overflow number of additional pages that the page spans */
 export function writeHeader(
   page: Buffer,
   id: number,

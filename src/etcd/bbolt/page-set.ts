@@ -1,4 +1,4 @@
-/** Pages that a walk has met: one bit for each page of the file. */
+/** A bitmap of the pages that a traversal has visited. */
 export class PageSet {
   readonly #bits: Uint8Array;
 
@@ -6,7 +6,7 @@ export class PageSet {
     this.#bits = new Uint8Array(Math.ceil(pages / 8));
   }
 
-  /** Adds pages [first, first + count); false when one of them was there before. */
+  /** Adds the pages [first, first + count). Returns false if any of them was already in the set. */
   add(first: number, count: number): boolean {
     let isNew = true;
     for (let page = first; page < first + count; page += 1) {

@@ -1,25 +1,25 @@
 import { damaged } from './faults.ts';
 
 /*
- * bbolt page (bbolt page.go), little endian:
+ * Layout of a bbolt page (bbolt page.go), little endian:
  *
- *   u64 page number, u16 flags, u16 count of elements, u32 further pages that it goes on in
+ *   header           u64 page ID, u16 flags, u16 element count, u32 overflow pages
  *   branch element   u32 pos, u32 key size, u64 page
  *   leaf element     u32 flags (1 = a bucket), u32 pos, u32 key size, u32 value size
  *
- * A key stands `pos` bytes behind the start of its element, its value right behind it. The writer puts
- * them one after the other in the order of the elements (node.write).
+ * A key starts `pos` bytes after the start of its element, and its value follows directly. bbolt
+ * packs keys and values contiguously, in element order (node.write).
  */
 
 export const PAGE_HEADER_BYTES = 16;
 export const ELEMENT_BYTES = 16;
-/** Flag of a leaf's element whose value is a bucket. */
+/** Marks a leaf element whose value is a bucket. */
 export const BUCKET_FLAG = 1;
 
 export const PageFlag = { Branch: 1, Leaf: 2, Meta: 4, Freelist: 0x10 } as const;
 
 interface PageHeader {
-  /** Page numbers are below 2^53 when they are right at all. */
+  /** Every valid page ID is below 2^53. */
   readonly id: number;
   readonly flags: number;
   readonly count: number;
@@ -35,12 +35,12 @@ export function readHeader(bytes: Buffer): PageHeader {
   };
 }
 
-/** u64; numbers above 2^53 lose digits, and are no page of any file. */
+/** Loses precision above 2^53, which is harmless because no file has that many pages. */
 function readUint64(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 0x1_0000_0000;
 }
 
-/** Where a page lies in a tree: its keys are at least `min` and below `max`. */
+/** The range [min, max) that a page's keys must lie in, given its position in the tree. */
 export interface KeyBounds {
   readonly min: Buffer | undefined;
   readonly max: Buffer | undefined;
@@ -48,7 +48,7 @@ export interface KeyBounds {
 
 export const NO_BOUNDS: KeyBounds = { min: undefined, max: undefined };
 
-/** A branch or leaf page that was found in order: every element lies inside it and the keys ascend. */
+/** A validated branch or leaf page: every element lies within the page, and the keys ascend. */
 export class Page {
   readonly id: number;
   readonly isLeaf: boolean;
@@ -63,27 +63,29 @@ export class Page {
   }
 
   /**
-   * Checks a whole page, overflow included. `shownAs` is the page number for errors: an inline page lies in
-   * another one. Errors: SNAPSHOT_DAMAGED.
+   * Validates a whole page, including its overflow pages. Throws SNAPSHOT_DAMAGED.
+   *
+   * @param reportedId the page ID to use in errors; for an inline page, that of the page containing
+   *   it
    */
   static check(file: string, shownAs: number, bytes: Buffer, bounds: KeyBounds): Page {
     const { id, flags, count } = readHeader(bytes);
     if (flags !== PageFlag.Leaf && flags !== PageFlag.Branch) {
-      throw damaged(file, shownAs, `neither branch nor leaf (flags ${flags})`);
+      throw damaged(file, shownAs, `neither a branch nor a leaf (flags ${flags})`);
     }
     const page = new Page(id, flags === PageFlag.Leaf, count, bytes);
-    if (!page.isLeaf && count === 0) throw damaged(file, shownAs, 'a branch without children');
+    if (!page.isLeaf && count === 0) throw damaged(file, shownAs, 'the branch has no children');
     const fault = page.#faultOfElements() ?? page.#faultOfOrder(bounds);
     if (fault !== undefined) throw damaged(file, shownAs, fault);
     return page;
   }
 
-  /** The page's bytes, to which the offsets of keys and values refer. */
+  /** The raw page. Key and value offsets are relative to it. */
   get bytes(): Buffer {
     return this.#bytes;
   }
 
-  /** Returns a view, not a copy; so does `value`. */
+  /** Returns a view, not a copy, as does `value`. */
   key(index: number): Buffer {
     const start = this.keyStart(index);
     return this.#bytes.subarray(start, start + this.keySize(index));
@@ -98,12 +100,12 @@ export class Page {
     return this.#bytes.readUInt32LE(elementAt(index)) === BUCKET_FLAG;
   }
 
-  /** The page below element `index` of a branch; not checked yet. */
+  /** Returns the ID of a branch element's child page. The ID is not validated. */
   child(index: number): number {
     return readUint64(this.#bytes, elementAt(index) + 8);
   }
 
-  /** The value stands right behind the key. */
+  /** Offset of the element's key. The value follows it directly. */
   keyStart(index: number): number {
     const at = elementAt(index);
     return at + this.#bytes.readUInt32LE(this.isLeaf ? at + 4 : at);
@@ -118,20 +120,23 @@ export class Page {
     return this.isLeaf ? this.#bytes.readUInt32LE(elementAt(index) + 12) : 0;
   }
 
-  /** Keys and values stand without gaps: a wrong count or size shows, and no page holds more than its size. */
+  /**
+   * Checks that keys and values are contiguous. This exposes a wrong count or size, and keeps
+   * elements from overlapping to claim more data than the page holds.
+   */
   #faultOfElements(): string | undefined {
     const { count } = this;
     let free = elementAt(count);
-    if (free > this.#bytes.length) return `${count} elements do not fit`;
+    if (free > this.#bytes.length) return `${count} elements do not fit in the page`;
     for (let i = 0; i < count; i += 1) {
       const start = this.keyStart(i);
       const end = start + this.keySize(i) + this.valueSize(i);
-      if (start !== free) return `element ${i} stands at byte ${start}, not ${free}`;
-      if (end > this.#bytes.length) return `element ${i} goes past the end`;
+      if (start !== free) return `element ${i} starts at byte ${start}, expected ${free}`;
+      if (end > this.#bytes.length) return `element ${i} extends past the end of the page`;
       if (this.isLeaf) {
         if (this.keySize(i) === 0) return `element ${i} has no key`;
         if (this.#bytes.readUInt32LE(elementAt(i)) > BUCKET_FLAG)
-          return `element ${i} is of no kind`;
+          return `element ${i} has invalid flags`;
       }
       free = end;
     }
@@ -148,19 +153,22 @@ export class Page {
       const nextStart = this.keyStart(i);
       const nextEnd = nextStart + this.keySize(i);
       if (i > 0 && !isBelow(bytes, start, end, nextStart, nextEnd)) {
-        return `key ${i} is not above the one before`;
+        return `key ${i} is not greater than the previous key`;
       }
       [start, end] = [nextStart, nextEnd];
     }
-    if (min !== undefined && this.key(0).compare(min) < 0) return 'a key below those of its branch';
+    if (min !== undefined && this.key(0).compare(min) < 0) return "a key is below the lower bound set by the parent branch";
     if (max !== undefined && bytes.compare(max, 0, max.length, start, end) >= 0) {
-      return 'a key that belongs into a later page';
+      return 'a key belongs in a later page';
     }
     return undefined;
   }
 }
 
-/** True when the first range of bytes sorts before the second. Keys are short: a call of Buffer.compare costs more than this loop. */
+/**
+ * True if the first byte range sorts before the second. Keys are short, so this loop is cheaper
+ * than calling Buffer.compare.
+ */
 function isBelow(
   bytes: Buffer,
   start: number,

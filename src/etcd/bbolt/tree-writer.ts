@@ -1,10 +1,12 @@
 import { ELEMENT_BYTES, PAGE_HEADER_BYTES, PageFlag } from './page.ts';
 import { PAGE_BYTES, type PageFile } from './page-file.ts';
 
-/** A branch has two children or more, however long their keys are. */
+/** A branch has at least two children, however long their keys are. */
 const LEAST_CHILDREN = 2;
 
-/** An element of a leaf: its key, directly followed by its value, within a buffer that it does not own. */
+/**
+ * A leaf element: a key directly followed by its value, in a buffer that the element does not own.
+ */
 export interface Element {
   readonly bytes: Uint8Array;
   readonly start: number;
@@ -12,34 +14,37 @@ export interface Element {
   readonly valueSize: number;
 }
 
-/** Children that are not in a page yet. */
+/** The children at one level of the tree that have not been written to a branch page yet. */
 interface OpenBranch {
   keys: Uint8Array[];
   children: number[];
   bytes: number;
-  /** A page of this level was written: then there are others above it. */
+  /** True once a page has been written at this level, which implies that a higher level exists. */
   hasPages: boolean;
 }
 
 /**
- * Writes the tree of a bucket from elements that come in the order of their keys: leaves are filled one after the
- * other, and each branch when it has its children. Memory: a page for each level.
+ * Builds a bucket's B+tree bottom-up from elements in key order. Leaves and branches are written as
+ * they fill up, so only one page per level is held in memory.
  */
 export class TreeWriter {
   readonly #file: PageFile;
   readonly #elementFlags: number;
   #elements: Element[] = [];
   #bytes = PAGE_HEADER_BYTES;
-  /** The lowest first. */
+  /** One per level, lowest first. */
   readonly #branches: OpenBranch[] = [];
 
-  /** @param elementFlags of each element: 1 = it is a bucket */
+  /** @param elementFlags flags for every element; 1 marks a bucket */
   constructor(file: PageFile, elementFlags = 0) {
     this.#file = file;
     this.#elementFlags = elementFlags;
   }
 
-  /** The next element: its key is above all before it. The bytes are copied when their page is full. */
+  /**
+   * Adds an element, whose key must be greater than all previous keys. Its bytes are not copied
+   * until the page is full.
+   */
   add(element: Element): void {
     const bytes = ELEMENT_BYTES + element.keySize + element.valueSize;
     if (this.#bytes + bytes > PAGE_BYTES && this.#elements.length > 0) this.#writeLeaf();
@@ -47,12 +52,14 @@ export class TreeWriter {
     this.#bytes += bytes;
   }
 
-  /** Writes what is left, and returns the page of the root; undefined = there was no element. */
+  /**
+   * Writes the remaining pages and returns the root page ID, or undefined if no element was added.
+   */
   end(): number | undefined {
     if (this.#elements.length > 0) this.#writeLeaf();
     for (const [level, branch] of this.#branches.entries()) {
       if (!branch.hasPages && branch.children.length === 1) return branch.children[0];
-      // This adds a level above if there is none.
+      // Adds a parent level if there is none, which this loop then visits.
       this.#writeBranch(level, branch.children.length);
     }
     return undefined;
@@ -87,7 +94,7 @@ export class TreeWriter {
     };
     this.#branches[level] = branch;
     const bytes = ELEMENT_BYTES + firstKey.length;
-    // The last child goes into the next page with this one: no branch is left with a single child.
+    // Carry the last child over to the next page, so that no branch ends up with a single child.
     if (branch.bytes + bytes > PAGE_BYTES && branch.children.length > LEAST_CHILDREN) {
       this.#writeBranch(level, branch.children.length - 1);
     }
@@ -97,7 +104,7 @@ export class TreeWriter {
     branch.bytes += bytes;
   }
 
-  /** Writes the first children of a level as a page. */
+  /** Writes the first `count` children of a level as a branch page. */
   #writeBranch(level: number, count: number): void {
     const branch = this.#branches[level] as OpenBranch;
     const keys = branch.keys.splice(0, count);
@@ -119,7 +126,9 @@ export class TreeWriter {
   }
 }
 
-/** Elements that lie one behind the other, as in the leaf that they were read from, are copied at once. */
+/**
+ * Copies each run of adjacent elements in one call. Elements read from the same leaf are adjacent.
+ */
 function copyAll(elements: readonly Element[], target: Uint8Array, targetStart: number): void {
   let free = targetStart;
   for (let i = 0; i < elements.length; ) {

@@ -1,11 +1,14 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { Reader } from '../wire/cursor.ts';
 
-/** Every response of etcd begins with its header, and every header with the cluster ID: both are field 1. */
+/**
+ * Every etcd response starts with its header, and every header starts with the cluster ID. Both are
+ * field 1.
+ */
 const HEADER_TAG = 0x0a;
 const CLUSTER_ID_TAG = 0x08;
 
-/** The cluster ID in an encoded response; 0 = it has none. */
+/** Reads the cluster ID from an encoded response. Returns 0 if it has none. */
 export function clusterIdOf(response: Uint8Array): bigint {
   const reader = new Reader(response);
   if (reader.done || reader.tag() !== HEADER_TAG) return 0n;
@@ -14,7 +17,7 @@ export function clusterIdOf(response: Uint8Array): bigint {
 }
 
 export function clusterMismatch(endpoint: string, found: bigint, expected: bigint): SyncerError {
-  const text = `${endpoint} answers as cluster ${found.toString(16)}, but the source is cluster ${expected.toString(16)}`;
+  const text = `${endpoint} belongs to cluster ${found.toString(16)}, but the source is cluster ${expected.toString(16)}`;
   return new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
 }
 

@@ -27,28 +27,30 @@ export interface EtcdClientOptions {
   readonly endpoints: readonly string[];
   /** Closed with the client. */
   readonly tls: TlsSource | undefined;
-  /** `tls` belongs to another client, which closes it. */
+  /** True if `tls` belongs to another client, which closes it. */
   readonly sharesTls?: boolean;
   readonly user: string | undefined;
   readonly password: string | undefined;
-  /** Destination unless given. */
+  /** Defaults to the destination. */
   readonly side?: ClientSide;
-  /** Deadline of a call; DEADLINE_MS unless given. */
+  /** Deadline for each call. Defaults to DEADLINE_MS. */
   readonly deadlineMs?: number;
   /**
-   * Opens the stream of the next transaction when one is answered. For a client that writes all the time: it keeps a
-   * connection in use.
+   * Opens the stream for the next transaction as soon as the previous one completes. This keeps a
+   * connection busy, so it is meant for clients that write continuously.
    */
   readonly opensAhead?: boolean;
   /** Sends unary calls through Http2Calls instead of grpc-js. */
   readonly usesHttp2?: boolean;
   /** The source's cluster ID. A response from any other cluster fails with SOURCE_CLUSTER_MISMATCH. */
   readonly clusterId?: bigint | undefined;
-  /** Asked right before a request that changes something goes out; all may go when there is none. */
+  /**
+   * Checked just before each mutating request is sent. Without a gate, all requests are allowed.
+   */
   readonly gate?: WriteGate | undefined;
 }
 
-/** A generated message class, as far as it is used here. */
+/** The part of a generated message class that is used here. */
 interface Codec<T> {
   encode(message: T): { finish(): Uint8Array };
 }
@@ -58,18 +60,19 @@ export interface Decoder<T> {
 
 export interface StreamListener {
   readonly onMessage: (message: Uint8Array) => void;
-  /** Called once; undefined = the server ended the stream without an error. */
+  /** Called once, with undefined if the server ended the stream cleanly. */
   readonly onEnd: (error: SyncerError | undefined) => void;
 }
 
 /**
- * How calls get to etcd: over one of several endpoints, the next one when it fails, with a token that is renewed, and no longer
- * than they may take. It does not repeat requests; what is safe to repeat is known to its callers only.
+ * Carries calls to an etcd cluster: fails over between endpoints, renews the auth token and
+ * enforces deadlines. Apart from token renewal it never retries a request, because only the caller
+ * knows whether that is safe.
  */
 export class EtcdConnection {
   readonly #options: EtcdClientOptions;
   readonly #endpoints: Endpoints;
-  /** '' while auth is off at the server. */
+  /** Empty while auth is disabled on the server. */
   #token: string | undefined;
   #authenticating: Promise<string> | undefined;
   readonly #txns = new CallsAhead<pb.TxnResponse>(
@@ -91,13 +94,12 @@ export class EtcdConnection {
     return this.#options.user;
   }
 
-  /** The user that we log in as, when its password is known, too. */
+  /** The configured user, provided that a password is configured too. */
   get loginUser(): string | undefined {
     const { user, password } = this.#options;
     return password === undefined || password === '' ? undefined : user;
   }
 
-  /** The password that we log in with. */
   get password(): string | undefined {
     return this.#options.password;
   }
@@ -111,12 +113,14 @@ export class EtcdConnection {
     return this.#endpoints.current;
   }
 
-  /** ID of the cluster that answered the last transaction; undefined = there was none. */
+  /**
+   * ID of the cluster that responded to the last transaction; undefined before the first response.
+   */
   get clusterId(): bigint | undefined {
     return this.#answeredBy === undefined ? undefined : toId(this.#answeredBy);
   }
 
-  /** Ends the connections, and the watch over the certificate files. */
+  /** Closes the connections and stops watching the certificate files. */
   close(): void {
     this.#isClosed = true;
     this.#disconnect();
@@ -128,10 +132,10 @@ export class EtcdConnection {
   }
 
   /**
-   * KV/Txn with request bytes written by hand, on the stream that was opened for it; the next one is opened when there is
-   * an answer.
+   * Sends a pre-encoded KV/Txn request. Uses the pre-opened stream if there is one, and opens the
+   * next once the response arrives.
    *
-   * @param patience how many times the usual deadline it has
+   * @param deadlineFactor multiplies the usual deadline
    * @param signal cancels the call
    */
   txn(request: Uint8Array, patience = 1, signal?: AbortSignal): Promise<pb.TxnResponse> {
@@ -145,7 +149,8 @@ export class EtcdConnection {
           (error, response) => {
             this.#answeredBy = response?.header?.cluster_id ?? this.#answeredBy;
             answered(error, response);
-            // Not before others have had their turn, those that wait for the answer above all.
+            // Deferred so that other work runs first, above all the caller waiting for this
+            // response.
             if (error === null) setImmediate(() => this.#openAhead(token));
           },
           signal,
@@ -155,8 +160,8 @@ export class EtcdConnection {
   }
 
   /**
-   * Drops the token and returns true when a stream was ended because the server no longer knows the token or finds it
-   * too old: the next call or stream gets a new one.
+   * Drops the token and returns true if a stream failed because the server considers the token
+   * invalid or outdated. The next call or stream then authenticates again.
    */
   dropTokenAfter(error: ServiceError): boolean {
     const refusal = fromGrpcError(error, 'Lease/LeaseKeepAlive', this.endpoint, this.side);
@@ -165,18 +170,24 @@ export class EtcdConnection {
     return true;
   }
 
-  /** Has the next call or stream log in anew. */
+  /** Makes the next call or stream authenticate again. */
   dropToken(): void {
     this.#token = undefined;
   }
 
-  /** Returns true when the server checks credentials. Needs a user; errors: DEST_UNAUTHORISED when it refuses ours. */
+  /**
+   * Returns true if the server checks credentials. Requires a configured user. Throws
+   * DEST_UNAUTHORISED if the credentials are rejected.
+   */
   async authIsOn(): Promise<boolean> {
     this.#token = undefined;
     return (await this.#currentToken()) !== '';
   }
 
-  /** Options for another client of the same servers: it begins with our current endpoint, and shares our certificates. */
+  /**
+   * Returns options for another client of the same cluster, which starts at the current endpoint
+   * and shares this client's certificates.
+   */
   protected optionsWith(change: Partial<EtcdClientOptions>): EtcdClientOptions {
     const all = this.#options.endpoints;
     const at = all.indexOf(this.endpoint);
@@ -184,7 +195,10 @@ export class EtcdConnection {
     return { ...this.#options, endpoints, sharesTls: true, ...change };
   }
 
-  /** For a stream: the gRPC client of the endpoint in use, and what it is to send along. */
+  /**
+   * Returns the gRPC client for the current endpoint and the metadata needed to open a stream on
+   * it.
+   */
   protected async forStream(): Promise<{ readonly client: Client; readonly metadata: Metadata }> {
     const metadata = metadataOf(await this.#currentToken());
     return { client: this.#endpoints.client, metadata };
@@ -219,9 +233,10 @@ export class EtcdConnection {
   }
 
   /**
-   * Asks the endpoint in use.
+   * Makes a unary call to the current endpoint.
    *
-   * @param maxBytes the limit for a response that may be large. Such a call always goes through Http2Calls
+   * @param maxBytes size limit for a potentially large response. Such calls always go through
+   *   Http2Calls
    */
   protected call<T>(
     method: string,
@@ -233,19 +248,21 @@ export class EtcdConnection {
   }
 
   /**
-   * Calls once; a token that has become invalid is renewed and the call made again, since it was refused before it
-   * did anything.
+   * Runs `call` with the current token. If the token is rejected, renews it and retries once, which
+   * is safe because the rejected call had no effect.
    */
   async #authenticated<T>(call: (token: string) => Promise<T>): Promise<T> {
     const token = await this.#currentToken();
     try {
       return await call(token);
     } catch (error) {
-      // A token holds the index at which it was issued, and a server waits for that index: for ever, if it was restored
-      // from a backup and its log began anew. So a timeout asks for a new token; the old one serves until then.
+      // A token contains the raft index at which it was issued, and the server waits until it has
+      // applied that index. A server that was restored from a backup has a new log and may wait
+      // forever. So request a new token after a timeout, and keep using the old one until it
+      // arrives.
       if (isLate(error) && this.#token === token) this.#newToken().catch(() => undefined);
       if (!this.#needsNewToken(error, token)) throw error;
-      // Another call may have renewed it meanwhile.
+      // Another call may have renewed it in the meantime.
       if (this.#token === token) this.#token = undefined;
       return await call(await this.#currentToken());
     }
@@ -258,8 +275,8 @@ export class EtcdConnection {
       isEtcdError(error, 'invalid auth token') ||
       isEtcdError(error, 'revision of auth store is old') ||
       isEtcdError(error, 'revision in header is old') ||
-      // Auth was switched on since we were told that it is off. Without a token the server takes the name in our
-      // certificate for the user, if we have one.
+      // Auth has been enabled since the server reported it as disabled. Without a token, the server
+      // takes the user name from the client certificate, if there is one.
       isEtcdError(error, 'user name is empty') ||
       (token === '' && isEtcdError(error, 'permission denied'))
     );
@@ -307,11 +324,15 @@ export class EtcdConnection {
     }
   }
 
-  /** Returns the error for a response that does not come from the source. */
+  /**
+   * Returns an error if this is a source client and the response did not come from the source
+   * cluster.
+   */
   #checkCluster(response: Uint8Array, method: string, endpoint: string): SyncerError | undefined {
     if (this.side !== 'source') return undefined;
     const found = clusterIdOf(response);
-    // `etcd grpc-proxy` leaves the ID out of the responses that it builds itself, but never out of a Range response.
+    // `etcd grpc-proxy` omits the ID from responses that it builds itself, but never from a Range
+    // response.
     if (found === 0n) return method === RANGE ? notEtcd(endpoint) : undefined;
     const { clusterId = found } = this.#options;
     return found === clusterId ? undefined : clusterMismatch(endpoint, found, clusterId);
@@ -322,7 +343,10 @@ export class EtcdConnection {
       this.#txns.open(this.#endpoints.client, token);
   }
 
-  /** Runs a call and returns its answer, or rejects with a SyncerError; fails over on connection trouble. */
+  /**
+   * Runs a call and resolves with its response, or rejects with a SyncerError. Fails over if the
+   * endpoint is at fault.
+   */
   #answer<T>(method: string, send: (answered: Answered<T>) => void): Promise<T> {
     const endpoint = this.endpoint;
     return new Promise((resolve, reject) => {
@@ -333,7 +357,7 @@ export class EtcdConnection {
         }
         if (error === null) {
           const code = sideCode('DEST_REFUSED', this.side);
-          reject(new SyncerError(code, `${endpoint} ${method}: empty answer`));
+          reject(new SyncerError(code, `${endpoint} ${method}: empty response`));
           return;
         }
         if (isConnectionTrouble(error)) this.failOver(endpoint);
@@ -342,7 +366,7 @@ export class EtcdConnection {
     });
   }
 
-  /** Checks that a request may go out, and returns its deadline in milliseconds. Errors: those of the gate. */
+  /** Throws unless the request may be sent now. Returns its deadline in milliseconds. */
   #pass(method: string): number {
     if (this.#isClosed) {
       throw new SyncerError(sideCode('DEST_UNREACHABLE', this.side), 'the client is closed');
@@ -350,7 +374,8 @@ export class EtcdConnection {
     const { gate, deadlineMs = DEADLINE_MS } = this.#options;
     if (gate === undefined || isRead(method)) return deadlineMs;
     gate.check();
-    // A transaction carries its guard; anything else must not arrive when somebody else writes.
+    // A transaction is fenced by its own guard. Any other write must time out before another
+    // instance can take over.
     return method === TXN ? deadlineMs : Math.min(deadlineMs, gate.remainingMs);
   }
 
@@ -358,11 +383,13 @@ export class EtcdConnection {
     return this.#options.side ?? 'destination';
   }
 
-  /** Converts a failure to a SyncerError; when TLS kept the connection from coming about, to one that explains that. */
+  /**
+   * Converts a gRPC failure to a SyncerError, with a TLS diagnosis if the handshake is what failed.
+   */
   async #explained(error: ServiceError, method: string, endpoint: string): Promise<SyncerError> {
     const failure = fromGrpcError(error, method, endpoint, this.side);
     const { tls } = this.#options;
-    // An error from etcd itself proves that there was a connection.
+    // An error from etcd itself proves that the connection was established.
     const hasAnswered = error.details.startsWith('etcdserver');
     if (tls === undefined || error.code !== status.UNAVAILABLE || hasAnswered) return failure;
     return (await tls.explain(urlOf(endpoint), new Error(failure.message))) ?? failure;
@@ -372,7 +399,10 @@ export class EtcdConnection {
     return this.#token === undefined ? this.#newToken() : Promise.resolve(this.#token);
   }
 
-  /** One authentication for all who need a token: it costs the server a bcrypt. */
+  /**
+   * Concurrent callers share one Authenticate call, because each costs the server a bcrypt
+   * comparison.
+   */
   #newToken(): Promise<string> {
     const { user, password } = this.#options;
     if (user === undefined) return Promise.resolve('');
@@ -387,7 +417,7 @@ export class EtcdConnection {
     return this.#authenticating;
   }
 
-  /** A token; '' while auth is off at the server. */
+  /** Returns a new token, or '' if auth is disabled on the server. */
   async #authenticate(name: string, password: string): Promise<string> {
     const request = encode(pb.AuthenticateRequest, { name, password });
     try {
@@ -399,7 +429,7 @@ export class EtcdConnection {
     }
   }
 
-  /** Turns from an endpoint that failed to the next one, unless another call has done so already. */
+  /** Switches from a failed endpoint to the next one, unless another call has already done so. */
   failOver(failed: string): void {
     this.#endpoints.failOver(failed);
   }

@@ -2,8 +2,8 @@ import { isRetried } from '../../base/errors/error-codes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 
 /**
- * Tries once for each endpoint until one answers, for callers that can't wait until all are up: a client turns to the
- * next endpoint when one fails, but repeats nothing. Errors: those of `ask`.
+ * Runs `request` up to once per endpoint until it succeeds, for callers that cannot wait for every
+ * member to be up. This relies on the client, which fails over after an error but does not retry.
  */
 export async function askEachEndpoint<T>(
   endpoints: readonly string[],
@@ -13,7 +13,7 @@ export async function askEachEndpoint<T>(
     try {
       return await ask();
     } catch (error) {
-      // An endpoint that is away, or whose certificate has expired, says nothing of the others.
+      // One endpoint being down, or having an expired certificate, says nothing about the others.
       if (left <= 0 || !isRetried(toSyncerError(error).code)) throw error;
     }
   }

@@ -3,37 +3,40 @@ import type { TlsMaterial, TlsSource } from '../../base/tls/tls.ts';
 import { checkServerIdentity } from '../../base/tls/tls-names.ts';
 
 /**
- * Servers cut connections that are pinged more often than --grpc-keepalive-min-time, 5 s by default, or without a
- * call.
+ * Servers drop connections that ping more often than --grpc-keepalive-min-time (5 s by default), or
+ * that ping without an active call.
  */
 const KEEPALIVE_MS = 10_000;
 const KEEPALIVE_TIMEOUT_MS = 3_000;
-/** A name may have the addresses of all members, in the same order each time. */
+/** Shuffles the resolved addresses, since a DNS name may list all members in a fixed order. */
 const ANY_ADDRESS = JSON.stringify({
   loadBalancingConfig: [{ pick_first: { shuffleAddressList: true } }],
 });
-/** The largest response; a longer one is refused before it takes memory. */
+/** Larger responses are rejected before memory is allocated for them. */
 export const MAX_RECEIVE_BYTES = 128 * 1024 * 1024;
 /**
- * Bytes that a member may send us before it has to wait a round trip. HTTP/2's own 64 KB would bound a snapshot, a watch or
- * pages of keys to 2 MB/s at 30 ms; far more would keep the answers to pings waiting on a slow link.
+ * The HTTP/2 flow control window. The default of 64 KB would limit snapshots, watches and key pages
+ * to 2 MB/s at a 30 ms round trip. A much larger window would delay ping responses on a slow link.
  */
 export const WINDOW_BYTES = 1024 * 1024;
 
-/** Least time between two new connections to one endpoint, when calls fail together or the cluster is slow. */
+/**
+ * Minimum time between reconnects to one endpoint, for when many calls fail together or the cluster
+ * is slow.
+ */
 const RECONNECT_MS = 5_000;
 /**
- * gRPC waits for a connection without end. One that hangs for so long will not come any more: its member may have been
- * started anew since.
+ * gRPC never times out a connection attempt. One that is still pending after this long will not
+ * succeed: the member may have restarted since.
  */
 const CONNECT_MS = 20_000;
 
-/** The endpoints of a cluster, of which one at a time is in use: the next one when it fails. */
+/** The endpoints of a cluster. One is used at a time, and the next takes over when it fails. */
 export class Endpoints {
   readonly #endpoints: readonly string[];
   readonly #tls: TlsSource | undefined;
   #clients: (Client | undefined)[];
-  /** When each of the clients was made. */
+  /** Creation time of each client. */
   readonly #madeMs: number[] = [];
   #current = 0;
 
@@ -48,14 +51,14 @@ export class Endpoints {
     return this.#endpoints[this.#current] ?? '';
   }
 
-  /** A connection to the endpoint in use. */
+  /** The client for the current endpoint, connected on first use. */
   get client(): Client {
     const client = this.#clients[this.#current] ?? this.#connect(this.current);
     this.#clients[this.#current] = client;
     return client;
   }
 
-  /** Turns from an endpoint that failed to the next one, unless another call has done so already. */
+  /** Switches from a failed endpoint to the next one, unless another call has already done so. */
   failOver(failed: string): void {
     if (this.current !== failed) return;
     this.#leaveMember();
@@ -63,9 +66,10 @@ export class Endpoints {
   }
 
   /**
-   * Closes the connection to the endpoint in use, once its calls have ended: several members may be behind one name,
-   * such as a Service of Kubernetes, and a new connection may reach another. A connection that is not ready yet may
-   * only need longer than a call's deadline: it gets CONNECT_MS.
+   * Closes the connection to the current endpoint once its calls have finished. Several members may
+   * share one name, such as a Kubernetes Service, so a new connection may reach a different one. A
+   * connection that is not ready yet may just need longer than one call's deadline, so it is given
+   * CONNECT_MS.
    */
   #leaveMember(): void {
     const client = this.#clients[this.#current];
@@ -77,7 +81,7 @@ export class Endpoints {
     this.#clients[this.#current] = undefined;
   }
 
-  /** Ends all connections; the next use of `client` opens a new one. */
+  /** Closes all connections. The next use of `client` reconnects. */
   disconnect(): void {
     for (const client of this.#clients) client?.close();
     this.#clients = this.#clients.map(() => undefined);
@@ -93,11 +97,11 @@ export class Endpoints {
       'grpc.max_receive_message_length': MAX_RECEIVE_BYTES,
       'grpc.max_send_message_length': -1,
       'grpc-node.flow_control_window': WINDOW_BYTES,
-      // The variables of a login shell would lead etcd's traffic through a web proxy.
+      // Otherwise proxy variables in the environment would route etcd traffic through a web proxy.
       'grpc.enable_http_proxy': 0,
       'grpc.max_reconnect_backoff_ms': 1_000,
       'grpc.initial_reconnect_backoff_ms': 100,
-      // Else a client made anew is given the connection of the one before.
+      // Otherwise a new client would reuse its predecessor's connection.
       'grpc.use_local_subchannel_pool': 1,
       'grpc.service_config': ANY_ADDRESS,
     });
@@ -112,7 +116,7 @@ export class Endpoints {
   }
 }
 
-/** An endpoint as a URL: one without a protocol is http. */
+/** Normalizes an endpoint to a URL. The scheme defaults to http. */
 export function urlOf(endpoint: string): string {
   const { host, protocol } = addressOf(endpoint);
   return `${protocol}://${host}`;

@@ -17,8 +17,9 @@ import { toBigInt, toId, toLong, toNumber } from './int64.ts';
 import { asBuffer } from './opened-call.ts';
 
 /*
- * The v3 client for both sides. Read this file, then connection.ts for how calls reach a server, and
- * grpc-errors.ts for how etcd's errors become ours. Retries are left to the callers.
+ * The v3 client, used for both the source and the destination. See connection.ts for how calls
+ * reach a server, and grpc-errors.ts for how etcd's errors map to error codes. Callers are
+ * responsible for retries.
  */
 
 const AS_BYTES: Decoder<Uint8Array> = { decode: bytes => bytes };
@@ -40,7 +41,7 @@ export interface GrantedLease {
   readonly id: bigint;
   /** In seconds. The server raises a TTL that is below its minimum. */
   readonly ttl: number;
-  /** The error field of the response; '' = none. */
+  /** The response's error field; empty on success. */
   readonly error: string;
 }
 
@@ -53,21 +54,25 @@ export interface WatchStream
 /**
  * A client for etcd's v3 API.
  *
- * Errors of all calls: SyncerError DEST_UNREACHABLE, DEST_UNAUTHORISED, DEST_PERMISSION, DEST_NOSPACE,
- * DEST_CORRUPT, DEST_LIMITS or DEST_REFUSED with etcd's text in `details.etcd`; SOURCE_UNREACHABLE, SOURCE_UNAUTHORISED,
- * SOURCE_PERMISSION or SOURCE_REFUSED from a client of the source; TLS_... when TLS is the cause.
+ * Calls fail with a SyncerError that has etcd's own text in `details.etcd`. At the destination the
+ * code is DEST_UNREACHABLE, DEST_UNAUTHORISED, DEST_PERMISSION, DEST_NOSPACE, DEST_CORRUPT,
+ * DEST_LIMITS or DEST_REFUSED. At the source it is SOURCE_UNREACHABLE, SOURCE_UNAUTHORISED,
+ * SOURCE_PERMISSION or SOURCE_REFUSED. TLS failures have a TLS_* code.
  */
 export class EtcdClient extends EtcdConnection {
   #many: EtcdClient | undefined;
 
-  /** A client of the same servers for another user, with our certificates: to be closed before this one. */
+  /**
+   * Returns a client of the same cluster for another user. It shares this client's certificates, so
+   * close it first.
+   */
   as(user: string, password: string): EtcdClient {
     return new EtcdClient(this.optionsWith({ user, password }));
   }
 
   /**
-   * A client of the same servers that needs less CPU for a call: for requests that come by the ten thousand, some KiB each.
-   * Closed with this one.
+   * A client of the same cluster that uses less CPU per call, for tens of thousands of requests of
+   * a few KiB each. It is closed with this client.
    */
   get many(): EtcdClient {
     this.#many ??= new EtcdClient(this.optionsWith({ usesHttp2: true }));
@@ -84,12 +89,15 @@ export class EtcdClient extends EtcdConnection {
     return this.call('KV/Put', encode(pb.PutRequest, request), pb.PutResponse);
   }
 
-  /** KV/Txn encoded by the generated codec; for transactions that are not sent often. */
+  /** KV/Txn using the generated codec, for infrequent transactions. */
   txnOf(request: pb.TxnRequest.$Properties): Promise<pb.TxnResponse> {
     return this.txn(encode(pb.TxnRequest, request));
   }
 
-  /** A request with a limit asks for a page, which may be large: its timeout is extended while data arrives. */
+  /**
+   * A request with a limit fetches a page, which may be large, so its timeout is extended while
+   * data keeps arriving.
+   */
   range(request: RangeRequest): Promise<pb.RangeResponse> {
     const maxBytes = request.limit === undefined ? undefined : MAX_RECEIVE_BYTES;
     return this.call('KV/Range', encodeRange(request), pb.RangeResponse, maxBytes);
@@ -116,7 +124,7 @@ export class EtcdClient extends EtcdConnection {
     );
   }
 
-  /** With the ID 0n the server chooses one. */
+  /** If `id` is 0n, the server chooses the ID. */
   async leaseGrant(id: bigint, ttl: number): Promise<GrantedLease> {
     const request = encode(pb.LeaseGrantRequest, { ID: toLong(id), TTL: toLong(ttl) });
     const { ID, TTL, error } = await this.call('Lease/LeaseGrant', request, pb.LeaseGrantResponse);
@@ -141,8 +149,8 @@ export class EtcdClient extends EtcdConnection {
   }
 
   /**
-   * The keepalive stream. The caller handles its `data`, `error` and `end`, and calls `failOver` when it
-   * breaks: no other call may be under way that would notice.
+   * Opens the keepalive stream. The caller handles `data`, `error` and `end`, and must call
+   * `failOver` if the stream breaks, since there may be no other call in flight to notice.
    */
   async keepAlive(): Promise<ClientDuplexStream<bigint, pb.LeaseKeepAliveResponse>> {
     const { client, metadata } = await this.forStream();
@@ -169,7 +177,10 @@ export class EtcdClient extends EtcdConnection {
     return stream;
   }
 
-  /** Watches a range, and passes each WatchResponse of up to `maxBytes` on undecoded, for callers that store the events. */
+  /**
+   * Watches a range and delivers each WatchResponse undecoded, for callers that store the events.
+   * Responses are limited to `maxBytes`.
+   */
   async watchBytes(
     range: WatchRange,
     maxBytes: number,
@@ -182,7 +193,7 @@ export class EtcdClient extends EtcdConnection {
     });
   }
 
-  /** Confirmed by the leader from 3.5 on; a 3.4 member answers with what it knows. */
+  /** Linearizable from 3.5 on. A 3.4 member returns its local view. */
   async memberList(): Promise<pb.MemberListResponse> {
     const request = encode(pb.MemberListRequest, { linearizable: true });
     const response = await this.call('Cluster/MemberList', request, pb.MemberListResponse);
@@ -220,13 +231,16 @@ export class EtcdClient extends EtcdConnection {
     );
   }
 
-  /** Names of the roles that a user has; undefined = there is no such user. */
+  /** Returns the names of a user's roles, or undefined if the user does not exist. */
   userRoles(user: ByteString): Promise<readonly ByteString[] | undefined> {
     const request = encode(pb.AuthUserGetRequest, { name: fromByteString(user) });
     return unless('user name not found', this.#names('Auth/UserGet', request));
   }
 
-  /** Returns whether auth is on, and the auth revision; undefined = a 3.4 server, which does not say. */
+  /**
+   * Returns whether auth is enabled, and the auth revision. Returns undefined for 3.4, which lacks
+   * this RPC.
+   */
   async authStatus(): Promise<
     { readonly enabled: boolean; readonly revision: number } | undefined
   > {
@@ -261,7 +275,7 @@ export class EtcdClient extends EtcdConnection {
     return ((await this.call(method, request, pb.AuthNamesResponse)).names ?? []).map(toByteString);
   }
 
-  /** undefined = there is no such role. */
+  /** Returns undefined if the role does not exist. */
   async rolePermissions(
     name: ByteString,
   ): Promise<readonly pb.Permission.$Properties[] | undefined> {
@@ -272,8 +286,8 @@ export class EtcdClient extends EtcdConnection {
   }
 
   /**
-   * Makes the password that we log in with the one of our user. For a server whose auth is still off:
-   * there is no other way to know that we can log in once it is on.
+   * Sets the configured user's password on the server to the configured password. While auth is
+   * still disabled, this is the only way to be sure that logging in will work once it is enabled.
    */
   async setOwnPassword(): Promise<void> {
     const { user, password } = this;
@@ -284,7 +298,7 @@ export class EtcdClient extends EtcdConnection {
     await this.auth('UserChangePassword', request);
   }
 
-  /** Any call of the Auth service whose answer has no field of interest. */
+  /** Calls an Auth method whose response has no fields of interest. */
   auth(method: string, request: Uint8Array): Promise<pb.AuthChangeResponse> {
     return this.call(`Auth/${method}`, request, pb.AuthChangeResponse);
   }
@@ -298,7 +312,7 @@ function createWatch({ start_revision = 0, ...fields }: WatchRange): pb.WatchReq
   return { create_request: { ...fields, start_revision: toLong(start_revision) } };
 }
 
-/** undefined when the call was refused with this text of etcd's. */
+/** Returns undefined if the call fails with this etcd error text. */
 async function unless<T>(refusal: string, call: Promise<T>): Promise<T | undefined> {
   try {
     return await call;

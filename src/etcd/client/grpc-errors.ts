@@ -6,16 +6,17 @@ const BY_STATUS: ReadonlyMap<number, ErrorCode> = new Map([
   [status.UNAVAILABLE, 'DEST_UNREACHABLE'],
   [status.DEADLINE_EXCEEDED, 'DEST_UNREACHABLE'],
   [status.CANCELLED, 'DEST_UNREACHABLE'],
-  // A stream that was reset half way, by a server that goes down or by a proxy.
+  // A stream was reset midway, by a proxy or by a server that is shutting down.
   [status.INTERNAL, 'DEST_UNREACHABLE'],
   [status.ABORTED, 'DEST_UNREACHABLE'],
-  // An answer over our own limit, of which less is asked for the next time; a stream that a proxy slows down.
+  // A response exceeded this client's limit (the caller then requests less), or a proxy is
+  // throttling the stream.
   [status.RESOURCE_EXHAUSTED, 'DEST_UNREACHABLE'],
   [status.UNAUTHENTICATED, 'DEST_UNAUTHORISED'],
   [status.PERMISSION_DENIED, 'DEST_PERMISSION'],
 ]);
 
-/** The codes that a client of the source reports in place of the destination's. */
+/** The codes that a source client reports instead of the destination's. */
 const AT_SOURCE: Readonly<Partial<Record<ErrorCode, ErrorCode>>> = {
   DEST_UNREACHABLE: 'SOURCE_UNREACHABLE',
   DEST_UNAUTHORISED: 'SOURCE_UNAUTHORISED',
@@ -26,10 +27,10 @@ const AT_SOURCE: Readonly<Partial<Record<ErrorCode, ErrorCode>>> = {
   DEST_REFUSED: 'SOURCE_REFUSED',
 };
 
-/** Which cluster a client talks to: the codes of its errors follow from it. */
+/** The cluster that a client talks to, which determines its error codes. */
 export type ClientSide = 'source' | 'destination';
 
-/** Converts a gRPC failure to a SyncerError. `etcd` in the details holds the server's own text. */
+/** Converts a gRPC failure to a SyncerError. `details.etcd` holds the server's own text. */
 export function fromGrpcError(
   error: ServiceError,
   method: string,
@@ -45,7 +46,7 @@ export function fromGrpcError(
   return new SyncerError(sideCode(code, side), message, details, { cause: error });
 }
 
-/** Strips the text that grpc-js puts around the reason for a failed connection: it says nothing to a reader. */
+/** Strips the boilerplate that grpc-js wraps around the reason for a failed connection. */
 function withoutFrame(text: string): string {
   const framed =
     /^No connection established\. Last error: (?:Error: )?(.+?)\. Resolution note: (.*)$/s;
@@ -53,12 +54,14 @@ function withoutFrame(text: string): string {
   return note === '' ? reason : `${reason} (${note})`;
 }
 
-/** The code for this side. */
+/** Translates a DEST_* code to its SOURCE_* counterpart for a source client. */
 export function sideCode(code: ErrorCode, side: ClientSide): ErrorCode {
   return side === 'source' ? (AT_SOURCE[code] ?? code) : code;
 }
 
-/** Returns true when another endpoint may do better: this one did not answer, or not in time, or is a learner. */
+/**
+ * Returns true if another endpoint may succeed: this one is unavailable, timed out or is a learner.
+ */
 export function isConnectionTrouble(error: ServiceError): boolean {
   return (
     error.code === status.UNAVAILABLE ||
@@ -68,40 +71,40 @@ export function isConnectionTrouble(error: ServiceError): boolean {
   );
 }
 
-/** Returns true when a refusal carries this text of etcd's. */
+/** Returns true if the server's error contains this text. */
 export function isEtcdError(error: unknown, text: string): boolean {
   return error instanceof SyncerError && String(error.details.etcd ?? '').includes(text);
 }
 
-/** Returns true when the answer did not come in time. */
 export function isLate(error: unknown): boolean {
   return error instanceof SyncerError && error.details.status === status.DEADLINE_EXCEEDED;
 }
 
-/** Returns true when a response was refused for exceeding our own size limit. */
+/** Returns true if a response was rejected for exceeding this client's size limit. */
 export function isResponseTooLarge(error: unknown): boolean {
   return isEtcdError(error, 'Received message larger than max');
 }
 
-/** A learner's refusal. From 3.6 on it comes with the status of a request that can't be repeated. */
+/** A learner's error text. From 3.6 on it comes with a non-retryable status. */
 const LEARNER = 'rpc not supported for learner';
 /**
- * A server's text for a request over its limit. For an answer over ours grpc-js says "Received message larger than
- * max".
+ * The server's text for a request over its limit. For a response over the client's limit, grpc-js
+ * says "Received message larger than max".
  */
 const REQUEST_TOO_LARGE = 'grpc: received message larger than max';
-/** `etcd grpc-proxy` can't pass a request on: its own limit is lower than that of the members. */
+/** `etcd grpc-proxy` cannot forward a request because its own limit is lower than the members'. */
 const PROXY_SENDS_LESS = 'trying to send message larger than max';
-/** The text of grpc-js for an answer that did not come from a gRPC server. */
+/** grpc-js's text for a response that did not come from a gRPC server. */
 const HTTP_STATUS = 'Received HTTP status code';
 const TOO_LARGE_FOR_HTTP = `${HTTP_STATUS} 413`;
 
 /**
- * Error texts of servers, each with our code. The status beside a text can't be relied on: `etcd grpc-proxy` passes on
- * the texts of api/v3rpc/rpctypes/error.go with the status UNKNOWN. Texts that are missing here are refusals for good,
- * DEST_REFUSED.
+ * Maps server error texts to error codes. The gRPC status is unreliable, because `etcd grpc-proxy`
+ * forwards the texts of api/v3rpc/rpctypes/error.go with status UNKNOWN. An unlisted text falls
+ * back to BY_STATUS, and then to DEST_REFUSED, which is permanent.
  *
- * Whatever the code is, a write that failed may have been done: its sender looks before it repeats one.
+ * Whatever the code, a failed write may still have been applied. The sender must check before
+ * retrying.
  */
 const KNOWN_TEXTS: readonly (readonly [text: string, code: ErrorCode])[] = [
   ['database space exceeded', 'DEST_NOSPACE'],
@@ -116,11 +119,12 @@ const KNOWN_TEXTS: readonly (readonly [text: string, code: ErrorCode])[] = [
   ['user name is empty', 'DEST_UNAUTHORISED'],
   ['permission denied', 'DEST_PERMISSION'],
   ['too many learner members', 'SEAT_SLOT_TAKEN'],
-  // The token is of an older auth revision; a new one mends it.
+  // The token is invalid or predates the current auth revision. A new token fixes that.
   ['invalid auth token', 'DEST_UNREACHABLE'],
   ['revision of auth store is old', 'DEST_UNREACHABLE'],
   ['revision in header is old', 'DEST_UNREACHABLE'],
-  // No quorum, an election, a member that hands over its leadership, that goes down, that has just come up.
+  // Transient: no quorum, an election, a leadership transfer, or a member that is stopping or
+  // starting.
   ['no leader', 'DEST_UNREACHABLE'],
   ['not leader', 'DEST_UNREACHABLE'],
   ['leader changed', 'DEST_UNREACHABLE'],
@@ -136,33 +140,34 @@ const KNOWN_TEXTS: readonly (readonly [text: string, code: ErrorCode])[] = [
   ['not capable', 'DEST_UNREACHABLE'],
   ['cluster version not found', 'DEST_UNREACHABLE'],
   [LEARNER, 'DEST_UNREACHABLE'],
-  // Go's own words, and those of the client inside a proxy, that some lines pass on with the status UNKNOWN.
+  // Errors from Go itself and from a proxy's internal client, which some etcd versions forward with
+  // status UNKNOWN.
   ['context deadline exceeded', 'DEST_UNREACHABLE'],
   ['context canceled', 'DEST_UNREACHABLE'],
   ['the client connection is closing', 'DEST_UNREACHABLE'],
   ['no available endpoints', 'DEST_UNREACHABLE'],
-  // A balancer whose servers are away, or that gave up waiting.
+  // A load balancer whose backends are down, or that timed out.
   [`${HTTP_STATUS} 5`, 'DEST_UNREACHABLE'],
   [`${HTTP_STATUS} 408`, 'DEST_UNREACHABLE'],
 ];
 
 const LOWER_BYTES =
-  "lower --max-request-bytes to the destination's --max-request-bytes, or raise it there";
+  "lower --max-request-bytes to match the destination's --max-request-bytes, or raise the destination's limit";
 
-/** Advice for the operator when a limit on the way is lower than ours. */
+/** Advice for the operator when a server or proxy has a lower limit than etcd-syncer. */
 const LIMIT_HINTS: readonly (readonly [text: string, hint: string])[] = [
   [
     'too many operations in txn request',
-    "lower --max-txn-ops to the destination's --max-txn-ops, or raise it there",
+    "lower --max-txn-ops to match the destination's --max-txn-ops, or raise the destination's limit",
   ],
   ['request is too large', LOWER_BYTES],
   [REQUEST_TOO_LARGE, LOWER_BYTES],
   [
     PROXY_SENDS_LESS,
-    "raise --max-send-bytes of `etcd grpc-proxy` to the members' --max-request-bytes, or lower ours",
+    "raise --max-send-bytes of `etcd grpc-proxy` to the members' --max-request-bytes, or lower that flag on etcd-syncer",
   ],
   [
     TOO_LARGE_FOR_HTTP,
-    'a balancer takes less: with nginx, set client_max_body_size to 0, or lower --max-request-bytes',
+    'the request exceeds the limit of a load balancer: with nginx, set client_max_body_size to 0, or lower --max-request-bytes',
   ],
 ];

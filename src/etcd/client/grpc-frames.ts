@@ -12,7 +12,7 @@ export function frame(message: Uint8Array): Buffer {
 /** Thrown as soon as a length prefix announces more than the limit, before any memory is allocated for the message. */
 export class MessageTooLarge extends Error {
   constructor(bytes: number, maxBytes: number) {
-    // The same words as grpc-js, so that callers recognize the error from either transport.
+    // Uses the same text as grpc-js, so that callers recognize the error from either transport.
     super(`Received message larger than max (${bytes} vs ${maxBytes})`);
   }
 }
@@ -29,7 +29,7 @@ export class FrameReader {
     this.#maxBytes = maxBytes;
   }
 
-  /** True while a message has arrived only in part. */
+  /** True while a message is only partly received. */
   get isPartial(): boolean {
     return this.#prefix !== undefined || this.#partial !== undefined;
   }

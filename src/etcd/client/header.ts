@@ -10,10 +10,11 @@ export interface ResponseHeader {
 }
 
 /**
- * Reads the ID and revision of the cluster that answers. The read is linearizable: the member has applied all that was
- * committed before. Status has this header too, but some releases give it to the role root alone.
+ * Reads the cluster's ID and revision. The read is linearizable, so the member has applied
+ * everything committed before it. The Status RPC returns the same header, but some releases
+ * restrict it to the root role.
  *
- * @param readable a key that our user may read, whether it exists or not; '' = any
+ * @param readableKey a key that the user may read, which need not exist; '' if any key will do
  */
 export async function readHeader(
   client: Pick<EtcdClient, 'range'>,

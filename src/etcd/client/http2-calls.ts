@@ -9,15 +9,24 @@ import {
 } from './http2-connection.ts';
 import type { Answered } from './opened-call.ts';
 
-/** Servers and proxies limit the streams of a connection (nginx to 128), and unary calls need their share. */
+/**
+ * Servers and proxies limit the streams per connection (nginx to 128), and unary calls need some of
+ * them.
+ */
 const STREAMS_PER_CONNECTION = 32;
-/** How often a read's timeout is extended while only other calls receive data: its response may be queued behind theirs. */
+/**
+ * How many times a read's timeout is extended while only other calls receive data. Its response may
+ * be queued behind theirs.
+ */
 const MAX_EXTENSIONS = 12;
 
 interface UnaryRequest extends GrpcRequest {
   readonly message: Uint8Array;
   readonly timeoutMs: number;
-  /** True = the timeout is extended while data keeps arriving. Only for reads: a write must not outlive its deadline. */
+  /**
+   * If true, the timeout is extended while data keeps arriving. Only for reads: a write must not
+   * outlive its deadline.
+   */
   readonly isRead: boolean;
 }
 
@@ -27,9 +36,10 @@ interface Pooled {
 }
 
 /**
- * gRPC calls on Node's own HTTP/2 client. They take a fifth of the CPU of grpc-js, and show the progress of a partly
- * received message, so a slow link can be told from a silent one. Unary calls and the first streams share one connection,
- * and therefore one member, even behind a TCP load balancer.
+ * Makes gRPC calls with Node's own HTTP/2 client. This takes a fifth of the CPU of grpc-js and
+ * exposes the progress of a partly received message, which distinguishes a slow link from a dead
+ * one. Unary calls and the first streams share one connection, and therefore one member, even
+ * behind a TCP load balancer.
  */
 export class Http2Calls {
   readonly #tls: TlsSource | undefined;

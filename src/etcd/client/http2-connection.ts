@@ -8,7 +8,10 @@ import { checkServerIdentity } from '../../base/tls/tls-names.ts';
 import { urlOf, WINDOW_BYTES } from './endpoints.ts';
 import { FrameReader, frame, MessageTooLarge } from './grpc-frames.ts';
 
-/** Node.js closes streams when a session uses more memory, and many calls may wait for their responses. */
+/**
+ * Node.js closes streams once a session exceeds this much memory, and many calls may be in flight
+ * at once.
+ */
 const SESSION_MB = 256;
 
 export interface GrpcRequest {
@@ -21,14 +24,17 @@ export interface GrpcRequest {
 
 export interface GrpcListener {
   readonly onMessage: (message: Buffer) => void;
-  /** Called once. The error has the form that grpc-js uses; null = the server ended the call with OK. */
+  /**
+   * Called once, with an error in grpc-js's form, or with null if the server ended the call with
+   * OK.
+   */
   readonly onEnd: (error: ServiceError | null) => void;
 }
 
 /** One HTTP/2 connection to a gRPC server. */
 export class Http2Connection {
   readonly #session: ClientHttp2Session;
-  /** Counts the chunks that all calls have received, to tell a slow link from a dead one. */
+  /** Chunks received across all calls, used to tell a slow link from a dead one. */
   receivedChunks = 0;
 
   constructor(endpoint: string, tls: TlsSource | undefined) {
@@ -43,7 +49,7 @@ export class Http2Connection {
     session.once('connect', () => {
       if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
     });
-    // A session's error also reaches each of its calls, which reports it.
+    // A session error is also delivered to each call, which reports it.
     session.on('error', () => undefined);
     this.#session = session;
   }
@@ -104,7 +110,8 @@ export class GrpcCall {
     stream.on('error', error => {
       this.#message ??= error.message;
     });
-    // A streaming call ends with the server's half of the stream, although ours is still open.
+    // A streaming call is over when the server closes its half of the stream, even if the client's
+    // half is still open.
     stream.once('end', () => {
       if (!stream.writableEnded) stream.close();
     });
@@ -163,7 +170,7 @@ export class GrpcCall {
         : 'the connection was closed';
       this.#end(serviceError(this.#status ?? grpcStatus.UNAVAILABLE, this.#message ?? reason));
     } else if (this.#frames.isPartial) {
-      this.#end(serviceError(grpcStatus.INTERNAL, 'the response ended inside a message'));
+      this.#end(serviceError(grpcStatus.INTERNAL, 'the response ended in the middle of a message'));
     } else this.#end(null);
   }
 
@@ -174,7 +181,10 @@ export class GrpcCall {
   }
 }
 
-/** A DNS name may list all members in a fixed order, so that every reconnect would reach the same failed member. */
+/**
+ * A DNS name may list all members in a fixed order. Without shuffling, every reconnect would reach
+ * the same failed member.
+ */
 const lookUpShuffled: LookupFunction = (hostname, options, callback) => {
   lookup(hostname, options, (error, found, family) => {
     if (error !== null || !Array.isArray(found)) return callback(error, found, family);

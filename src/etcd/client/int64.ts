@@ -9,8 +9,8 @@ export function toLong(value: bigint | number): Long {
 }
 
 /**
- * Signed. Absent is 0. Built from the two halves: going through text costs ten times as much, with up to 100,000
- * leases.
+ * Converts to a bigint, treating an absent value as 0. Combines the two halves directly, because
+ * going through a string is ten times slower, which matters with up to 100,000 leases.
  */
 export function toBigInt(value: Int64): bigint {
   if (value === null || value === undefined) return 0n;
@@ -24,7 +24,7 @@ export function toId(value: Int64): bigint {
   return BigInt.asUintN(64, toBigInt(value));
 }
 
-/** A revision or version; far below 2^53. */
+/** For revisions and versions, which stay far below 2^53. */
 export function toNumber(value: Int64): number {
   return Number(toBigInt(value));
 }

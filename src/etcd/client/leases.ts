@@ -4,20 +4,21 @@ import type { EtcdClient } from './etcd-client.ts';
 import { isEtcdError } from './grpc-errors.ts';
 import { toBigInt, toNumber } from './int64.ts';
 
-/** The text of grpc-js for an answer over our own limit. */
+/** grpc-js's text for a response that exceeds the client's size limit. */
 const ANSWER_TOO_LARGE = 'Received message larger than max';
 const DENIED = 'permission denied';
 const LOOKUPS_IN_FLIGHT = 64;
 
-/** IDs of all leases of a cluster, whoever granted them. Errors: those of the client. */
+/** Returns the IDs of all leases in the cluster, regardless of which client granted them. */
 export async function leaseIds(client: Pick<EtcdClient, 'leases'>): Promise<bigint[]> {
   const answer = await client.leases();
   return (answer.leases ?? []).map(({ ID }) => toBigInt(ID));
 }
 
 /**
- * IDs of the cluster's leases, as far as the user may see them. Recent etcd releases refuse the list to a user who may not
- * read every leased key. The result is then limited to the `candidates`, which are looked up one by one.
+ * Returns the IDs of the leases that the user is allowed to see. Recent etcd releases deny the
+ * listing to a user who cannot read every leased key. In that case only the `candidates` are
+ * considered, and are looked up one by one.
  */
 export async function visibleLeaseIds(
   client: Pick<EtcdClient, 'leases' | 'leaseTimeToLive'>,
@@ -35,7 +36,10 @@ export async function visibleLeaseIds(
   return found;
 }
 
-/** The seconds that a lease was granted for, and those that it has left: 0 or less when it is gone. Errors: those of the client. */
+/**
+ * Returns a lease's granted and remaining TTL in seconds. Both are 0 or less if the lease no longer
+ * exists.
+ */
 export async function leaseTimes(
   client: Pick<EtcdClient, 'leaseTimeToLive'>,
   id: bigint,
@@ -52,8 +56,9 @@ export interface LeaseDetails {
 }
 
 /**
- * Reads a lease with all its keys, which come in one answer. Returns undefined when they cannot be listed and a retry
- * would not help: the answer is too large, or the user may not read one of them.
+ * Reads a lease with all its keys, which arrive in a single response. Returns undefined if they
+ * cannot be listed and a retry would not help: the response is too large, or the user may not read
+ * one of the keys.
  */
 export async function leaseDetails(
   client: Pick<EtcdClient, 'leaseTimeToLive'>,
@@ -72,7 +77,9 @@ export async function leaseDetails(
   }
 }
 
-/** The keys that are bound to a lease; undefined when they cannot be listed (see leaseDetails). */
+/**
+ * Returns the keys attached to a lease, or undefined if they cannot be listed (see `leaseDetails`).
+ */
 export async function leaseKeys(
   client: Pick<EtcdClient, 'leaseTimeToLive'>,
   id: bigint,
@@ -80,7 +87,7 @@ export async function leaseKeys(
   return (await leaseDetails(client, id))?.keys;
 }
 
-/** Ends a lease, and its keys with it. False when it was gone before. Errors: those of the client. */
+/** Revokes a lease, which deletes its keys. Returns false if the lease no longer existed. */
 export async function revokeLease(
   client: Pick<EtcdClient, 'leaseRevoke'>,
   id: bigint,

@@ -6,7 +6,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 
-/** Called once: with the failure, or with null and the answer. */
+/** Called once, either with an error or with null and the response. */
 export type Answered<T> = (error: ServiceError | null, response?: T) => void;
 
 interface OpenedCallOptions<T> {
@@ -18,10 +18,11 @@ interface OpenedCallOptions<T> {
 }
 
 /**
- * A unary call whose stream is open before there is a request, which then goes out as one frame: to open a stream takes
- * longer than all else that is done here for a single put. The server hears of it when the request is there and
- * checks everything then (grpc-go processUnaryRPC, which reads the request before the handler and its interceptors
- * run).
+ * A unary call whose stream is opened before the request exists, so that the request goes out as a
+ * single frame. Opening a stream takes longer than all other client work for a single put.
+ *
+ * The server does not act on the call until the request arrives, and makes all its checks then:
+ * grpc-go's processUnaryRPC reads the request before it runs the handler and its interceptors.
  */
 class OpenedCall<T> {
   readonly #call: ClientWritableStream<Uint8Array>;
@@ -35,16 +36,19 @@ class OpenedCall<T> {
       clearTimeout(this.#deadline);
       this.#answered?.(...end);
     });
-    // The error that ends the call reaches the callback, before a request as well as after it.
+    // The callback receives the error that ends the call, whether or not a request has been sent.
     this.#call.on('error', () => undefined);
   }
 
-  /** True when the call has ended, which it may before there is a request, as when its connection is gone. */
+  /** A call can end before its request is sent, for example when the connection is lost. */
   get hasEnded(): boolean {
     return this.#hasEnded;
   }
 
-  /** Call once, and only when the call has not ended. The signal ends it as a failure: the request may have arrived. */
+  /**
+   * Call at most once, and only if the call has not ended. Aborting `signal` fails the call, but
+   * the request may already have arrived.
+   */
   send(request: Uint8Array, deadlineMs: number, answered: Answered<T>, signal?: AbortSignal): void {
     const cancel = (): void => this.cancel();
     signal?.addEventListener('abort', cancel);
@@ -53,19 +57,18 @@ class OpenedCall<T> {
       answered(...end);
     };
     const isOver = (): void =>
-      this.#call.call?.cancelWithStatus(status.DEADLINE_EXCEEDED, `no answer for ${deadlineMs} ms`);
+      this.#call.call?.cancelWithStatus(status.DEADLINE_EXCEEDED, `no response for ${deadlineMs} ms`);
     this.#deadline = setTimeout(isOver, deadlineMs);
     this.#call.end(request);
     if (signal?.aborted === true) cancel();
   }
 
-  /** Ends a call that is not needed. */
   cancel(): void {
     this.#call.cancel();
   }
 }
 
-/** Opens calls of one method, each for the request after the one in hand. */
+/** Keeps a call to one method open in advance, ready for the next request. */
 export class CallsAhead<T> {
   readonly #options: Omit<OpenedCallOptions<T>, 'client' | 'metadata'>;
   readonly #metadataOf: (token: string) => Metadata;
@@ -81,7 +84,7 @@ export class CallsAhead<T> {
     this.#metadataOf = metadataOf;
   }
 
-  /** Returns a call for a request: the one opened ahead, if it has this client and token, else a new one. */
+  /** Returns the pre-opened call if it has the same client and token, otherwise a new call. */
   take(client: Client, token: string): OpenedCall<T> {
     const next = this.#next;
     if (next !== undefined && next.client === client && next.token === token) {
@@ -92,12 +95,12 @@ export class CallsAhead<T> {
     return this.#open(client, token);
   }
 
-  /** Opens a call for the next request, unless one is open. */
+  /** Opens a call for the next request, unless one is already open. */
   open(client: Client, token: string): void {
     this.#next ??= { call: this.#open(client, token), client, token };
   }
 
-  /** Cancels the call opened ahead: no request comes, or not on this client. */
+  /** Cancels the pre-opened call, when no further request is expected on its client. */
   drop(): void {
     this.#next?.call.cancel();
     this.#next = undefined;
@@ -108,7 +111,7 @@ export class CallsAhead<T> {
   }
 }
 
-/** A view of the bytes, without a copy. */
+/** Returns a Buffer view of the bytes, without copying. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

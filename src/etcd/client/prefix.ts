@@ -3,7 +3,7 @@ import { FROM_KEY } from '../../base/model/ranges.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { toNumber } from './int64.ts';
 
-/** The keys that begin with a prefix, as requests name them; '' = all keys. */
+/** Returns the `key` and `range_end` that select a prefix. The empty prefix selects all keys. */
 export function keysUnder(prefix: ByteString): {
   readonly key: Uint8Array;
   readonly range_end: Uint8Array;
@@ -14,7 +14,7 @@ export function keysUnder(prefix: ByteString): {
   };
 }
 
-/** How many keys begin with a prefix, now or at a revision. Errors: those of the client. */
+/** Counts the keys with a prefix, at the latest or the given revision. */
 export async function countKeys(
   client: Pick<EtcdClient, 'range'>,
   prefix: ByteString,

@@ -4,8 +4,8 @@ import type { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import type { EtcdClient } from './etcd-client.ts';
 
 /**
- * The users and roles that the destination has; one that goes while they are read is left out. Passwords can't be read,
- * and whether auth is on is left out: the answer says off. Errors: those of the client.
+ * Reads a cluster's users and roles, skipping any that are deleted during the read. Passwords
+ * cannot be read. Whether auth is enabled is not queried, so `enabled` is always false.
  */
 export async function readAuth(
   client: Pick<EtcdClient, 'userNames' | 'userRoles' | 'roleNames' | 'rolePermissions'>,
@@ -25,7 +25,7 @@ export async function readAuth(
   return { enabled: false, revision: 1, users, roles };
 }
 
-/** Permissions as the state has them. */
+/** Converts protobuf permissions to the form used in `AuthState`. */
 export function toPermissions(perms: readonly pb.Permission.$Properties[]): Permission[] {
   return perms.map(({ permType, key, range_end: rangeEnd }) => ({
     permType: permType ?? 0,

@@ -1,23 +1,29 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 
 /**
- * Decides whether requests that change something may go out: those of a replica that lost leadership must not. A
- * transaction would fail by its guard anyway; leases, users, roles and compactions have no guard.
+ * Blocks mutating requests from an instance that is no longer active. A transaction would fail its
+ * guard anyway, but lease, user, role and compaction requests have no guard.
  */
 export interface WriteGate {
-  /** Errors: DEST_FENCED when somebody else leads; DEST_UNREACHABLE while it is not known who does. */
+  /**
+   * Throws DEST_FENCED if another instance is active, or DEST_UNREACHABLE while it is unknown which
+   * one is.
+   */
   check(): void;
-  /** How long leadership lasts without another word of the destination, in milliseconds. */
+  /**
+   * How long this instance stays active without a further response from the destination, in
+   * milliseconds.
+   */
   readonly remainingMs: number;
 }
 
-/** A key that exists with this create revision as long as we lead. */
+/** A key that exists with this create revision for as long as this instance is active. */
 export interface Fence {
   readonly key: ByteString;
   readonly createRevision: number;
 }
 
-/** Calls of the v3 API, as far as we make them, that change nothing. */
+/** The read-only methods among the v3 calls that etcd-syncer makes. */
 const READS: ReadonlySet<string> = new Set([
   'KV/Range',
   'Lease/LeaseTimeToLive',

@@ -4,14 +4,17 @@ import { decodeEntry } from '../wire/entry.ts';
 import type { Entry } from '../wire/types.ts';
 
 /*
- * A file of a member's log (server/storage/wal, walpb/record.proto; the same from 3.4 to 3.7) is a row of frames:
+ * A WAL file (server/storage/wal, walpb/record.proto; the same from 3.4 to 3.7) is a sequence of
+ * frames:
  *
- *   8 bytes  little endian: bits 0 to 55 length of the record; when bit 63 is set, bits 56 to 58 the padding
+ *   8 bytes little endian: bits 0 to 55 are the record length; if bit 63 is set, bits 56 to 58 the
+ * padding
  *   record   walpb.Record: type=1 (int64), crc=2 (uint32), data=3 (bytes)
- *   padding  zeros, so that the next frame begins at a multiple of eight
+ *   padding  zeros, so that the next frame starts at a multiple of eight
  *
- * Space that was allocated ahead is zeros: a frame of length zero is the end. `crc` covers the data of all
- * records so far, also those of the files before; each file begins with a record of type 4 that holds it.
+ * Preallocated space is zeroed, so a frame of length zero marks the end. `crc` covers the data of
+ * all records so far, including those in earlier files. Each file starts with a record of type 4
+ * that carries it over.
  */
 
 /** walpb record types (wal.go). */
@@ -24,7 +27,10 @@ export interface Frame {
   readonly paddingBytes: number;
 }
 
-/** The length field of a frame (decodeFrameSize in decoder.go); undefined = zero: nothing was written from here on. */
+/**
+ * Decodes a frame's length field (decodeFrameSize in decoder.go). Returns undefined if it is zero,
+ * which marks the end of the written data.
+ */
 export function readFrame(bytes: Buffer, at: number): Frame | undefined {
   const [low, high] = [bytes.readUInt32LE(at), bytes.readUInt32LE(at + 4)];
   if (low === 0 && high === 0) return undefined;
@@ -39,7 +45,7 @@ export interface RawRecord {
   readonly data: Uint8Array;
 }
 
-/** Decodes a walpb.Record. Errors: WireError. */
+/** Decodes a walpb.Record. Throws WireError. */
 export function readRecord(bytes: Uint8Array): RawRecord {
   const reader = new Reader(bytes);
   let [type, crc] = [0, -1];
@@ -49,17 +55,17 @@ export function readRecord(bytes: Uint8Array): RawRecord {
     if (tag === 0x08) type = reader.uint();
     else if (tag === 0x10) crc = reader.uint();
     else if (tag === 0x1a) data = reader.slice();
-    else if (tag >>> 3 <= 3) throw new WireError('record field of a wrong wire type', reader.pos);
+    else if (tag >>> 3 <= 3) throw new WireError('record field has the wrong wire type', reader.pos);
     else reader.skip(tag);
   }
-  // Members write it even when it is zero (proto2).
-  if (crc === -1) throw new WireError('record without a checksum', reader.pos);
+  // Members write the checksum even when it is zero (proto2).
+  if (crc === -1) throw new WireError('record has no checksum', reader.pos);
   return { type, crc, data };
 }
 
 /**
- * Bytes of the record at the front of `bytes`, by its fields in the order in which members write them; undefined when
- * it is not all there.
+ * Measures the record at the start of `bytes` from its own fields, assuming the order in which
+ * members write them. Returns undefined if the record is incomplete.
  */
 export function innerLength(bytes: Uint8Array): number | undefined {
   const reader = new Reader(bytes);
@@ -89,7 +95,7 @@ export type WalRecord =
   | { readonly kind: 'crc' }
   | { readonly kind: 'snapshot'; readonly index: number; readonly term: number };
 
-/** Decodes the data of a record. Errors: WireError. */
+/** Decodes a record's data. Throws WireError. */
 export function decodeRecord({ type, data }: RawRecord): WalRecord {
   switch (type) {
     case RecordType.Entry:
@@ -109,11 +115,13 @@ export function decodeRecord({ type, data }: RawRecord): WalRecord {
     case RecordType.Crc:
       return { kind: 'crc' };
     default:
-      throw new WireError(`record of type ${type}`, 0);
+      throw new WireError(`unknown record type ${type}`, 0);
   }
 }
 
-/** The numbers of a message by field; other fields are passed over. */
+/**
+ * Returns the values of varint fields 1 to 3, indexed by field number. Other fields are skipped.
+ */
 function numbers(data: Uint8Array): bigint[] {
   const reader = new Reader(data);
   const found: bigint[] = [];

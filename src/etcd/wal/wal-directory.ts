@@ -4,9 +4,7 @@ import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts'
 import type { Entry } from '../wire/types.ts';
 import { damaged, readWalFile, reread } from './wal-file.ts';
 
-/*
- * The log of an etcd member that has stopped, for tools and tests. Nothing here writes.
- */
+/* Read-only access to an etcd member's WAL, for tools and tests. */
 
 interface WalFile {
   readonly path: string;
@@ -23,14 +21,14 @@ interface EntryPlace {
 const FILE_NAME = /^([0-9a-f]{16})-[0-9a-f]{16}\.wal$/;
 
 /**
- * A member's own log, as it lies in its data directory: read and checked once, then asked for entries. It
- * is only read; the member may run, the end of the last file is then wherever it has got to. One file
- * (64 MiB, or one record more) is held in memory at a time.
+ * The WAL in a member's data directory, validated and indexed once when it is opened. The member
+ * may still be running, in which case the last file is read as far as it has been written. One file
+ * (64 MiB, plus at most one record) is held in memory at a time.
  */
 export class WalDirectory {
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** The last entry that the member knew to be committed when it last wrote that down. */
+  /** The commit index in the member's last persisted hard state. */
   readonly commit: number;
   readonly #files: readonly WalFile[];
   readonly #places: readonly EntryPlace[];
@@ -44,8 +42,8 @@ export class WalDirectory {
   }
 
   /**
-   * Reads all files of a directory: a member's data directory, or the folder with the .wal files itself.
-   * Errors: WAL_READ, WAL_DAMAGED.
+   * Reads all WAL files in `dir`, which is either a member's data directory or the folder with the
+   * .wal files. Throws WAL_READ or WAL_DAMAGED.
    */
   static async open(dir: string): Promise<WalDirectory> {
     const files = await filesIn(dir);
@@ -56,7 +54,7 @@ export class WalDirectory {
         throw damaged(
           path,
           0,
-          `the file before it in the row is missing (${before.path} is there)`,
+          `the preceding file is missing from the sequence (the last one found is ${before.path})`,
         );
       }
       survey.take(path, i, await read(path), i === files.length - 1);
@@ -64,7 +62,7 @@ export class WalDirectory {
     return new WalDirectory(files, survey);
   }
 
-  /** 0 = there are no entries. */
+  /** 0 if there are no entries. */
   get firstIndex(): number {
     return this.#places[0]?.index ?? 0;
   }
@@ -74,7 +72,10 @@ export class WalDirectory {
     return this.#places.at(-1)?.index ?? 0;
   }
 
-  /** Entries by index, each in its last version. Errors: WAL_READ, WAL_DAMAGED. */
+  /**
+   * Yields entries in index order. For an index that was overwritten, yields the latest entry.
+   * Throws WAL_READ or WAL_DAMAGED.
+   */
   async *entries(from = 0, to = Number.MAX_SAFE_INTEGER): AsyncGenerator<Entry> {
     let held = -1;
     let bytes: Buffer = Buffer.alloc(0);
@@ -84,13 +85,15 @@ export class WalDirectory {
       if (file !== held) bytes = await read(path);
       held = file;
       const record = reread(path, bytes, at);
-      if (record.kind !== 'entry') throw damaged(path, at, 'the entry is gone');
+      if (record.kind !== 'entry') throw damaged(path, at, 'the entry is no longer at this offset');
       yield record.entry;
     }
   }
 }
 
-/** Collects IDs, commit index and the places of entries from the records of all files. */
+/**
+ * Collects the IDs, the commit index and the location of each entry from the records of all files.
+ */
 class Survey {
   memberId = 0n;
   clusterId = 0n;
@@ -112,12 +115,14 @@ class Survey {
     }
   }
 
-  /** An entry replaces the one of its index and all behind it; a snapshot may stand in for those before it. */
+  /**
+   * An entry truncates the log from its index on. A gap is valid only directly after a snapshot.
+   */
   #place(path: string, file: number, at: number, index: number): void {
     const last = this.places.at(-1)?.index;
     if (last !== undefined && index > last + 1) {
       if (index !== this.#snapshotIndex + 1) {
-        throw damaged(path, at, `entry ${index} comes behind entry ${last}`);
+        throw damaged(path, at, `gap in the log: entry ${index} follows entry ${last}`);
       }
       this.places.length = 0;
     }
@@ -145,7 +150,7 @@ async function filesIn(dir: string): Promise<WalFile[]> {
     });
     if (files.length > 0) return files;
   }
-  throw new SyncerError('WAL_READ', `${dir}: there are no .wal files`, { dir });
+  throw new SyncerError('WAL_READ', `${dir}: no .wal files found`, { dir });
 }
 
 async function read(path: string): Promise<Buffer> {

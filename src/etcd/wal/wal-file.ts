@@ -12,19 +12,22 @@ import {
   type WalRecord,
 } from './records.ts';
 
-/** Disks write whole sectors: a torn write leaves zeros in one of them (decoder.go minSectorSize). */
+/**
+ * Disks write whole sectors, so a torn write leaves at least one of them zeroed (decoder.go
+ * minSectorSize).
+ */
 const SECTOR_BYTES = 512;
 
 interface WalFileOptions {
   readonly path: string;
   readonly bytes: Buffer;
-  /** A torn end is no damage in the last file: the member was still writing. */
+  /** In the last file a torn tail is not damage: the member was still writing. */
   readonly isLast: boolean;
   /** The checksum to continue from: the one at the end of the previous file, 0 for the first. */
   readonly crc: number;
 }
 
-/** A record with the offset of its frame, and the checksum behind it. */
+/** A record with the offset of its frame and the running checksum after it. */
 interface Located {
   readonly at: number;
   readonly record: WalRecord;
@@ -32,10 +35,8 @@ interface Located {
 }
 
 /**
- * Reads the records of one file in order. The rules are those of ReadAll and decoder.decodeRecord
- * (server/storage/wal).
- *
- * Errors: WAL_DAMAGED with file and offset.
+ * Yields the records of one file in order, following the rules of ReadAll and decoder.decodeRecord
+ * (server/storage/wal). Throws WAL_DAMAGED with the file and offset.
  */
 export function* readWalFile(options: WalFileOptions): Generator<Located> {
   const { path, bytes, isLast } = options;
@@ -45,13 +46,13 @@ export function* readWalFile(options: WalFileOptions): Generator<Located> {
     const frame = readFrame(bytes, at);
     if (frame === undefined) {
       const endsSector = (at + FRAME_HEADER_BYTES) % SECTOR_BYTES === 0;
-      if (!endsSector && isWhole(bytes, at, 0, crc)) throw damaged(path, at, 'a length is gone');
+      if (!endsSector && isWhole(bytes, at, 0, crc)) throw damaged(path, at, 'a complete record has a frame length of zero');
       break;
     }
     const end = at + FRAME_HEADER_BYTES + frame.recordBytes + frame.paddingBytes;
     if (end > bytes.length) {
       if (isLast && !isWhole(bytes, at, frame.recordBytes, crc)) break;
-      throw damaged(path, at, 'a record goes past the end of the file');
+      throw damaged(path, at, 'a record extends past the end of the file');
     }
     const taken = recordAt(bytes, at, frame, crc);
     if (typeof taken === 'string') {
@@ -64,11 +65,13 @@ export function* readWalFile(options: WalFileOptions): Generator<Located> {
   }
 }
 
-/** Reads a record again that was read before, without checking its checksum. Errors: WAL_DAMAGED. */
+/**
+ * Reads a previously validated record again, without verifying its checksum. Throws WAL_DAMAGED.
+ */
 export function reread(path: string, bytes: Buffer, at: number): WalRecord {
   const frame = at + FRAME_HEADER_BYTES <= bytes.length ? readFrame(bytes, at) : undefined;
   const end = at + FRAME_HEADER_BYTES + (frame?.recordBytes ?? 0);
-  if (frame === undefined || end > bytes.length) throw damaged(path, at, 'a record is gone');
+  if (frame === undefined || end > bytes.length) throw damaged(path, at, 'the record is no longer at this offset');
   try {
     return decodeRecord(readRecord(bytes.subarray(at + FRAME_HEADER_BYTES, end)));
   } catch (error) {
@@ -76,7 +79,7 @@ export function reread(path: string, bytes: Buffer, at: number): WalRecord {
   }
 }
 
-/** The record and the checksum behind it, or what is wrong with it. */
+/** Returns the record and the running checksum after it, or a description of the damage. */
 function recordAt(
   bytes: Buffer,
   at: number,
@@ -88,7 +91,7 @@ function recordAt(
     const raw = readRecord(bytes.subarray(start, start + frame.recordBytes));
     const after = checksumBehind(raw, crc);
     return after === undefined
-      ? 'a record fails its checksum'
+      ? 'record checksum mismatch'
       : { record: decodeRecord(raw), crc: after };
   } catch (error) {
     if (error instanceof WireError) return error.message;
@@ -97,8 +100,8 @@ function recordAt(
 }
 
 /**
- * The running checksum after a record; undefined = the record fails it. A record of type crc sets the checksum, and must
- * repeat the one so far if there is one (0 = none).
+ * Returns the running checksum after a record, or undefined on a mismatch. A crc record sets the
+ * checksum, and must match the running one unless that is still 0.
  */
 function checksumBehind(raw: RawRecord, before: number): number | undefined {
   if (raw.type === RecordType.Crc) {
@@ -110,8 +113,8 @@ function checksumBehind(raw: RawRecord, before: number): number | undefined {
 }
 
 /**
- * True when the record is complete by its own inner length, so that the frame's length must be wrong: that is damage, not
- * an unfinished write.
+ * True if the record is complete and valid at the length given by its own fields, but the frame has
+ * a different length. That is damage, not an unfinished write.
  */
 function isWhole(bytes: Buffer, at: number, framed: number, crc: number): boolean {
   const recordBytes = innerLength(bytes.subarray(at + FRAME_HEADER_BYTES));
@@ -119,7 +122,7 @@ function isWhole(bytes: Buffer, at: number, framed: number, crc: number): boolea
   return typeof recordAt(bytes, at, { recordBytes, paddingBytes: 0 }, crc) !== 'string';
 }
 
-/** True when the frame's part of some sector is all zeros (decoder.isTornEntry). */
+/** True if the frame's share of any sector is all zeros (decoder.isTornEntry). */
 function isTorn(bytes: Buffer, at: number, end: number): boolean {
   for (let from = at + FRAME_HEADER_BYTES; from < end; ) {
     const to = Math.min(from - (from % SECTOR_BYTES) + SECTOR_BYTES, end);
@@ -140,7 +143,7 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   return rest;
 });
 
-/** CRC-32 with the polynomial of Castagnoli, going on from what came `before`; begin with 0. */
+/** CRC-32C (Castagnoli), continuing from `before`. Start with 0. */
 function crc32c(before: number, bytes: Uint8Array): number {
   let crc = ~before;
   for (let i = 0; i < bytes.length; i += 1) {

@@ -1,7 +1,7 @@
 import { varintSize } from './cursor.ts';
 import { EntryType, type Message, MessageType } from './types.ts';
 
-/** Type of a frame that is a whole message: see msgapp-stream.ts. */
+/** The frame type that carries a full message; see msgapp-stream.ts. */
 const WHOLE = 2;
 const FRAME_HEAD_BYTES = 9;
 /** Upper bounds for the fields of a message, and for the fields of an entry without its data. */
@@ -9,9 +9,9 @@ const MESSAGE_BYTES = 80;
 const ENTRY_BYTES = 32;
 
 /**
- * Encodes a MsgApp as a frame of the msgapp stream, with entries of one term and type that follow `head.index`. Members
- * of every line can read it. This is the hot path when we lead: it makes no object for an entry, and no bigint of a
- * number.
+ * Encodes a MsgApp as a msgapp stream frame that every etcd version can read. The entries share one
+ * term and type, and follow `head.index`. This is the hot path of replica mode's leader, so it
+ * allocates no objects per entry and converts no numbers to bigint.
  */
 export function encodeAppendFrame(
   head: Message,
@@ -29,7 +29,8 @@ export function encodeAppendFrame(
   at = putField(frame, at, 0x20, head.term);
   at = putField(frame, at, 0x28, head.logTerm);
   at = putField(frame, at, 0x30, head.index);
-  // Bytes that are equal for all entries: the type and term fields, and the tag of the index.
+  // Size of the parts that are the same in every entry: the type and term fields, and the index
+  // tag.
   const fixed = 2 + 1 + varintSize(entryTerm) + 1;
   let index = head.index;
   for (const data of entries) {

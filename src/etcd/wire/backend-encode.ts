@@ -3,7 +3,8 @@ import type { Permission } from '../../base/model/changes.ts';
 import { Writer } from './cursor.ts';
 
 /*
- * Writes what backend.ts reads, without fields that have their initial value (proto3), as members do.
+ * Encodes the records that backend.ts decodes. Like etcd, it omits fields that have their default
+ * value (proto3).
  */
 
 interface KeyValue {
@@ -16,7 +17,7 @@ interface KeyValue {
   readonly lease: bigint;
 }
 
-/** Room for the numbers of a KeyValue, its tags and lengths. */
+/** Room for a KeyValue's numeric fields, tags and lengths. */
 const FIELDS_BYTES = 64;
 
 export function encodeKeyValue(row: KeyValue): Uint8Array {
@@ -36,20 +37,20 @@ export function encodeTombstone(key: ByteString): Uint8Array {
   return new Writer(key.length + FIELDS_BYTES).byteStringField(1, key).take();
 }
 
-/** @param ttl in seconds, all of which remain */
+/** @param ttl in seconds. The lease is stored with its full TTL remaining */
 export function encodeLease(id: bigint, ttl: number): Uint8Array {
   return new Writer(32).int64Field(1, id).uintField(2, ttl).take();
 }
 
 export function encodeUser(user: {
   readonly name: ByteString;
-  /** The bcrypt string. */
+  /** The bcrypt hash. */
   readonly password: Uint8Array | 'unknown';
   readonly roles: readonly ByteString[];
   readonly noPassword: boolean | undefined;
 }): Uint8Array {
   const writer = new Writer().byteStringField(1, user.name);
-  // Without a password nobody can log in as this user.
+  // A user whose password is unknown is stored without one, and cannot log in.
   if (user.password !== 'unknown') writer.bytesField(2, user.password);
   for (const role of user.roles) writer.byteStringField(3, role);
   if (user.noPassword !== undefined) {

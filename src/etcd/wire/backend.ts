@@ -4,7 +4,7 @@ import { type Reader, WireError } from './cursor.ts';
 import { decodePermission, decodeUserOptions } from './requests/auth.ts';
 
 /*
- * The records in etcd's backend (the same in 3.4 to 3.7)
+ * The records in etcd's backend (the same from 3.4 to 3.7). The decoders throw WireError.
  *
  *   mvccpb.KeyValue   1 key, 2 create_revision, 3 mod_revision, 4 version, 5 value, 6 lease
  *   leasepb.Lease     1 ID, 2 TTL, 3 RemainingTTL
@@ -16,8 +16,8 @@ import { decodePermission, decodeUserOptions } from './requests/auth.ts';
 const NONE = '' as ByteString;
 
 /**
- * The fields of a KeyValue, with key and value as offsets into the bytes read. One instance is reused for many rows, so
- * reading allocates nothing. Errors, as of all decoders in this file: WireError.
+ * The fields of a KeyValue, with the key and value as offsets into the input. One instance is
+ * reused for many rows, so reading allocates nothing.
  */
 export class KeyValueFields {
   keyStart = 0;
@@ -88,7 +88,7 @@ export function decodeLease(reader: Reader): StoredLease {
 
 function safeInt64(reader: Reader): number {
   const value = Number(reader.int64());
-  if (!Number.isSafeInteger(value)) throw new WireError('number beyond 2^53', reader.pos);
+  if (!Number.isSafeInteger(value)) throw new WireError('number exceeds 2^53', reader.pos);
   return value;
 }
 
@@ -97,7 +97,7 @@ interface StoredUser {
   /** A slice of the input. */
   readonly password: Uint8Array;
   readonly roles: readonly ByteString[];
-  /** undefined = a record without options. */
+  /** Undefined if the record has no options. */
   readonly noPassword: boolean | undefined;
 }
 
@@ -151,9 +151,12 @@ export function decodeAlarm(reader: Reader): StoredAlarm {
   return { memberId, type };
 }
 
-/** Skips an unknown field. A known one (number up to `known`) here has a wrong wire type: members wrote no such row. */
+/**
+ * Skips an unknown field. A known field (numbered up to `known`) only gets here with the wrong wire
+ * type, which etcd never writes.
+ */
 function skipUnknown(reader: Reader, tag: number, known: number): void {
   if (tag >>> 3 <= known)
-    throw new WireError(`field ${tag >>> 3} of a wrong wire type`, reader.pos);
+    throw new WireError(`field ${tag >>> 3} has the wrong wire type`, reader.pos);
   reader.skip(tag);
 }

@@ -14,7 +14,7 @@ export const ConfChangeType = {
   AddLearnerNode: 3,
 } as const;
 
-/** Decodes the data of a conf change entry. Errors: WireError. */
+/** Decodes the data of a conf change entry. Throws WireError. */
 export function decodeConfChange(data: Uint8Array): ConfChange {
   const reader = new Reader(data);
   let id = 0n;
@@ -28,7 +28,7 @@ export function decodeConfChange(data: Uint8Array): ConfChange {
     else if (tag === 0x18) nodeId = reader.uint64();
     else if (tag === 0x22) context = reader.slice();
     else if (tag >>> 3 <= 4)
-      throw new WireError('conf change field of a wrong wire type', reader.pos);
+      throw new WireError('conf change field has the wrong wire type', reader.pos);
     else reader.skip(tag);
   }
   return { id, type, nodeId, context };
@@ -41,7 +41,10 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
   return writer.finish();
 }
 
-/** The member in a conf change's context; the ID is taken from nodeID, which etcd requires to be equal. */
+/**
+ * The member described by a conf change's context. Its ID is omitted, because etcd requires it to
+ * equal nodeID.
+ */
 export interface ConfChangeMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
@@ -50,11 +53,12 @@ export interface ConfChangeMember {
   readonly isPromote: boolean;
 }
 
-/** Reads the JSON context. Errors: WireError when it isn't the JSON object that etcd writes. */
+/** Parses the JSON context. Throws WireError if it is not a JSON object. */
 export function decodeConfChangeContext(context: Uint8Array): ConfChangeMember {
   let json: unknown;
   try {
-    // The only number in it is the member's ID, which is taken from elsewhere: its rounding is harmless.
+    // JSON.parse rounds the member ID. That is harmless: it is the only number here, and nodeID is
+    // used instead.
     json = JSON.parse(new TextDecoder().decode(context));
   } catch {
     throw new WireError('conf change context is not JSON', 0);

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import { EMPTY_BYTES, sliceToByteString } from '../../base/model/bytes.ts';
 
-/** Protobuf wire types (encoding.md of protobuf). */
+/** Protobuf wire types. */
 export const WireType = {
   Varint: 0,
   Fixed64: 1,
@@ -11,10 +11,13 @@ export const WireType = {
   Fixed32: 5,
 } as const;
 
-/** Stands for all field numbers from here on, which no message has: tags stay small integers. */
+/**
+ * Larger field numbers, which no message uses, are clamped to this so that tags stay small
+ * integers.
+ */
 const UNKNOWN_FIELD = 2 ** 27;
 
-/** Bytes that are not what their grammar says. The only error that decoding throws. */
+/** Malformed input. This is the only error that decoders throw. */
 export class WireError extends Error {
   readonly code: 'WIRE_MALFORMED' | 'WIRE_EMPTY_REQUEST';
   readonly offset: number;
@@ -27,12 +30,12 @@ export class WireError extends Error {
   }
 }
 
-/** A 64-bit number and its halves, which lie in the machine's order. */
+/** Scratch space for one 64-bit number, also viewed as two 32-bit halves in native byte order. */
 const WHOLE = new BigUint64Array(1);
 const HALVES = new Uint32Array(WHOLE.buffer);
 const LOW = new Uint8Array(new Uint32Array([1]).buffer)[0] === 1 ? 0 : 1;
 
-/** A cursor over protobuf bytes. It copies nothing: slices share the memory they were cut from. */
+/** A cursor over protobuf bytes. It does not copy: slices share memory with the input. */
 export class Reader {
   readonly bytes: Uint8Array;
   pos: number;
@@ -48,10 +51,10 @@ export class Reader {
     return this.pos >= this.end;
   }
 
-  /** A field's tag: field number << 3 | wire type. */
+  /** Reads a tag: field number << 3 | wire type. */
   tag(): number {
     const { bytes, pos } = this;
-    // Nearly all are of one byte or two, and a value follows.
+    // Fast path: nearly all tags are one or two bytes long and are followed by a value.
     if (pos + 1 < this.end) {
       const first = bytes[pos] as number;
       const second = bytes[pos + 1] as number;
@@ -67,25 +70,29 @@ export class Reader {
     return this.longTag();
   }
 
-  /** Members take the low 32 bits of a longer field number (gogo-protobuf: int32(wire >> 3)). */
+  /**
+   * Like etcd, keeps only the low 32 bits of an oversized field number (gogo-protobuf: int32(wire
+   * >> 3)).
+   */
   private longTag(): number {
     this.halves();
     const low = HALVES[LOW] as number;
     const field = ((HALVES[1 - LOW] as number) << 29) | (low >>> 3);
-    if (field <= 0) throw new WireError('impossible field tag', this.pos);
+    if (field <= 0) throw new WireError('invalid field tag', this.pos);
     return (Math.min(field, UNKNOWN_FIELD) << 3) | (low & 7);
   }
 
-  /** A varint that must be a safe integer. */
+  /** Reads a varint that must be a safe integer. */
   uint(): number {
     const { bytes, end } = this;
     const start = this.pos;
     let value = 0;
-    // Up to 28 bits by integer arithmetic alone. V8 may keep a product as a double, which would then be boxed in every
-    // object that stores it, and would invalidate the maps of those objects.
+    // Use only integer arithmetic for the first 28 bits. V8 may store a product as a double, which
+    // would be boxed in every object that holds it and would invalidate those objects' hidden
+    // classes.
     for (let i = 0; i < 4; i += 1) {
       const pos = start + i;
-      if (pos >= end) throw new WireError('varint is cut off', pos);
+      if (pos >= end) throw new WireError('varint is truncated', pos);
       const byte = bytes[pos] as number;
       value |= (byte & 0x7f) << (7 * i);
       if (byte < 0x80) {
@@ -96,19 +103,22 @@ export class Reader {
     return this.uintBeyond(start, value);
   }
 
-  /** A varint of five bytes and more from `start` on; `low` is what the first four hold. */
+  /**
+   * Finishes reading a varint of five or more bytes at `start`. `low` is the value of its first
+   * four bytes.
+   */
   private uintBeyond(start: number, low: number): number {
     const { bytes, end } = this;
     let value = low;
     let scale = 2 ** 28;
     for (let i = 4; i < 10; i += 1) {
       const pos = start + i;
-      if (pos >= end) throw new WireError('varint is cut off', pos);
+      if (pos >= end) throw new WireError('varint is truncated', pos);
       const byte = bytes[pos] as number;
-      // Bits beyond the 64th are dropped, as members do.
+      // Drop bits beyond the 64th, as etcd does.
       value += (byte & (i === 9 ? 1 : 0x7f)) * scale;
       if (byte < 0x80) {
-        if (value > Number.MAX_SAFE_INTEGER) throw new WireError('number beyond 2^53', start);
+        if (value > Number.MAX_SAFE_INTEGER) throw new WireError('number exceeds 2^53', start);
         this.pos = pos + 1;
         return value;
       }
@@ -117,13 +127,13 @@ export class Reader {
     throw new WireError('varint is longer than 10 bytes', start);
   }
 
-  /** A varint as unsigned 64 bits. */
+  /** Reads a varint as an unsigned 64-bit integer. */
   uint64(): bigint {
     this.halves();
     return WHOLE[0] as bigint;
   }
 
-  /** Reads a varint into HALVES, and so into WHOLE. */
+  /** Reads a varint into the scratch space. */
   private halves(): void {
     const { bytes, end } = this;
     const start = this.pos;
@@ -131,10 +141,10 @@ export class Reader {
     let high = 0;
     for (let i = 0; i < 10; i += 1) {
       const pos = start + i;
-      if (pos >= end) throw new WireError('varint is cut off', pos);
+      if (pos >= end) throw new WireError('varint is truncated', pos);
       const byte = bytes[pos] as number;
       const bits = byte & 0x7f;
-      // Halves of 32 bits: arithmetic with bigints would make one for each step.
+      // Accumulate in 32-bit halves, because bigint arithmetic would allocate for every byte.
       if (i < 5) low |= bits << (7 * i);
       if (i === 4) high = bits >>> 4;
       else if (i > 4) high |= bits << (7 * i - 32);
@@ -148,17 +158,17 @@ export class Reader {
     throw new WireError('varint is longer than 10 bytes', start);
   }
 
-  /** A varint as signed 64 bits (proto int64: negatives take ten bytes). */
+  /** Reads a varint as a signed 64-bit integer (proto int64: negative values take ten bytes). */
   int64(): bigint {
     return BigInt.asIntN(64, this.uint64());
   }
 
-  /** A varint as bool: any non-zero is true. */
+  /** Any non-zero varint is true. */
   bool(): boolean {
     return this.uint64() !== 0n;
   }
 
-  /** An enum or int32: the low 32 bits, signed, as every protobuf library reads it. */
+  /** Reads an enum or int32 from the low 32 bits, signed, as every protobuf library does. */
   int32(): number {
     const first = this.bytes[this.pos];
     if (first !== undefined && first < 0x80 && this.pos < this.end) {
@@ -168,7 +178,7 @@ export class Reader {
     return Number(BigInt.asIntN(32, this.uint64()));
   }
 
-  /** A length-delimited field as a slice of the input. */
+  /** Reads a length-delimited field as a slice of the input. */
   slice(): Uint8Array {
     const end = this.lengthEnd();
     const slice = this.pos === end ? EMPTY_BYTES : this.bytes.subarray(this.pos, end);
@@ -176,7 +186,7 @@ export class Reader {
     return slice;
   }
 
-  /** A length-delimited field as a byte string (copied). */
+  /** Reads a length-delimited field as a byte string, which is a copy. */
   byteString(): ByteString {
     const end = this.lengthEnd();
     const text = sliceToByteString(this.bytes, this.pos, end);
@@ -184,12 +194,12 @@ export class Reader {
     return text;
   }
 
-  /** A length-delimited field as UTF-8 text; invalid bytes become U+FFFD. */
+  /** Reads a length-delimited field as UTF-8 text. Invalid bytes become U+FFFD. */
   text(): string {
     return TEXT.decode(this.slice());
   }
 
-  /** A length-delimited field as a reader of its own. */
+  /** Returns a reader for a length-delimited field. */
   nested(): Reader {
     const end = this.lengthEnd();
     const nested = new Reader(this.bytes, this.pos, end);
@@ -198,8 +208,9 @@ export class Reader {
   }
 
   /**
-   * Skips the value of an unknown field. Groups are only counted, as members do (gogo-protobuf's skip functions): from
-   * 3.5 on members write a client's unknown fields to the log as they came, so we must accept whatever they accept.
+   * Skips the value of an unknown field. For groups only the depth is tracked, as in
+   * gogo-protobuf's skip functions. From 3.5 on, members write a client's unknown fields to the log
+   * unchanged, so this must accept everything that they accept.
    */
   skip(tag: number): void {
     let depth = 0;
@@ -211,7 +222,7 @@ export class Reader {
     }
   }
 
-  /** The wire type of a field in a group. Its number may be any. */
+  /** Reads the wire type of a field inside a group. Any field number is accepted. */
   private innerType(): number {
     this.halves();
     return (HALVES[LOW] as number) & 7;
@@ -222,33 +233,36 @@ export class Reader {
     else if (type === WireType.Bytes) this.pos = this.lengthEnd();
     else if (type === WireType.Fixed64) this.advance(8);
     else if (type === WireType.Fixed32) this.advance(4);
-    else throw new WireError(`wire type ${type} can't start a field`, this.pos);
+    else throw new WireError(`wire type ${type} cannot start a field`, this.pos);
   }
 
-  /** Fails unless the tag has the wire type that its field number is declared with. */
+  /** Throws unless the tag has the expected wire type. */
   expect(tag: number, wireType: number): void {
     if ((tag & 7) !== wireType) {
-      throw new WireError(`field ${tag >>> 3} has wire type ${tag & 7}, not ${wireType}`, this.pos);
+      throw new WireError(`field ${tag >>> 3} has wire type ${tag & 7}, expected ${wireType}`, this.pos);
     }
   }
 
-  /** Reads the length of a length-delimited field, and returns where its value ends. The cursor is then at the value. */
+  /**
+   * Reads a length prefix and returns the offset at which the value ends. Leaves the cursor at the
+   * start of the value.
+   */
   lengthEnd(): number {
     const length = this.uint();
     const end = this.pos + length;
-    if (end > this.end) throw new WireError(`length ${length} goes past the end`, this.pos);
+    if (end > this.end) throw new WireError(`length ${length} exceeds the remaining input`, this.pos);
     return end;
   }
 
   private advance(count: number): void {
-    if (this.pos + count > this.end) throw new WireError('fixed-size field is cut off', this.pos);
+    if (this.pos + count > this.end) throw new WireError('fixed-size field is truncated', this.pos);
     this.pos += count;
   }
 }
 
 const TEXT = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** A growing buffer for protobuf bytes. `finish` hands out a copy, so a writer can be used again. */
+/** A growable buffer for protobuf output. `finish` returns a copy, so a writer can be reused. */
 export class Writer {
   #bytes: Uint8Array;
   #pos = 0;
@@ -270,12 +284,12 @@ export class Writer {
     return this.#bytes.slice(0, this.#pos);
   }
 
-  /** Returns the bytes written without copying: the writer must not be used any more. */
+  /** Returns the bytes written, without copying. The writer must not be used afterwards. */
   take(): Uint8Array {
     return this.#bytes.subarray(0, this.#pos);
   }
 
-  /** An unsigned safe integer as varint. */
+  /** Writes an unsigned safe integer as a varint. */
   uint(value: number): this {
     this.#room(10);
     let rest = value;
@@ -287,7 +301,7 @@ export class Writer {
     return this;
   }
 
-  /** A 64-bit number as varint; negatives take ten bytes (proto int64). */
+  /** Writes a 64-bit integer as a varint. Negative values take ten bytes (proto int64). */
   int64(value: bigint): this {
     if (value >= 0n && value <= 0xffff_ffffn) return this.uint(Number(value));
     this.#room(10);
@@ -307,7 +321,7 @@ export class Writer {
     return this;
   }
 
-  /** A byte string, one byte per code unit. */
+  /** Writes a byte string, one byte per code unit. */
   rawByteString(text: ByteString): this {
     const length = text.length;
     this.#room(length);
@@ -322,7 +336,7 @@ export class Writer {
     return this;
   }
 
-  /** Field with a non-negative number; zero is written too (proto2 servers up to 3.6 write it as well). */
+  /** Writes a non-negative numeric field, even if it is zero, as etcd does up to 3.6 (proto2). */
   uintField(field: number, value: number): this {
     return this.uint(field * 8).uint(value);
   }
@@ -362,14 +376,14 @@ export class Writer {
 
 const TEXT_ENCODER = new TextEncoder();
 
-/** Bytes a varint takes for an unsigned safe integer. */
+/** Encoded size of an unsigned safe integer, in bytes. */
 export function varintSize(value: number): number {
   let size = 1;
   for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 128)) size += 1;
   return size;
 }
 
-/** Bytes a varint takes for a 64-bit number (ten for negatives). */
+/** Encoded size of a 64-bit integer, in bytes. Negative values take ten. */
 export function int64Size(value: bigint): number {
   if (value < 0n) return 10;
   let size = 1;

@@ -12,8 +12,8 @@ import {
 const CONF_CHANGE_NAMES = ['add-node', 'remove-node', 'update-node', 'add-learner'];
 
 /**
- * One line for an entry: index, term and what it asks for. Values and passwords appear as lengths only. Errors:
- * WireError.
+ * Describes an entry on one line: its term, index and request. Never includes values or passwords;
+ * a value is shown as its length. Throws WireError.
  */
 export function describeEntry(entry: Entry): string {
   const head = `${entry.term}/${entry.index}`;
@@ -106,7 +106,7 @@ function describeOp(op: RequestOp): string {
   }
 }
 
-/** Does not recurse, for the same reason as walkTxn. */
+/** Iterative for the same reason as `walkTxn`: nesting can exceed the call stack. */
 function describeTxn(txn: TxnRequest): string {
   const stack: Part[] = [txn];
   let text = '';
@@ -135,12 +135,12 @@ function partsOf({ compare, success, failure }: TxnRequest): Part[] {
   ];
 }
 
-/** A key, or a range of them. */
+/** Formats a single key or a key range. */
 export function describeKeys(key: string, rangeEnd: string): string {
   return rangeEnd === '' ? quote(key) : `[${quote(key)}, ${quote(rangeEnd)})`;
 }
 
-/** Printable ASCII as it is, other bytes as \xNN. */
+/** Quotes a byte string, escaping anything but printable ASCII as \xNN. */
 export function quote(text: string): string {
   const escaped = text.replaceAll(/[^\x20-\x7e]|["\\]/g, char => {
     return `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;

@@ -3,11 +3,12 @@ import { Reader, WireError, Writer } from './cursor.ts';
 import { type Entry, EntryType } from './types.ts';
 
 /**
- * The ID that the proposing member gave to an entry: no other entry of any cluster has it (etcd idutil). 0n for entries
- * without one: the first entry of a leader's term, and those that `--force-new-cluster` writes.
+ * Returns the request ID that the proposing member assigned to an entry, which is unique across
+ * clusters (etcd idutil). Returns 0n for entries without one: the first entry of a leader's term,
+ * entries written by `--force-new-cluster`, and data that is not a request.
  *
- * Read from the first levels alone, since all requests have it at the same place: InternalRaftRequest and the v2 Request in
- * field 1, or in field 1 of the header (field 100). Bytes that are no request have none.
+ * The request itself is not decoded. In both InternalRaftRequest and the v2 Request, the ID is
+ * either field 1 or field 1 of the header (field 100).
  */
 export function entryId(entry: Pick<Entry, 'type' | 'data'>): bigint {
   try {
@@ -42,7 +43,10 @@ function idOfHeader(reader: Reader): bigint {
   return 0n;
 }
 
-/** True when two entries of one index and term are the same entry. Passwords in them may have been overwritten. */
+/**
+ * True if two entries with the same index and term are the same entry. Compares request IDs where
+ * possible, because passwords may have been redacted.
+ */
 export function isSameEntry(ours: Entry, theirs: Entry): boolean {
   const id = entryId(ours);
   if (id !== 0n) return id === entryId(theirs);
@@ -52,7 +56,10 @@ export function isSameEntry(ours: Entry, theirs: Entry): boolean {
 /** A term that no real entry has. */
 export const UNKNOWN_TERM = 0;
 
-/** A stand-in for an entry of which only index and ID are known, to be compared with others. */
+/**
+ * Builds a placeholder for an entry of which only the index and request ID are known, for
+ * comparison with other entries.
+ */
 export function entryOfId(index: number, id: bigint): Entry {
   const data = new Writer(16).int64Field(1, id).finish();
   return { type: EntryType.Normal, term: UNKNOWN_TERM, index, data };

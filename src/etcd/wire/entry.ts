@@ -12,7 +12,7 @@ import type { Entry } from './types.ts';
  *   4 Data  bytes    absent or empty: the no-op of a new leader
  */
 
-/** Decodes an Entry; `data` is a slice of the input. Errors: WireError. */
+/** Decodes an Entry. Its `data` is a slice of the input. Throws WireError. */
 export function decodeEntry(reader: Reader): Entry {
   let type = 0;
   let term = 0;
@@ -34,14 +34,14 @@ export function decodeEntry(reader: Reader): Entry {
         data = reader.slice();
         break;
       default:
-        if (tag >>> 3 <= 4) throw new WireError('entry field of a wrong wire type', reader.pos);
+        if (tag >>> 3 <= 4) throw new WireError('entry field has the wrong wire type', reader.pos);
         reader.skip(tag);
     }
   }
   return { type, term, index, data };
 }
 
-/** Bytes that `encodeEntry` writes. */
+/** Number of bytes that `encodeEntry` writes. */
 export function entrySize(entry: Entry): number {
   return (
     3 +

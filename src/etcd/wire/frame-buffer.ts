@@ -2,13 +2,13 @@ import { bytesOutsideOfHeap, uint64At } from '../../base/model/bytes.ts';
 import { WireError } from './cursor.ts';
 
 /**
- * Collects the chunks of a stream and hands out runs of bytes by length, copying each byte at most once: a run inside one
- * chunk is a slice of it, a run over several chunks is copied together when its last byte is there. Nothing is scanned
- * twice. Copied bytes are wiped in the chunks: they may hold a password, and passwords are later overwritten only in the
- * copy.
+ * Buffers the chunks of a stream and returns byte ranges of a requested length. A range within one
+ * chunk is returned as a slice. A range that spans chunks is copied once, when it is complete, and
+ * nothing is scanned twice. The originals of copied bytes are zeroed, because they may hold a
+ * password and redaction only reaches the copy.
  *
- * The chunks must not be changed or read by the caller afterwards (Node's sockets hand out a fresh buffer
- * for each read).
+ * The buffer takes ownership of each chunk: the caller must not read or modify it afterwards.
+ * Node's sockets allocate a new buffer for every read.
  */
 export class FrameBuffer {
   readonly #chunks: Uint8Array[] = [];
@@ -17,7 +17,7 @@ export class FrameBuffer {
   #offset = 0;
   #length = 0;
 
-  /** Bytes that wait. */
+  /** Number of buffered bytes. */
   get length(): number {
     return this.#length;
   }
@@ -28,7 +28,7 @@ export class FrameBuffer {
     this.#length += chunk.length;
   }
 
-  /** Takes `count` bytes, or nothing when fewer are there. */
+  /** Consumes `count` bytes. Returns undefined if fewer are buffered. */
   take(count: number): Uint8Array | undefined {
     if (count > this.#length) return undefined;
     const first = this.#chunks[this.#head];
@@ -53,18 +53,21 @@ export class FrameBuffer {
   }
 
   /**
-   * Takes a big-endian u64 that must be at most `limit`; nothing when fewer than 8 bytes are there. Errors:
-   * WireError.
+   * Consumes a big-endian u64. Returns undefined if fewer than 8 bytes are buffered. Throws
+   * WireError if the value exceeds `limit`.
    */
   takeLength(limit: number, what: string): number | undefined {
     const value = this.#takeUint64();
     if (value !== undefined && value > limit) {
-      throw new WireError(`${what} of ${value} is over the limit of ${limit}`, 0);
+      throw new WireError(`${what} of ${value} exceeds the limit of ${limit}`, 0);
     }
     return value;
   }
 
-  /** Rounded above 2^53. Read in place as a rule: a view of eight bytes takes longer to make than to read. */
+  /**
+   * Loses precision above 2^53. Reads in place where possible, because creating an 8-byte view
+   * costs more than the read.
+   */
   #takeUint64(): number | undefined {
     const first = this.#chunks[this.#head];
     if (first === undefined || first.length - this.#offset < 8) {
@@ -76,7 +79,7 @@ export class FrameBuffer {
     return value;
   }
 
-  /** Moves `count` bytes (at most what the first chunk holds) behind the cursor. */
+  /** Advances the cursor by `count` bytes, which must all be in the first chunk. */
   #consume(count: number): void {
     this.#offset += count;
     this.#length -= count;

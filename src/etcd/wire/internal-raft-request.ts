@@ -35,9 +35,9 @@ import {
 import type { Payload, Request, RequestHeader } from './types.ts';
 
 /*
- * etcdserverpb.InternalRaftRequest (api raft_internal.proto): 100 header, 1 ID, 2 v2 (not in 3.7), then
- * one optional field per request kind. They are no oneof: when several are set, the first in etcd's
- * dispatch order is the request (server apply: Apply, dispatch).
+ * etcdserverpb.InternalRaftRequest (api raft_internal.proto): 100 header, 1 ID, 2 v2 (not in 3.7),
+ * then one optional field per request kind. These are not a oneof: if several are set, the first in
+ * etcd's dispatch order wins (server apply: Apply, dispatch).
  *
  * RequestHeader: 1 ID, 2 username, 3 auth_revision.
  */
@@ -85,17 +85,22 @@ const RANK = new Map(KINDS.map(({ field }, rank) => [field, rank]));
 const NO_NAME = '' as ByteString;
 const NO_HEADER: RequestHeader = { id: 0n, username: NO_NAME, authRevision: 0 };
 
-/** Decoding rules that depend on the source's line. */
+/** Decoding rules that depend on the source's minor version. */
 interface PayloadOptions {
-  /** Up to 3.6, data that is no InternalRaftRequest is a bare v2 request (pbutil.MaybeUnmarshal). */
+  /**
+   * Up to 3.6, data that does not parse as an InternalRaftRequest is a bare v2 request
+   * (pbutil.MaybeUnmarshal).
+   */
   readonly v2Requests: boolean;
 }
 
 /**
- * Decodes the data of a normal entry as a member does: as an InternalRaftRequest, whose own fields, unlike those of
- * the requests in it, must have the right wire types, else as a bare v2 request.
+ * Decodes a normal entry's data as a member does: as an InternalRaftRequest or, failing that, as a
+ * bare v2 request. The envelope's own fields must have the right wire types; those of the requests
+ * inside it need not.
  *
- * Errors: WireError; code WIRE_EMPTY_REQUEST when no request is set, which no member survives either.
+ * Throws WireError. Its code is WIRE_EMPTY_REQUEST if no request is set, which would also crash
+ * every member.
  */
 export function decodePayload(data: Uint8Array, options: PayloadOptions): Payload {
   if (data.length === 0) return { kind: 'empty' };
@@ -108,7 +113,7 @@ export function decodePayload(data: Uint8Array, options: PayloadOptions): Payloa
   }
   if (envelope.v2 !== undefined) return decodeV2Request(envelope.v2);
   if (envelope.request === undefined) {
-    throw new WireError('request of no kind that etcd knows', 0, 'WIRE_EMPTY_REQUEST');
+    throw new WireError('request is of an unknown kind', 0, 'WIRE_EMPTY_REQUEST');
   }
   const header = envelope.header;
   return {
@@ -118,7 +123,10 @@ export function decodePayload(data: Uint8Array, options: PayloadOptions): Payloa
   };
 }
 
-/** If the data is no v2 request either, reports why it is no v3 request: nearly all entries are meant as one. */
+/**
+ * If the data is not a v2 request either, throws the v3 error, since nearly all entries are meant
+ * to be v3.
+ */
 function decodeAsV2(data: Uint8Array, v3Error: WireError): Payload {
   try {
     return decodeV2Request(data);
@@ -147,7 +155,8 @@ function decodeEnvelope(data: Uint8Array, options: PayloadOptions): Envelope {
     const rank = RANK.get(field);
     if (rank !== undefined) {
       reader.expect(tag, 2);
-      // All are decoded, since a broken one spoils the entry, but the first in order is the request.
+      // Decode every request, since a malformed one invalidates the entry, but keep the first in
+      // dispatch order.
       const decoded = (KINDS[rank] as Kind).decode(reader.nested());
       if (rank <= best) {
         best = rank;
@@ -162,7 +171,8 @@ function decodeEnvelope(data: Uint8Array, options: PayloadOptions): Envelope {
     } else if (field === 2 && options.v2Requests) {
       reader.expect(tag, 2);
       v2 = reader.slice();
-      // The field is a message: bytes that are none ("PUT" of a bare v2 request) spoil the envelope.
+      // This field must be a valid message. In a bare v2 request it holds the method ("PUT"), which
+      // fails the check.
       checkV2(v2);
     } else {
       reader.skip(tag);
@@ -199,7 +209,8 @@ function decodeHeader(reader: Reader): RequestHeader {
 }
 
 /*
- * etcdserverpb.Request of the v2 store (3.4 to 3.6; etcdserver.proto), every scalar written even when zero:
+ * etcdserverpb.Request of the v2 store (3.4 to 3.6; etcdserver.proto). Every scalar is written,
+ * even when zero:
  *
  *   1 ID  2 Method  3 Path  4 Val  5 Dir  6 PrevValue  7 PrevIndex  8 PrevExist  9 Expiration
  *   10 Wait  11 Since  12 Recursive  13 Sorted  14 Quorum  15 Time  16 Stream  17 Refresh
@@ -207,7 +218,6 @@ function decodeHeader(reader: Reader): RequestHeader {
 
 const STRING_FIELDS = new Set([2, 3, 4, 6]);
 
-/** Decodes a v2 request. Errors: WireError. */
 function decodeV2Request(data: Uint8Array): Extract<Payload, { kind: 'v2' }> {
   const reader = new Reader(data);
   let method = '';
@@ -229,6 +239,6 @@ function decodeV2Request(data: Uint8Array): Extract<Payload, { kind: 'v2' }> {
       reader.uint64();
     }
   }
-  if (method === '') throw new WireError('v2 request without a method', 0);
+  if (method === '') throw new WireError('v2 request has no method', 0);
   return { kind: 'v2', method, path, value };
 }

@@ -1,14 +1,16 @@
 import { Writer } from './cursor.ts';
 
 /*
- * How members publish their name and client URLs (EtcdServer.publish, publishV3)
+ * How members publish their name and client URLs (EtcdServer.publish, publishV3):
  *
- *   3.4, 3.5  a bare v2 Request: 1 ID, 2 "PUT", 3 "/0/members/<hex>/attributes", 4 JSON of membership.Attributes;
- *             all other fields but 8 and 17 as zero or empty (see internal-raft-request.ts)
- *   3.6, 3.7  InternalRaftRequest: 100 header { 1 ID }, 1301 { 1 member_ID, 2 { 1 name, 2 client_urls* } }
+ *   3.4, 3.5 a bare v2 Request: 1 ID, 2 "PUT", 3 "/0/members/<hex>/attributes", 4 JSON of
+ * membership.Attributes;
+ *             all other fields except 8 and 17 are zero or empty (see internal-raft-request.ts)
+ *   3.6, 3.7 InternalRaftRequest: 100 header { 1 ID }, 1301 { 1 member_ID, 2 { 1 name, 2
+ * client_urls* } }
  *
- * A wrong one kills members for ever, so these write nothing else, and the tests compare them with what
- * members of each line wrote.
+ * A malformed entry crashes members permanently. The encoders therefore write exactly these forms,
+ * and the tests compare their output with entries written by each etcd version.
  */
 
 /** Names that need no escaping in JSON and are the same bytes in UTF-8. */
@@ -16,20 +18,23 @@ const NAME = /^[A-Za-z0-9_.-]{1,64}$/;
 const URL = /^https?:\/\/[A-Za-z0-9_.:[\]-]+$/;
 
 export interface MemberAttributes {
-  /** Unique among the requests of all members, and not zero: members panic on a request without one. */
+  /**
+   * Must be unique among the requests of all members, and non-zero: members panic on a request
+   * without an ID.
+   */
   readonly requestId: bigint;
   readonly memberId: bigint;
-  /** Letters, digits, dots, dashes and underscores, at most 64. */
+  /** Up to 64 letters, digits, dots, dashes and underscores. */
   readonly name: string;
-  /** None for a seat, which serves no clients. */
+  /** Empty for etcd-syncer's learner, which serves no clients. */
   readonly clientUrls: readonly string[];
 }
 
-/** The data of an attributes entry as members of 3.4 and 3.5 write it. Errors: RangeError. */
+/** Encodes an attributes entry as 3.4 and 3.5 do. Throws RangeError for invalid attributes. */
 export function encodeV2Attributes(attributes: MemberAttributes): Uint8Array {
   check(attributes);
   const { requestId, memberId, name, clientUrls } = attributes;
-  // Go leaves an empty list out (omitempty).
+  // Go omits an empty list (omitempty).
   const value = clientUrls.length === 0 ? { name } : { name, clientURLs: clientUrls };
   const writer = new Writer();
   writer
@@ -45,7 +50,7 @@ export function encodeV2Attributes(attributes: MemberAttributes): Uint8Array {
   return writer.finish();
 }
 
-/** The data of an attributes entry as members of 3.6 and 3.7 write it. Errors: RangeError. */
+/** Encodes an attributes entry as 3.6 and 3.7 do. Throws RangeError for invalid attributes. */
 export function encodeMemberAttrSet(attributes: MemberAttributes): Uint8Array {
   check(attributes);
   const { requestId, memberId, name, clientUrls } = attributes;
@@ -57,11 +62,11 @@ export function encodeMemberAttrSet(attributes: MemberAttributes): Uint8Array {
 }
 
 function check({ requestId, memberId, name, clientUrls }: MemberAttributes): void {
-  if (!isId(requestId)) throw new RangeError(`request ID ${requestId}`);
-  if (!isId(memberId)) throw new RangeError(`member ID ${memberId}`);
-  if (!NAME.test(name)) throw new RangeError(`member name ${JSON.stringify(name)}`);
+  if (!isId(requestId)) throw new RangeError(`invalid request ID ${requestId}`);
+  if (!isId(memberId)) throw new RangeError(`invalid member ID ${memberId}`);
+  if (!NAME.test(name)) throw new RangeError(`invalid member name ${JSON.stringify(name)}`);
   for (const url of clientUrls) {
-    if (!URL.test(url)) throw new RangeError(`client URL ${JSON.stringify(url)}`);
+    if (!URL.test(url)) throw new RangeError(`invalid client URL ${JSON.stringify(url)}`);
   }
 }
 

@@ -22,7 +22,10 @@ export class MessageParser {
     this.#limit = limit;
   }
 
-  /** Parses what is whole; keeps the rest. Errors: WireError, after which the connection is of no use. */
+  /**
+   * Parses all complete messages and buffers the rest. Throws WireError, after which the connection
+   * must be closed.
+   */
   feed(chunk: Uint8Array): void {
     this.#buffer.push(chunk);
     for (;;) {
@@ -42,7 +45,7 @@ function isLinkHeartbeat(decoded: Message): boolean {
   return decoded.type === MessageType.Heartbeat && decoded.from === 0n && decoded.to === 0n;
 }
 
-/** A frame of the message stream. */
+/** Encodes a message as a frame of the message stream. */
 export function encodeMessageFrame(sent: Message): Uint8Array {
   const body = encodeMessage(sent);
   const frame = new Uint8Array(8 + body.length);

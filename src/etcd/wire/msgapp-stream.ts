@@ -6,19 +6,23 @@ import type { Entry, Message } from './types.ts';
 import { MessageType } from './types.ts';
 
 /*
- * The msgapp stream (etcd rafthttp/msgappv2_codec.go), integers big-endian:
+ * The msgapp stream (etcd rafthttp/msgappv2_codec.go). Integers are big-endian.
  *
- *   0                                              link heartbeat
- *   2  u64 length, Message                         a whole MsgApp; sets the stream's term and index
- *   1  u64 n, n x { u64 length, Entry }, u64 commit  MsgApp that follows the last one
+ *   0                                                link heartbeat
+ *   2 u64 length, Message a full MsgApp; sets the stream's term and index
+ *   1  u64 n, n x { u64 length, Entry }, u64 commit  a MsgApp that continues the previous one
  *
- * For type 1: term = logTerm = the stream's term, index = the stream's index, which then grows by n.
+ * In type 1, term and logTerm are the stream's term, and index is the stream's index, which then
+ * advances by n.
  */
 
-/** etcd's own bound on a message (rafthttp readBytesLimit). */
+/** etcd's own limit on the size of a message (rafthttp readBytesLimit). */
 export const MAX_FRAME_BYTES = 512 * 1024 * 1024;
 
-/** Entries that a type 1 frame may announce before the stream counts as hostile; etcd's own hold about 16,000. */
+/**
+ * A type 1 frame that announces more entries is treated as hostile. etcd's frames hold up to about
+ * 16,000.
+ */
 const MAX_FRAME_ENTRIES = 1 << 20;
 
 type Phase =
@@ -34,15 +38,15 @@ const TYPE: Phase = { kind: 'type' };
 const ENTRY_LENGTH: Phase = { kind: 'entry-length' };
 const COMMIT: Phase = { kind: 'commit' };
 
-/** Receives what the parser finds. `linkHeartbeat` carries nothing: the peer is alive. */
+/** Receives the parser's output. A link heartbeat only signals that the peer is alive. */
 export interface StreamSink {
   message(message: Message): void;
   linkHeartbeat(): void;
 }
 
 /**
- * Incremental parser of one msgapp stream: feed it chunks as they come. One per connection, since
- * the format refers back to the previous message.
+ * Incremental parser for a msgapp stream. Use one per connection, because frames refer to the
+ * previous message.
  */
 export class MsgAppParser {
   readonly #from: bigint;
@@ -58,8 +62,11 @@ export class MsgAppParser {
   #entries: Entry[] = [];
 
   /**
-   * @param from the member we dialed, @param to our own ID: type 1 frames leave both out
-   * @param limit most bytes of one frame, checked before anything is kept for it
+   * Type 1 frames omit the sender and the recipient, so the parser fills them in.
+   *
+   * @param from ID of the member that was dialed
+   * @param to ID of the local member
+   * @param limit maximum frame size in bytes, checked before the frame is buffered
    */
   constructor(from: bigint, to: bigint, sink: StreamSink, limit = MAX_FRAME_BYTES) {
     this.#from = from;
@@ -68,12 +75,15 @@ export class MsgAppParser {
     this.#limit = limit;
   }
 
-  /** A message has begun and not ended. */
+  /** True while a message is only partly received. */
   get isWithinMessage(): boolean {
     return this.#phase !== TYPE;
   }
 
-  /** Parses what is whole; keeps the rest. Errors: WireError, after which the connection is of no use. */
+  /**
+   * Parses all complete frames and buffers the rest. Throws WireError, after which the connection
+   * must be closed.
+   */
   feed(chunk: Uint8Array): void {
     this.#buffer.push(chunk);
     while (this.#next()) {}
@@ -169,5 +179,8 @@ export class MsgAppParser {
   }
 }
 
-/** The only byte we ever write on a msgapp stream that we serve: anything else can panic a member. */
+/**
+ * The only byte that etcd-syncer writes on a msgapp stream that it serves as a learner. Anything
+ * else can panic a member.
+ */
 export const MSGAPP_LINK_HEARTBEAT: Uint8Array = new Uint8Array([0]);

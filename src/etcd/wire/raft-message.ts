@@ -16,13 +16,17 @@ import type { ConfState, Entry, Message, MessageHead, SnapshotMetadata } from '.
  */
 
 /**
- * A MsgApp holds at most 1 MiB of entries (etcdserver raft.go maxSizePerMsg), and no entry takes fewer than 4 bytes.
+ * A MsgApp holds at most 1 MiB of entries (etcdserver raft.go maxSizePerMsg), and an entry takes at
+ * least 4 bytes.
  */
 const MAX_ENTRIES = 262_144;
-/** Index, term and the IDs of all members, of which a cluster has a handful; one byte can announce one. */
+/**
+ * The metadata holds only an index, a term and a handful of member IDs. It needs a limit because a
+ * single byte can encode an ID.
+ */
 const MAX_SNAPSHOT_METADATA_BYTES = 64 * 1024;
 
-/** Decodes a Message; entries and context are slices of the input. Errors: WireError. */
+/** Decodes a Message. Entries and context are slices of the input. Throws WireError. */
 export function decodeMessage(reader: Reader): Message {
   let type = 0;
   let to = 0n;
@@ -58,7 +62,7 @@ export function decodeMessage(reader: Reader): Message {
         index = reader.uint();
         break;
       case 0x3a:
-        // Two bytes can announce an entry, which becomes an object many times as large.
+        // An entry can be encoded in two bytes, but decodes to an object many times that size.
         if (entries.length === MAX_ENTRIES)
           throw new WireError('too many entries in a message', reader.pos);
         entries.push(decodeEntry(reader.nested()));
@@ -79,7 +83,7 @@ export function decodeMessage(reader: Reader): Message {
         context = reader.slice();
         break;
       default:
-        if (tag >>> 3 <= 12) throw new WireError('message field of a wrong wire type', reader.pos);
+        if (tag >>> 3 <= 12) throw new WireError('message field has the wrong wire type', reader.pos);
         reader.skip(tag);
     }
   }
@@ -100,7 +104,8 @@ export function decodeMessage(reader: Reader): Message {
 }
 
 /**
- * Decodes the first fields of a message; members write them in order. The bytes may end anywhere after. Errors: WireError.
+ * Decodes only the leading fields of a message, which members write in order. The input may be cut
+ * off anywhere after them. Throws WireError.
  */
 export function decodeMessageHead(reader: Reader): MessageHead {
   let type = 0;
@@ -117,7 +122,10 @@ export function decodeMessageHead(reader: Reader): MessageHead {
   return { type, from, term };
 }
 
-/** undefined for the empty snapshot that 3.4 and 3.5 attach to every message (raft.IsEmptySnap: index 0). */
+/**
+ * Returns undefined for the empty snapshot that 3.4 and 3.5 attach to every message
+ * (raft.IsEmptySnap: index 0).
+ */
 function decodeSnapshot(reader: Reader): SnapshotMetadata | undefined {
   let data = EMPTY_BYTES;
   let metadata: Omit<SnapshotMetadata, 'data'> | undefined;
@@ -128,7 +136,7 @@ function decodeSnapshot(reader: Reader): SnapshotMetadata | undefined {
       const begin = reader.pos;
       const nested = reader.nested();
       if (reader.pos - begin > MAX_SNAPSHOT_METADATA_BYTES)
-        throw new WireError('metadata of a snapshot is too long', begin);
+        throw new WireError('snapshot metadata is too long', begin);
       metadata = decodeSnapshotMetadata(nested);
     } else reader.skip(tag);
   }
@@ -175,8 +183,8 @@ function decodeConfState(reader: Reader): ConfState {
 }
 
 /**
- * The bytes of a Message for any member from 3.4 to 3.7: the scalar fields are written even when
- * zero, as gogo-protobuf did up to 3.6; the snapshot is left out, which every version accepts.
+ * Encodes a Message for any member from 3.4 to 3.7. Scalar fields are written even when zero, as
+ * gogo-protobuf does up to 3.6. The snapshot field is omitted, which every version accepts.
  */
 export function encodeMessage(message: Message): Uint8Array {
   const writer = new Writer(64 + message.entries.reduce((sum, e) => sum + e.data.length + 40, 0));
@@ -199,7 +207,7 @@ export function encodeMessage(message: Message): Uint8Array {
   return writer.finish();
 }
 
-/** A Message with every field zero but the given ones. */
+/** Builds a Message in which all fields that are not given are zero. */
 export function message(fields: Partial<Message> & Pick<Message, 'type'>): Message {
   return {
     to: 0n,

@@ -4,10 +4,10 @@ import { decodeUserAdd } from './requests/auth.ts';
 import { type Entry, EntryType } from './types.ts';
 
 /*
- * Where requests carry secrets in clear
+ * The request fields that carry plaintext secrets:
  *
- *   1012 authenticate               2 password (no member fills it), 3 simple_token
- *   1100 auth_user_add              2 password (3.4; from 3.5 on a bcrypt hash in another field)
+ *   1012 authenticate               2 password (no member sets it), 3 simple_token
+ *   1100 auth_user_add              2 password (3.4; from 3.5 on, a bcrypt hash in another field)
  *   1103 auth_user_change_password  2 password (likewise)
  */
 const SECRETS: ReadonlyMap<number, ReadonlySet<number>> = new Map([
@@ -16,7 +16,7 @@ const SECRETS: ReadonlyMap<number, ReadonlySet<number>> = new Map([
   [1103, new Set([2])],
 ]);
 
-/** Where those requests hold the hash of their password, in base64, from 3.5 on. */
+/** The field in which those requests carry the base64 password hash, from 3.5 on. */
 const HASHES: ReadonlyMap<number, number> = new Map([
   [1100, 4],
   [1103, 3],
@@ -24,25 +24,29 @@ const HASHES: ReadonlyMap<number, number> = new Map([
 
 const USER_ADD = 1100;
 
-/** The most bytes of a password that bcrypt uses. */
+/** bcrypt uses at most this many bytes of a password. */
 export const MAX_PASSWORD_BYTES = 72;
-/** Secrets become asterisks: 1 for up to 72 bytes, 73 for more; one more means that the hash beside it is ours. */
+/**
+ * A secret is replaced by asterisks: 1 if it has up to 72 bytes, 73 if it is longer. One extra
+ * asterisk marks the accompanying hash as computed by etcd-syncer.
+ */
 const ASTERISK = 0x2a;
 
-/** Called with a copy of a password, and the position of its entry in the list. */
+/** Receives a copy of a password and the position of its entry in the list. */
 type OnPassword = (place: number, password: Uint8Array) => void;
 
 /**
- * Entries without passwords and tokens. Those that hold none are the same objects. Index, term and type stay, which
- * is all that raft compares. The secrets are overwritten with zeros where they lay: the bytes that came from the
- * network would hold them until something else gets their memory.
+ * Returns the entries with passwords and tokens redacted. Entries without secrets are returned as
+ * the same objects. Index, term and type are preserved, which is all that raft compares. The
+ * original secrets are zeroed in place, because the network buffers would otherwise hold them until
+ * their memory is reused.
  */
 export function redactEntries(
   entries: readonly Entry[],
   onPassword: OnPassword = () => undefined,
 ): readonly Entry[] {
   let place = 0;
-  // One function for all entries, since nearly none of them holds a secret.
+  // Share one closure across all entries, since almost none of them contains a secret.
   const found = (password: Uint8Array): void => onPassword(place, password);
   return entries.map((entry, i) => {
     if (entry.type !== EntryType.Normal) return entry;
@@ -52,15 +56,18 @@ export function redactEntries(
   });
 }
 
-/** True when this password, in an entry of our log, marks the hash beside it as ours. 3.4 would ignore a member's own. */
+/**
+ * True if this redacted password marks the accompanying hash as computed by etcd-syncer. 3.4 would
+ * ignore a hash that came from a member.
+ */
 export function isSealed(password: Uint8Array): boolean {
   const isMarker = password.length === 2 || password.length === MAX_PASSWORD_BYTES + 2;
   return isMarker && password.every(byte => byte === ASTERISK);
 }
 
 /**
- * The data of a redacted entry with a hash of the password that it held, where members of 3.5 and later put it. One more
- * asterisk says that it is ours.
+ * Adds a password hash to a redacted entry's data, in the field that 3.5 and later use. An extra
+ * asterisk in the password marks the hash as computed by etcd-syncer.
  */
 export function withPasswordHash(data: Uint8Array, hash: string): Uint8Array {
   return redactFields(data, (field, bytes) => {
@@ -76,9 +83,9 @@ export function withPasswordHash(data: Uint8Array, hash: string): Uint8Array {
 }
 
 /**
- * The data of a normal entry without passwords and tokens: each that is not empty becomes one asterisk, or 73 where
- * bcrypt does not take all of it; nothing else changes. Data without any is returned as it is; so are bytes that are
- * no request. In `data` itself zeros take the place of the secrets.
+ * Returns a normal entry's data with each non-empty password or token replaced by one asterisk, or
+ * by 73 if it exceeds bcrypt's limit. The secrets in `data` itself are zeroed. Data that has no
+ * secrets, or is not a request, is returned unchanged.
  */
 export function redactPasswords(
   data: Uint8Array,
@@ -93,7 +100,7 @@ export function redactPasswords(
   }
 }
 
-/** A look at the tags alone: nearly every entry is a request of another kind. */
+/** A cheap check of the tags alone, since nearly every entry is some other kind of request. */
 function hasSecrets(data: Uint8Array): boolean {
   const reader = new Reader(data);
   while (!reader.done) {
@@ -121,15 +128,15 @@ function redactRequest(
 }
 
 /**
- * True for a user with `no_password`. Members of all lines leave its password in the request and ignore it, and a hash
- * would hold up the log for some tenths of a second.
+ * True if the user is added with `no_password`. Every etcd version leaves the password in such a
+ * request and ignores it, and hashing it would stall the log for several hundred milliseconds.
  */
 function addsWithoutPassword(request: Uint8Array): boolean {
   try {
     const decoded = decodeUserAdd(new Reader(request));
     return decoded.kind === 'user-add' && decoded.noPassword === true;
   } catch (error) {
-    // Options that can't be read must not keep the password from being wiped.
+    // Malformed options must not prevent the password from being wiped.
     if (error instanceof WireError) return false;
     throw error;
   }
@@ -145,7 +152,10 @@ function copyOutsideOfHeap(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-/** Copies a message; length-delimited fields for which there is a replacement are written with it. */
+/**
+ * Copies a message, substituting each length-delimited field for which `replacement` returns a
+ * value.
+ */
 function redactFields(
   message: Uint8Array,
   replacement: (field: number, bytes: Uint8Array) => Uint8Array | undefined,

@@ -3,34 +3,35 @@ import { FrameBuffer } from './frame-buffer.ts';
 import { decodeMessage } from './raft-message.ts';
 import type { Message } from './types.ts';
 
-/** Room for the end of a message after its snapshot's data: index, term and the IDs of all members. */
+/** Room for the part of the message that follows the snapshot data: index, term and member IDs. */
 const TAIL_BYTES = 64 * 1024;
 const SNAPSHOT = 0x4a;
 const DATA = 0x0a;
 
 interface SnapshotFrontLimits {
-  /** How much of the message is kept. */
+  /** Maximum number of message bytes to keep in memory. */
   readonly maxKeptBytes: number;
   readonly maxBytes: number;
 }
 
 /**
- * Parses the message in front of a database: u64 length, MsgSnap. Members of 3.4 and 3.5 put their whole v2 store into
- * it, of any size. We need only the members at its beginning, so the data of a message above `maxKeptBytes` is cut short.
+ * Parses the message that precedes the database in a snapshot transfer: u64 length, MsgSnap. 3.4
+ * and 3.5 embed their whole v2 store in it, which can be of any size. Only the member list at the
+ * start is needed, so the snapshot data of a message larger than `maxKeptBytes` is truncated.
  */
 export class SnapshotFront {
   readonly #limits: SnapshotFrontLimits;
   readonly #buffer = new FrameBuffer();
   #length: number | undefined;
   #head: Uint8Array | undefined;
-  /** Bytes still to be skipped between the kept head and tail of the message. */
+  /** Bytes still to skip between the head and the tail that are kept. */
   #unwanted = 0;
 
   constructor(limits: SnapshotFrontLimits) {
     this.#limits = limits;
   }
 
-  /** Takes a chunk, and returns the message once it is complete. Errors: WireError. */
+  /** Consumes a chunk, and returns the message once it is complete. Throws WireError. */
   take(chunk: Uint8Array): Message | undefined {
     this.#buffer.push(chunk);
     this.#length ??= this.#buffer.takeLength(this.#limits.maxBytes, 'snapshot message length');
@@ -42,7 +43,7 @@ export class SnapshotFront {
     return decodeMessage(new Reader(frame));
   }
 
-  /** Returns the bytes that came after the message. */
+  /** Returns the buffered bytes that follow the message. */
   rest(): Uint8Array | undefined {
     return this.#buffer.take(this.#buffer.length);
   }
@@ -62,7 +63,9 @@ export class SnapshotFront {
   }
 }
 
-/** Decodes a message of which everything but a part of its snapshot's data is there. */
+/**
+ * Decodes a message from its head and tail. The missing middle must lie within the snapshot data.
+ */
 function decodeEnds(head: Uint8Array, tail: Uint8Array, length: number): Message {
   const { start, dataStart, dataEnd, end } = findData(head, length);
   const tailStart = length - tail.length;
@@ -77,8 +80,9 @@ function decodeEnds(head: Uint8Array, tail: Uint8Array, length: number): Message
 }
 
 /**
- * Locates the snapshot in a long message, and the data in the snapshot. Everything but the data must be short: millions
- * of tiny fields, which anybody can send, would take seconds to decode. Errors: WireError.
+ * Locates the snapshot within a long message, and the data within the snapshot. Everything except
+ * the data must be short: any client can send millions of tiny fields, which would take seconds to
+ * decode. Throws WireError.
  */
 function findData(head: Uint8Array, length: number) {
   const reader = new Reader(head, 0, Math.min(head.length, TAIL_BYTES));
@@ -91,7 +95,7 @@ function findData(head: Uint8Array, length: number) {
   const hasData = reader.tag() === DATA;
   const dataEnd = reader.uint() + reader.pos;
   if (!hasData || dataEnd < length - TAIL_BYTES || end < dataEnd || end > length) {
-    throw new WireError('a long message that is not the data of a snapshot', reader.pos);
+    throw new WireError('message is too long outside its snapshot data', reader.pos);
   }
   return { start, dataStart: reader.pos, dataEnd, end };
 }

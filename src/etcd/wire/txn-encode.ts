@@ -2,15 +2,16 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { int64Size, varintSize, type Writer } from './cursor.ts';
 
 /*
- * Transactions for the destination, written straight into request bytes (etcdserverpb.TxnRequest):
+ * Encodes destination transactions directly as request bytes (etcdserverpb.TxnRequest):
  *
  *   TxnRequest  1 compare*, 2 success*, 3 failure*
  *   RequestOp   1 range, 2 put, 3 delete_range, 4 txn
- *   Compare     1 result (EQUAL 0, NOT_EQUAL 3), 2 target (VERSION 0, CREATE 1, VALUE 3, LEASE 4), 3 key,
+ *   Compare 1 result (EQUAL 0, NOT_EQUAL 3), 2 target (VERSION 0, CREATE 1, VALUE 3, LEASE 4), 3
+ * key,
  *               4 version, 5 create_revision, 7 value, 8 lease
  */
 
-/** Bytes of a length-delimited field with a one-byte tag. */
+/** Encoded size of a length-delimited field with a one-byte tag. */
 function fieldBytes(length: number): number {
   return 1 + varintSize(length) + length;
 }
@@ -24,21 +25,21 @@ function deleteBytes(key: ByteString, rangeEnd: ByteString): number {
   return fieldBytes(key.length) + (rangeEnd === '' ? 0 : fieldBytes(rangeEnd.length));
 }
 
-/** The lists of operations that a TxnRequest has, as tags. */
+/** Field tags of a TxnRequest's success and failure branches. */
 export const SUCCESS = 0x12;
 export const FAILURE = 0x1a;
 
-/** Bytes that a put takes as an element of a transaction's list. */
+/** Number of bytes that `writePutOp` writes. */
 export function putOpBytes(key: ByteString, value: Uint8Array, lease: bigint): number {
   return fieldBytes(fieldBytes(putBytes(key, value, lease)));
 }
 
-/** Bytes that a delete takes as an element of a transaction's list. */
+/** Number of bytes that `writeDeleteOp` writes. */
 export function deleteOpBytes(key: ByteString, rangeEnd: ByteString): number {
   return fieldBytes(fieldBytes(deleteBytes(key, rangeEnd)));
 }
 
-/** A put as an element of a list. */
+/** Appends a put to a branch. */
 export function writePutOp(
   writer: Writer,
   key: ByteString,
@@ -52,7 +53,7 @@ export function writePutOp(
   if (lease !== 0n) writer.int64Field(3, lease);
 }
 
-/** Bytes that a put without a value takes as an element of a transaction's list. */
+/** Number of bytes that `writeBindOp` writes. */
 export function bindOpBytes(key: ByteString, lease: bigint): number {
   return fieldBytes(fieldBytes(bindBytes(key, lease)));
 }
@@ -61,7 +62,10 @@ function bindBytes(key: ByteString, lease: bigint): number {
   return fieldBytes(key.length) + (lease === 0n ? 0 : 1 + int64Size(lease)) + 2;
 }
 
-/** A put that leaves the value as it is, as an element of the success list. etcd refuses it when the key is not there. */
+/**
+ * Appends to the success branch a put that sets the key's lease and keeps its value (ignore_value).
+ * etcd rejects it if the key does not exist.
+ */
 export function writeBindOp(writer: Writer, key: ByteString, lease: bigint): void {
   const length = bindBytes(key, lease);
   writer.uint(0x12).uint(fieldBytes(length)).uint(0x12).uint(length);
@@ -70,14 +74,17 @@ export function writeBindOp(writer: Writer, key: ByteString, lease: bigint): voi
   writer.uintField(5, 1);
 }
 
-/** A put that leaves value and lease as they are, as an element of the success list: the key gets a new revision. */
+/**
+ * Appends to the success branch a put that keeps both value and lease, so that the key only gets a
+ * new revision.
+ */
 export function writeTouchOp(writer: Writer, key: ByteString): void {
   const length = fieldBytes(key.length) + 4;
   writer.uint(0x12).uint(fieldBytes(length)).uint(0x12).uint(length);
   writer.byteStringField(1, key).boolField(5, true).boolField(6, true);
 }
 
-/** A delete as an element of a list; `rangeEnd` as in a request, '' = the single key. */
+/** Appends a delete to a branch. `rangeEnd` is as in a request: '' deletes the single key. */
 export function writeDeleteOp(
   writer: Writer,
   key: ByteString,
@@ -91,31 +98,34 @@ export function writeDeleteOp(
 }
 
 /**
- * The beginning of a transaction without compares as an element of the success list; `opsBytes` of elements of
- * its own success list are to follow.
+ * Starts a nested transaction without compares in the success branch. The caller must follow it
+ * with `opsBytes` of success operations.
  */
 export function writeNestedTxnHead(writer: Writer, opsBytes: number): void {
   writer.uint(0x12).uint(fieldBytes(opsBytes)).uint(0x22).uint(opsBytes);
 }
 
-/** Bytes around the operations of a nested transaction. */
+/** Number of bytes that `writeNestedTxnHead` writes. */
 export function nestedTxnOverhead(opsBytes: number): number {
   return fieldBytes(fieldBytes(opsBytes)) - opsBytes;
 }
 
-/** The compare `value(key) == value` of a TxnRequest. */
+/** Writes the compare `value(key) == value`. */
 export function writeValueCompare(writer: Writer, key: ByteString, value: Uint8Array): void {
   const length = 4 + fieldBytes(key.length) + fieldBytes(value.length);
   writer.uint(0x0a).uint(length).uintField(1, 0).uintField(2, 3);
   writer.byteStringField(3, key).bytesField(7, value);
 }
 
-/** The compare `version(key) == version` of a TxnRequest. */
+/** Writes the compare `version(key) == version`. */
 export function writeVersionCompare(writer: Writer, key: ByteString, version: number): void {
   writeCompare(writer, key, VERSION, version);
 }
 
-/** The compare `create_revision(key) == revision` of a TxnRequest; 0 = the key does not exist. */
+/**
+ * Writes the compare `create_revision(key) == revision`. A revision of 0 means that the key does
+ * not exist.
+ */
 export function writeCreateCompare(writer: Writer, key: ByteString, revision: number): void {
   writeCompare(writer, key, CREATE, revision);
 }
@@ -134,7 +144,7 @@ function writeCompare(
   writer.byteStringField(3, key).uintField(field, value);
 }
 
-/** Bytes of an operation behind writeGuardHead, itself included, as an element of a transaction's list. */
+/** Encoded size of a guarded operation, including what `writeGuardHead` writes. */
 export function guardedOpBytes(
   key: ByteString,
   leases: readonly bigint[],
@@ -144,9 +154,10 @@ export function guardedOpBytes(
 }
 
 /**
- * Writes the head of a success-list element that runs an operation only if the key is bound to one of `leases`; 0n =
- * bound to none, or absent. The operation must follow as a FAILURE element of `opBytes`, since the compares ask whether
- * the key is bound to another lease.
+ * Starts a nested transaction in the success branch that runs an operation only if the key is
+ * attached to one of `leases`. 0n matches a key that has no lease or does not exist. The caller
+ * must follow it with the operation, `opBytes` long, in the FAILURE branch: the compares test that
+ * the key's lease is none of these.
  */
 export function writeGuardHead(
   writer: Writer,

@@ -2,11 +2,12 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { Permission } from '../../base/model/changes.ts';
 
 /*
- * Bytes of etcd's protocols and files, in both directions. Read this file, then cursor.ts. Pure: it decides nothing and
- * answers hostile bytes with a WireError.
+ * Encoders and decoders for etcd's protocols and file formats. Start with these types, then read
+ * cursor.ts. This layer is pure: it makes no decisions, and rejects malformed input with a
+ * WireError.
  */
 
-/** raftpb.MessageType, the values that cross the wire (raft v3.6, raftpb/raft.proto). */
+/** The raftpb.MessageType values that are sent between members (raft v3.6, raftpb/raft.proto). */
 export const MessageType = {
   Prop: 2,
   App: 3,
@@ -28,14 +29,14 @@ export const MessageType = {
 export const EntryType = { Normal: 0, ConfChange: 1, ConfChangeV2: 2 } as const;
 
 /**
- * Indexes, terms and revisions are numbers (checked to be safe integers when decoded); IDs are unsigned 64-bit
- * bigints.
+ * raftpb.Entry. Throughout this layer, indexes, terms and revisions are numbers, checked to be safe
+ * integers when decoded. IDs are unsigned 64-bit bigints.
  */
 export interface Entry {
   readonly type: number;
   readonly term: number;
   readonly index: number;
-  /** A slice of the bytes that it was read from; the log keeps a copy. */
+  /** A slice of the input that it was decoded from. The log stores its own copy. */
   readonly data: Uint8Array;
 }
 
@@ -51,7 +52,7 @@ export interface SnapshotMetadata {
   readonly index: number;
   readonly term: number;
   readonly confState: ConfState;
-  /** The v2 store as JSON; 3.6+ write their members in its form. */
+  /** The v2 store as JSON. 3.6 and later still write their member list in this form. */
   readonly data: Uint8Array;
 }
 
@@ -71,7 +72,7 @@ export interface Message {
   readonly context: Uint8Array;
 }
 
-/** The first fields of a message: its type, its sender and its term. */
+/** The leading fields of a message. */
 export type MessageHead = Pick<Message, 'type' | 'from' | 'term'>;
 
 export interface ConfChange {
@@ -103,7 +104,7 @@ export interface PutRequest {
 export interface DeleteRangeRequest {
   readonly kind: 'delete-range';
   readonly key: ByteString;
-  /** '' = the single key, '\0' = all keys >= key, else exclusive end. */
+  /** '' selects the single key, '\0' all keys >= key. Any other value is the exclusive end. */
   readonly rangeEnd: ByteString;
   readonly prevKv: boolean;
 }
@@ -112,7 +113,7 @@ export interface RangeRequest {
   readonly kind: 'range';
   readonly key: ByteString;
   readonly rangeEnd: ByteString;
-  /** Signed; 0 = newest. */
+  /** Signed; 0 means the latest revision. */
   readonly revision: bigint;
 }
 
@@ -124,12 +125,15 @@ export interface Compare {
   readonly target: CompareTarget;
   readonly key: ByteString;
   readonly rangeEnd: ByteString;
-  /** Operand of the oneof member that matches target: 0n (or empty bytes) when another or none is set. */
+  /**
+   * The operand from the oneof field that matches `target`. 0n (or empty bytes) if that field is
+   * not the one set.
+   */
   readonly number: bigint;
   readonly value: Uint8Array;
 }
 
-/** `none` is a RequestOp with no member of its oneof set: it does nothing. */
+/** `none` is a RequestOp whose oneof is unset. It does nothing. */
 export type RequestOp =
   | PutRequest
   | DeleteRangeRequest
@@ -145,8 +149,8 @@ export interface TxnRequest {
 }
 
 /**
- * The request of an InternalRaftRequest, as dispatched by etcd (first set field in etcd's order).
- * Names (users, roles) are byte strings: up to 3.6 they may hold invalid UTF-8.
+ * The request in an InternalRaftRequest: the first field that is set, in etcd's dispatch order.
+ * User and role names are byte strings, because up to 3.6 they may contain invalid UTF-8.
  */
 export type Request =
   | PutRequest
@@ -174,7 +178,7 @@ export type Request =
       readonly kind: 'user-add';
       readonly name: ByteString;
       readonly password: Uint8Array;
-      /** Base64 text of the bcrypt string (3.5+), as it is on the wire. */
+      /** The bcrypt hash in base64 (3.5+), as it is on the wire. */
       readonly hashedPassword: ByteString;
       /** undefined when the options message is absent on the wire. */
       readonly noPassword: boolean | undefined;
@@ -216,8 +220,8 @@ export type Request =
   | { readonly kind: 'downgrade-version-test' };
 
 /**
- * The decoded data of a normal entry. `empty` is a no-op, `v2` a request of the old store (member attributes and cluster
- * version in 3.4 and 3.5, or leftovers).
+ * The decoded data of a normal entry. `empty` is a no-op. `v2` is a v2 store request: member
+ * attributes and the cluster version in 3.4 and 3.5, or other leftover v2 traffic.
  */
 export type Payload =
   | { readonly kind: 'empty' }

@@ -31,17 +31,21 @@ import type { SeedingPreview } from './seeding-preview.ts';
 import { previewSeeding } from './seeding-preview.ts';
 
 /*
- * A destination from a snapshot file, without replication. Read this file, then new-standby.ts for one that is
- * born full.
+ * Seeds a destination from a snapshot file, without replicating. Read this file, then
+ * new-standby.ts, which builds the database file of a standby that does not exist yet.
  */
 
 interface BootstrapOptions extends Context {
-  /** Made by `etcdctl snapshot save`, `etcdutl`, or taken from a member. */
+  /**
+   * Path of a file from `etcdctl snapshot save` or `etcdutl`, or of a copy of a member's database.
+   */
   readonly snapshot: string;
-  /** The source's cluster ID, when it can't be asked; undefined = ask it. */
+  /**
+   * The source's cluster ID, for a source that is unreachable. If undefined, the source is queried.
+   */
   readonly clusterId: bigint | undefined;
   readonly meet: MeetSource;
-  /** Only says what would change. */
+  /** Report what would change, and write nothing. */
   readonly dryRun: boolean;
 }
 
@@ -49,21 +53,27 @@ export interface BootstrapReport {
   readonly clusterId: bigint;
   readonly index: number;
   readonly revision: number;
-  /** The changes that a dry run has found; undefined when it was no dry run, or there was nothing to compare. */
+  /**
+   * The changes that a dry run found. Undefined after a real run, or if there was nothing to
+   * compare.
+   */
   readonly preview: SeedingPreview | undefined;
-  /** Where the destination stands now. */
+  /** Index of the destination's checkpoint afterwards. */
   readonly checkpoint: number;
-  /** Puts and deletes that were made. */
+  /** Number of puts and deletes sent to the destination. */
   readonly operations: number;
-  /** The destination has still to be compared with the source, for which this snapshot is too old: `run` does that. */
+  /**
+   * True if the destination still has to be compared with the source, and this snapshot is too old
+   * for that. `run` does the comparison.
+   */
   readonly comparisonDue: boolean;
 }
 
 type Outcome = Pick<BootstrapReport, 'preview' | 'checkpoint' | 'operations' | 'comparisonDue'>;
 
 /**
- * Seeds the local state and the destination from a snapshot file. The same call resumes a run that broke off, and leaves
- * finished work as it is.
+ * Seeds the local state and the destination from a snapshot file. Running it again resumes an
+ * interrupted run and does not redo finished work.
  */
 export class Bootstrap {
   readonly #options: BootstrapOptions;
@@ -93,19 +103,22 @@ export class Bootstrap {
     return this.progress === undefined ? status : { ...status, bootstrap: this.progress };
   }
 
-  /** Stops as soon as the pending requests are answered; `run` rejects. */
+  /** Stops once the requests in flight are answered. `run` then rejects. */
   stop(): void {
     this.#abort.abort();
     this.#destination?.writer.stop();
   }
 
-  /** Errors: SNAPSHOT_*, SAME_CLUSTER, PAIR_REVERSED, DEST_*, STATE_*, DATA_DIR, LOG_LOCKED, SOURCE_CLUSTER_MISMATCH, INTERRUPTED. */
+  /**
+   * Throws SNAPSHOT_*, SAME_CLUSTER, PAIR_REVERSED, DEST_*, STATE_*, DATA_DIR, LOG_LOCKED,
+   * SOURCE_CLUSTER_MISMATCH or INTERRUPTED.
+   */
   async run(): Promise<BootstrapReport> {
     const { config, logger } = this.#options;
     const health = {
       status: () => this.status(),
       ready: () => this.#isDone,
-      reason: () => 'a snapshot is being brought to the destination',
+      reason: () => 'the destination is being seeded from a snapshot',
     };
     const http = new HttpServer(httpOptionsOf(config), logger);
     http.add(...healthRoutes(this.#metrics, health));
@@ -115,7 +128,7 @@ export class Bootstrap {
       return await this.#run();
     } catch (error) {
       if (!this.#abort.signal.aborted || error instanceof SyncerError) throw error;
-      throw new SyncerError('INTERRUPTED', 'stopped before it was done', {}, { cause: error });
+      throw new SyncerError('INTERRUPTED', 'interrupted before completion', {}, { cause: error });
     } finally {
       await http.close();
       this.#metrics.close();
@@ -164,7 +177,7 @@ export class Bootstrap {
       onTrouble: error => this.#errors.note(error),
     });
     this.#destination = destination;
-    // A `stop` before this point had no writer to stop.
+    // If `stop` was called before this point, there was no writer to stop yet.
     this.#abort.signal.throwIfAborted();
     const { writer } = destination;
     const { confirmed, checkpointIndex } = state;
@@ -178,7 +191,8 @@ export class Bootstrap {
     const writing = writer.run();
     const bringing = install.bring(pending);
     try {
-      // A writer that was stopped ends without an error: then `bringing` gives the reason.
+      // A stopped writer resolves without an error. In that case `installing` rejects with the
+      // reason.
       await Promise.race([bringing, writing.then(() => bringing)]);
     } finally {
       writer.stop();
@@ -201,13 +215,13 @@ export class Bootstrap {
     const { confirmed, checkpointIndex } = storage.state;
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
     const { checkpoint, answeredBy } = await readCheckpoint(client, key);
-    // A dry run refuses whatever a real run would refuse.
+    // A dry run applies the same safety checks as a real run.
     await refuseSource(client, answeredBy, { clusterId });
     const { history } = storage;
     judgeCheckpoint(checkpoint, { clusterId, confirmed, checkpointIndex, history });
     const needed = await neededSeeding(checkpoint, client, filter, config.onNonempty);
     const index = checkpoint?.index ?? 0;
-    // A destination that is at or past the snapshot is left as it is, too: see SnapshotInstall.
+    // A destination at or past the snapshot is also left unchanged: see SnapshotInstall.
     if (this.#isPast(confirmed, pending) || index >= pending.position.index) {
       const lacksAuth = checkpoint?.skipsAuth === true && config.auth !== 'skip';
       const outcome = outcomeAt(checkpoint, 0);
@@ -230,11 +244,14 @@ export class Bootstrap {
     return { preview, checkpoint: index, operations: 0, comparisonDue: false };
   }
 
-  /** True when the state is already at or past the snapshot, which then must not replace it. */
+  /**
+   * Returns true if the local state is at or past the snapshot, in which case the snapshot must not
+   * replace it.
+   */
   #isPast(confirmed: Position, { position }: PendingSnapshot): boolean {
     if (confirmed.index < position.index) return false;
     const { logger } = this.#options;
-    logger.info({ confirmed: confirmed.index }, 'the state is past the snapshot already');
+    logger.info({ confirmed: confirmed.index }, 'the local state is already at or past the snapshot');
     return true;
   }
 

@@ -11,15 +11,19 @@ import { RECEIVING } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile, type SnapshotMeta } from '../../storage/snapshot/snapshot-file.ts';
 import type { MetSource } from '../source/source.ts';
 
-/** A file that an operator has named, or had saved, and that was checked. */
+/**
+ * A snapshot file that passed verification. The operator supplied it, or it was just saved from the
+ * source.
+ */
 export interface GivenSnapshot extends PendingSnapshot {
   readonly meta: SnapshotMeta;
 }
 
 /**
- * Goes through the whole file before anything is written. Errors: those of SnapshotFile.
+ * Verifies the whole file before anything is written.
  *
- * @param isReadNext the caller reads every row before it uses any, so a valid hash at the file's end is enough for now
+ * @param isReadNext true if the caller reads every row before it uses any, so a valid trailing hash
+ *   is enough for now
  */
 export async function checkSnapshot(
   path: string,
@@ -31,12 +35,15 @@ export async function checkSnapshot(
   const { index, term, revision, hasHash } = meta;
   const counts = isReadNext && hasHash ? undefined : await file.verify();
   const { rows, leases } = counts ?? {};
-  logger.info({ index, term, revision, rows, leases, hash: hasHash }, 'checked the snapshot');
+  logger.info({ index, term, revision, rows, leases, hash: hasHash }, 'verified the snapshot');
   const position = { index, term };
   return { position, file: path, membership: undefined, rows: rows ?? 0, meta };
 }
 
-/** The cluster that a snapshot is of: the source, which must have a member in common with it. Errors: SNAPSHOT_FOREIGN. */
+/**
+ * Returns the ID of the cluster that a snapshot was taken from, which must be the source. Throws
+ * SNAPSHOT_FOREIGN if the two have no member in common.
+ */
 export function clusterOf(
   { membership }: SnapshotMeta,
   { clusterId, memberIds }: MetSource,
@@ -44,12 +51,15 @@ export function clusterOf(
   if (memberIds.some(id => membership.members.has(id))) return clusterId;
   const text =
     memberIds.length === 0
-      ? 'the source does not name its members to us: say with --cluster-id which it is'
+      ? 'the source does not list its members, so the snapshot cannot be matched to it: give its ID with --cluster-id'
       : 'the snapshot and the source have no member in common';
   throw new SyncerError('SNAPSHOT_FOREIGN', text);
 }
 
-/** Leaves a snapshot where `run` looks for those that the leader has sent, and loads them. Errors: DATA_DIR. */
+/**
+ * Puts a snapshot where `run` expects snapshots from the leader, so that the next `run` loads it.
+ * Throws DATA_DIR on failure.
+ */
 export async function leaveForRun(
   snapshots: PendingSnapshots,
   { file, position, membership, rows }: GivenSnapshot,
@@ -57,7 +67,7 @@ export async function leaveForRun(
   const own = join(snapshots.dir, `${RECEIVING}${position.index}.db`);
   try {
     if (dirname(file) === snapshots.dir) await rename(file, own);
-    // The copy shares its blocks with the original where the file system can do that.
+    // Uses a copy-on-write clone if the file system supports it.
     else await copyFile(file, own, constants.COPYFILE_FICLONE);
     const copy = await open(own, 'r+');
     try {

@@ -31,40 +31,42 @@ import { type StandbyContents, writeStandby } from './standby-file.ts';
 const BCRYPT_COST = 10;
 
 interface NewStandbyOptions extends Context {
-  /** A file of the source; undefined = ask it for one. */
+  /** Path of a snapshot of the source. If undefined, one is downloaded. */
   readonly snapshot: string | undefined;
-  /** The source's cluster ID, when it can't be asked; undefined = ask it. */
+  /**
+   * The source's cluster ID, for a source that is unreachable. If undefined, the source is queried.
+   */
   readonly clusterId: bigint | undefined;
   readonly meet: MeetSource;
-  /** The file to make. */
+  /** Path of the database file to create. */
   readonly out: string;
-  /** The revision that the standby is to begin with; undefined = one far above the source's. */
+  /** The standby's initial revision. The default is far above the source's. */
   readonly revision: number | undefined;
 }
 
 export interface NewStandbyReport {
   readonly clusterId: bigint;
-  /** The entry of the source at which the standby stands. */
+  /** Index of the last source entry that the standby contains. */
   readonly index: number;
   readonly sourceRevision: number;
-  /** The revision that the standby begins with. */
+  /** The standby's initial revision. */
   readonly revision: number;
   readonly bytes: number;
   readonly isAuthOn: boolean;
-  /** Descriptions of the source's users, roles and auth settings that the standby did not get. */
+  /** Describes the source's users, roles and auth settings that were not copied to the standby. */
   readonly held: readonly string[];
 }
 
 interface Written {
   readonly bytes: number;
-  /** Rows of the snapshot, replaced ones included. */
+  /** Number of rows in the snapshot, including superseded revisions. */
   readonly rows: number;
 }
 
 /**
- * Makes the database file of a new standby from a snapshot of the source, and leaves the snapshot in the data directory,
- * so that `run` goes on after it. A call that broke off can be repeated: the file gets its name only when all else is
- * done.
+ * Builds the database file of a new standby from a snapshot of the source. The snapshot stays in
+ * the data directory, so that `run` continues from its index. An interrupted build can be repeated,
+ * because the file gets its final name last.
  */
 export class NewStandby {
   readonly #options: NewStandbyOptions;
@@ -80,12 +82,12 @@ export class NewStandby {
     return this.#progress.current;
   }
 
-  /** Ends within a moment; `run` rejects. */
+  /** Stops promptly. `run` then rejects. */
   stop(): void {
-    this.#abort.abort(new SyncerError('INTERRUPTED', 'stopped before it was done'));
+    this.#abort.abort(new SyncerError('INTERRUPTED', 'interrupted before completion'));
   }
 
-  /** Errors: SNAPSHOT_*, STATE_*, DATA_DIR, LOG_LOCKED, SOURCE_*, CONFIG_INVALID, INTERRUPTED. */
+  /** Throws SNAPSHOT_*, STATE_*, DATA_DIR, LOG_LOCKED, SOURCE_*, CONFIG_INVALID or INTERRUPTED. */
   async run(): Promise<NewStandbyReport> {
     const { config, logger, snapshot, out } = this.#options;
     await refuseExisting(out);
@@ -110,7 +112,10 @@ export class NewStandby {
     return given === undefined ? met.clusterId : clusterOf(given.meta, met);
   }
 
-  /** Saves a snapshot of the source. A partial file is removed from the data directory at the next start. */
+  /**
+   * Downloads a snapshot of the source. The next start removes a partial file from the data
+   * directory.
+   */
   async #save({ snapshots }: Storage): Promise<GivenSnapshot> {
     const { logger } = this.#options;
     using client = await openSourceClient(this.#options);
@@ -138,7 +143,7 @@ export class NewStandby {
     const { config, out } = this.#options;
     const { position, meta } = given;
     if (state.confirmed.index > position.index) {
-      const text = `${config.dataDir} stands at entry ${state.confirmed.index}, the snapshot at ${position.index}: take a newer one, or an empty data directory`;
+      const text = `${config.dataDir} is at entry ${state.confirmed.index}, ahead of the snapshot at ${position.index}: use a newer snapshot, or an empty data directory`;
       throw new SyncerError('SNAPSHOT_OLD', text);
     }
     const revision = firstRevision(meta.revision, this.#options.revision);
@@ -210,7 +215,7 @@ export class NewStandby {
     return standbyAuth(renamedAuth(meta.auth, filter), own, config.destKeepUsers);
   }
 
-  /** Keeps what the standby did not get, for `status` and `auth settle`. */
+  /** Records the auth changes that the standby did not get, for `status` and `auth settle`. */
   #hold(born: StandbyAuth | undefined): void {
     const files = new HeldAuthFiles(this.#options.config.dataDir.heldAuth);
     files.replace((born?.held ?? []).map(item => ({ ...item, since: new Date().toISOString() })));

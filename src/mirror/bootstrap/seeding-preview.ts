@@ -18,19 +18,19 @@ const NONE = '' as ByteString;
 
 /** Counts of the changes that seeding would make at the destination. */
 export interface SeedingPreview {
-  /** Keys of the snapshot that are replicated. */
+  /** Number of keys in the snapshot that pass the filter. */
   readonly keys: number;
   readonly puts: number;
   readonly deletes: number;
   readonly leaseGrants: number;
-  /** Changes of users and roles; undefined when they are left alone. */
+  /** Number of changes to users and roles. Undefined if auth is not replicated. */
   readonly authChanges: number | undefined;
 }
 
 interface PreviewOptions {
   readonly client: EtcdClient;
   readonly filter: KeyFilter;
-  /** True when keys that only the destination has are kept. */
+  /** True if keys that exist only at the destination are kept. */
   readonly keepsForeign: boolean;
   readonly withAuth: boolean;
   readonly state: ConfirmedState;
@@ -40,8 +40,8 @@ interface PreviewOptions {
 }
 
 /**
- * Compares a snapshot with what the destination holds, and writes nothing. Errors: those of the client; the signal's
- * reason.
+ * Compares a snapshot with the destination and counts the changes that seeding would make. Writes
+ * nothing.
  */
 export async function previewSeeding(options: PreviewOptions): Promise<SeedingPreview> {
   const { client, filter, keepsForeign, withAuth, state, logger, signal, onProgress } = options;

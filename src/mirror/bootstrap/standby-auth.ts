@@ -10,7 +10,7 @@ import {
 } from '../writer/auth/auth-subject.ts';
 import type { HeldAuth } from '../writer/auth/held-auth.ts';
 
-/** The user that `run` logs in as at the standby, with the bcrypt hash of the password. */
+/** The user that `run` logs in as at the standby, and the bcrypt hash of its password. */
 interface OwnLogin {
   readonly user: string;
   readonly hash: string;
@@ -18,16 +18,16 @@ interface OwnLogin {
 
 export interface StandbyAuth {
   readonly auth: AuthState;
-  /** The source's users, roles and auth settings that the standby does not get. */
+  /** The source's users, roles and auth settings that are not copied to the standby. */
   readonly held: readonly HeldAuth[];
 }
 
 /**
- * The users and roles that a standby is born with: those of the source, as AuthWriter would have made them, and our own
- * user as root. Pure.
+ * Computes the initial users and roles of a new standby: the source's, as AuthWriter would have
+ * replicated them, plus etcd-syncer's own user with the root role.
  *
- * @param source with the destination's names in its permissions
- * @param keepUsers users that are the standby's own affair
+ * @param source the source's auth state, with permissions already mapped to destination keys
+ * @param keepUsers users that are managed at the standby, and never replicated
  */
 export function standbyAuth(
   source: AuthState,
@@ -49,7 +49,7 @@ export function standbyAuth(
     const text = nameText(name);
     if (!isText(name)) hold('user-add: the name is not valid UTF-8', userSubject(text));
     else if (kept.has(text)) {
-      hold(`user ${text} is kept: the source's is not replicated`, userSubject(text));
+      hold(`user ${text} is kept: the source's user of that name is not replicated`, userSubject(text));
     } else users.set(name, { ...user, roles: user.roles.filter(isText) });
   }
   if (own !== undefined) {
@@ -67,14 +67,14 @@ export function standbyAuth(
   return { auth: { enabled, revision: NEW_AUTH_STATE.revision, users, roles }, held };
 }
 
-/** Why auth can't be on from the first moment. */
+/** Returns the reason why the standby cannot start with auth enabled, if there is one. */
 function hindranceOf(
   own: OwnLogin | undefined,
   users: ReadonlyMap<ByteString, User>,
 ): string | undefined {
-  if (own === undefined) return '--dest-user and its password are needed to stay root';
+  if (own === undefined) return 'etcd-syncer needs --dest-user and its password to keep root access';
   const root = users.get(ROOT);
   return root !== undefined && isAdmin(root)
     ? undefined
-    : 'the standby has no user root of its own';
+    : 'the standby would have no root user with the root role';
 }

@@ -15,30 +15,31 @@ import { readRow } from '../../storage/snapshot/rows.ts';
 import { BucketName, encodeRevision, isTombstone } from '../../storage/snapshot/schema.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 
-/** A batch ends with the leaf that brings it to so many bytes. */
+/** A batch is flushed after the leaf page that brings it to this size. */
 const BATCH_BYTES = 1024 * 1024;
 const NO_LEASE = 0n;
 
 export interface StandbyContents {
   readonly snapshot: SnapshotFile;
   readonly filter: KeyFilter;
-  /** The standby's users and roles; undefined = it manages its own. */
+  /** The standby's users and roles. Undefined if auth is not replicated. */
   readonly auth: AuthState | undefined;
-  /** Returns the TTL in seconds that a lease of the source gets at the standby. */
+  /** Maps a lease's TTL at the source to its TTL at the standby, in seconds. */
   readonly ttlOf: (sourceTtl: number) => number;
   readonly checkpoint: { readonly key: ByteString; readonly value: Uint8Array };
-  /** The revision that the standby begins with. Everything before it is to be compacted. */
+  /** The standby's initial revision. A compaction is scheduled for everything before it. */
   readonly revision: number;
   readonly onProgress: (rows: number) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * Writes the database of a standby with the contents of a snapshot, and our checkpoint. Each key keeps the revisions that
- * it has at the source: a compare-and-swap that is right there is right here, and no later write reuses one of them.
- * Replaced rows are included too: members compact them when they start, as the scheduled compaction tells them to.
+ * Writes a standby's database, with the contents of a snapshot and the checkpoint, and returns its
+ * size in bytes.
  *
- * Returns the bytes of the database. Errors: those of SnapshotFile and the file system, the signal's reason.
+ * Each key keeps its source revisions. A compare-and-swap that succeeds at the source therefore
+ * succeeds at the standby, and no later write reuses one of these revisions. Superseded rows are
+ * copied too: members remove them at start-up, when they run the scheduled compaction.
  */
 export async function writeStandby(handle: FileHandle, contents: StandbyContents): Promise<number> {
   const { snapshot, auth, ttlOf, revision } = contents;
@@ -63,7 +64,7 @@ export async function writeStandby(handle: FileHandle, contents: StandbyContents
   return await database.end();
 }
 
-/** The rows of keys that are replicated, and the checkpoint behind them. */
+/** Yields the rows of the replicated keys, followed by the checkpoint. */
 async function* keyRows(
   { snapshot, filter, checkpoint, revision, onProgress, signal }: StandbyContents,
   leases: ReadonlySet<bigint>,
@@ -91,7 +92,10 @@ async function* keyRows(
   yield [elementOf(encodeRevision(revision), encodeKeyValue({ key, value, ...numbers }))];
 }
 
-/** A row as the standby has it; undefined = its key is not replicated, or it only marks a revision that was raised. */
+/**
+ * Converts a row for the standby. Returns undefined if its key is not replicated, or if the row
+ * only marks a revision bump.
+ */
 function rowOf(
   file: string,
   leaf: Page,
@@ -106,7 +110,7 @@ function rowOf(
   const mapped = filter.map(key);
   if (mapped === undefined) return undefined;
   const keySize = leaf.keySize(index);
-  // A key whose lease has ended gets no lease.
+  // A key whose lease has expired is stored without a lease.
   const lease = leases.has(fields.lease) ? fields.lease : NO_LEASE;
   if (mapped === key && lease === fields.lease) {
     return { bytes, start: leaf.keyStart(index), keySize, valueSize: leaf.valueSize(index) };
@@ -118,7 +122,7 @@ function rowOf(
   return elementOf(leaf.key(index), encodeKeyValue(row));
 }
 
-/** @param ids receives the IDs of all leases */
+/** @param ids is filled with the IDs of all leases */
 async function* leaseRows(
   snapshot: SnapshotFile,
   ttlOf: (sourceTtl: number) => number,

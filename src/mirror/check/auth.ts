@@ -10,16 +10,20 @@ import type { Difference } from './types.ts';
 const TYPES = ['read', 'write', 'readwrite'];
 
 interface AuthRules {
-  /** The user that writes to the destination: it and its rights may exist only for that purpose. */
+  /** The user that etcd-syncer writes as. It may exist, and have roles, at the destination only. */
   readonly ownUser: string | undefined;
-  /** Users that are the destination's own, whatever the source has of these names: --dest-keep-users. */
+  /**
+   * --dest-keep-users: users managed at the destination, even if the source has users of the same
+   * name.
+   */
   readonly keptUsers: readonly string[];
 }
 
 /**
- * Lists the differences in the source's users, their roles, and the roles' permissions at the destination, which may have
- * others beside them (foreignAuth). Passwords can't be read, and switching auth on is not carried over by itself: neither
- * is compared. Pure.
+ * Lists how the source's users, their roles and the roles' permissions differ at the destination.
+ * Extra users and roles at the destination are not differences (see `foreignAuth`). Passwords are
+ * not compared, since they cannot be read. Neither is whether auth is enabled, since that is not
+ * always replicated.
  */
 export function authDifferences(
   source: AuthState,
@@ -38,15 +42,17 @@ export function authDifferences(
   for (const role of source.roles.values()) {
     const there = destination.roles.get(role.name);
     if (there === undefined) found.push(missing('role-missing', role.name));
-    // The role root allows everything: etcd 3.6 and later list that as a permission, earlier versions list none.
+    // The root role allows everything. etcd 3.6 and later list that as a permission; earlier
+    // versions list none.
     else if (role.name !== ROOT) found.push(...permissionDifferences(role, there));
   }
   return found;
 }
 
 /**
- * Returns the users and roles that only the destination has and an operator may want to remove. Leaves out those it needs
- * itself: root, the user that writes, the kept users, and all their roles. Pure.
+ * Returns the users and roles that exist only at the destination, which an operator may want to
+ * remove. Excludes those that the destination needs: root, etcd-syncer's user, the kept users, and
+ * all their roles.
  */
 export function removableAuth(
   source: AuthState,
@@ -63,7 +69,7 @@ export function removableAuth(
   };
 }
 
-/** Users and roles of one side. Errors: those of the client. */
+/** Reads the users and roles of one cluster, with retries. */
 export async function readAuthOf(
   client: Pick<EtcdClient, 'userNames' | 'userRoles' | 'roleNames' | 'rolePermissions'>,
   patience: Patience,
@@ -83,7 +89,7 @@ function* roleDifferences(user: User, there: User, isOwn: boolean): Generator<Di
     destination: destination as ByteString,
   });
   for (const role of user.roles) {
-    // The user that writes is given no other role of the source's.
+    // Of the source's roles, only root is granted to etcd-syncer's own user.
     const isWanted = !isOwn || role === ROOT;
     if (isWanted && !there.roles.includes(role)) yield difference(`role ${role}`, 'not granted');
   }
@@ -109,7 +115,10 @@ function rangeOf({ key, rangeEnd }: Permission): string {
   return JSON.stringify([key, rangeEnd]);
 }
 
-/** "read [a, b)"; an end of one zero byte is that of all keys. */
+/**
+ * Formats a permission as "read [a, b)". A range end of one zero byte means the end of the
+ * keyspace.
+ */
 function permissionText(permission: Permission | undefined): ByteString {
   if (permission === undefined) return 'not granted' as ByteString;
   const { permType, key, rangeEnd } = permission;

@@ -28,11 +28,11 @@ import { settledDifferences } from './settle.ts';
 import type { Difference, DifferenceKind } from './types.ts';
 
 /*
- * Compares source and destination by what their clients would read, and plans repairs. Read this file, then
- * key-check.ts. Only `resync` and `probe` write.
+ * Compares the source and the destination as their clients would read them, and plans repairs. Read
+ * this file, then key-check.ts. In this folder, only `resync` and `probe` write.
  */
 
-/** How long one request is repeated while a cluster is away. */
+/** How long one request is retried while a cluster is unreachable. */
 export const PATIENCE_MS = 30_000;
 
 /** Options common to all comparisons with the destination. */
@@ -40,36 +40,48 @@ export interface CompareOptions extends PaceLimits {
   readonly destination: EtcdClient;
   readonly filter: KeyFilter;
   readonly checkpointPrefix: ByteString;
-  /** Source keys that begin with it are compared; '' = all that are replicated. */
+  /** Compare only source keys with this prefix. The empty string selects all replicated keys. */
   readonly onlyPrefix: ByteString;
   readonly withValues: boolean;
-  /** The option of `run`. Where foreign keys are kept, data that only the destination has is no difference. */
+  /**
+   * --on-nonempty, as given to `run`. If foreign keys are kept, data that exists only at the
+   * destination is not a difference.
+   */
   readonly onNonempty: OnNonempty;
-  /** Differences that are kept; all are counted. */
+  /** Maximum number of differences to list. All of them are counted. */
   readonly limit: number;
   readonly logger: Logger;
 }
 
 export interface CheckOptions extends CompareOptions {
   readonly source: EtcdClient;
-  /** Replaces the alignment by the checkpoint, for a destination that has none. */
+  /**
+   * Aligns the two clusters when the destination has no checkpoint. By default, the checkpoint is
+   * used.
+   */
   readonly align?: (options: AlignOptions) => Promise<Alignment>;
   readonly withLeases: boolean;
   readonly withAuth: boolean;
-  /** Count the keys first, so that `progress` has a total. A member holds up all other requests while it counts. */
+  /**
+   * Count the keys first, so that `progress` has a total. Counting blocks all other requests at the
+   * member.
+   */
   readonly withTotal?: boolean;
-  /** Users of the destination that replication leaves as they are. */
+  /** Destination users that replication does not touch. */
   readonly keptUsers: readonly string[];
-  /** Users to log in as at both sides; undefined = nobody. */
+  /** Credentials to try at both clusters. */
   readonly logins?: LoginOptions | undefined;
-  /** The point that an interrupted check had reached; undefined = the beginning. */
+  /** Where to resume an interrupted check. If undefined, the check starts from the beginning. */
   readonly from?: CheckMark | undefined;
-  /** The share of values and TTLs that is compared, 0 to 1. */
+  /** Fraction of values and TTLs to compare, from 0 to 1. */
   readonly share: number;
   readonly seed: number;
-  /** How long an aligned pair, or the arrival of what is on its way, is waited for. */
+  /** How long to wait for an aligned pair, or for changes in flight to arrive. */
   readonly waitMs: number;
-  /** Index that a running replicator of these two clusters has confirmed; undefined = none can be asked. */
+  /**
+   * Returns the index confirmed by the etcd-syncer that replicates between these two clusters, or
+   * undefined if none is reachable.
+   */
   readonly confirmedIndex: (source: bigint, destination: bigint) => Promise<number | undefined>;
 }
 
@@ -79,7 +91,7 @@ interface LoginOptions {
   readonly destination: Authenticate;
 }
 
-/** How far a check has come with the keys, and what it found on the way. */
+/** The position of a check in the keyspace, and the differences found so far. */
 export interface CheckMark {
   readonly keys: KeyCheckMark;
   readonly counts: Readonly<Partial<Record<DifferenceKind, number>>>;
@@ -89,12 +101,12 @@ export interface CheckMark {
 interface CheckProgress {
   readonly step: 'checking' | 'checking leases';
   readonly done: number;
-  /** 0 = not known. */
+  /** 0 if unknown. */
   readonly total: number;
   readonly seconds: number;
 }
 
-/** One comparison of the destination with the source. It writes nothing to either. */
+/** One read-only comparison of the destination with the source. */
 export class Check {
   readonly #options: CheckOptions;
   readonly #patience: Patience;
@@ -102,13 +114,18 @@ export class Check {
   readonly #unsettled: Findings;
   readonly #startedMs = performance.now();
   #ownership: Ownership = { keys: true, leases: true };
-  /** True when the destination follows a watch, whose positions are revisions. */
+  /**
+   * True if the destination is fed by the watch source, whose positions are revisions rather than
+   * raft indexes.
+   */
   #isWatched = false;
   #keys: KeyCheck | undefined;
-  /** The mark once all keys are compared; a resumed check looks at leases, users and roles anew. */
+  /**
+   * The resume point after the last key. A resumed check compares leases, users and roles again.
+   */
   #keysDone: CheckMark | undefined;
   #beside: Partial<BesideKeys> = {};
-  /** Progress of the leases; undefined until the comparison of their TTLs begins. */
+  /** Undefined until the comparison of lease TTLs starts. */
   #leases: { readonly done: number; readonly total: number; readonly sinceMs: number } | undefined;
 
   constructor(options: CheckOptions) {
@@ -119,7 +136,7 @@ export class Check {
     if (options.from !== undefined) this.#findings.restore(options.from);
   }
 
-  /** Undefined until the first pair is known. */
+  /** Undefined until the first aligned pair is known. */
   get progress(): CheckProgress | undefined {
     if (this.#leases !== undefined) {
       const { done, total, sinceMs } = this.#leases;
@@ -136,7 +153,7 @@ export class Check {
     return { step: 'checking', done: compared, total: atLeast, seconds: this.#seconds };
   }
 
-  /** The point from which another check can resume; undefined = none yet. */
+  /** The point from which another check can resume, if there is one yet. */
   get mark(): CheckMark | undefined {
     if (this.#keysDone !== undefined) return this.#keysDone;
     const keys = this.#keys?.mark;
@@ -145,8 +162,8 @@ export class Check {
   }
 
   /**
-   * Errors: SAME_CLUSTER, CHECK_NO_CHECKPOINT, CHECK_NO_PAIR, SOURCE_HISTORY_DIVERGED, those of the clients; the
-   * signal's reason.
+   * Throws SAME_CLUSTER, CHECK_NO_CHECKPOINT, CHECK_NO_PAIR or SOURCE_HISTORY_DIVERGED if the
+   * clusters cannot be compared.
    */
   async run(): Promise<CheckReport> {
     const { destination, align, withLeases, withAuth, logins } = this.#options;
@@ -166,7 +183,7 @@ export class Check {
     this.#keys = keys;
     await keys.run();
     this.#keysDone = structuredClone(this.mark);
-    // Reading users takes entries of the source's log, so it comes last.
+    // Reading users appends entries to the source's raft log, so it comes last.
     if (withLeases) await this.#checkLeases(pairs);
     if (withAuth) await this.#checkAuth(pairs);
     if (logins !== undefined) await this.#checkLogins(pairs, logins);
@@ -183,7 +200,7 @@ export class Check {
     });
   }
 
-  /** @param revision the source's, when the check began */
+  /** @param revision the source's revision at the start of the check */
   async #alignByCheckpoint(clusterId: bigint, revision: number): Promise<Alignment> {
     const { destination, filter, checkpointPrefix, waitMs, onNonempty } = this.#options;
     const committed = await this.#committedIndex();
@@ -213,24 +230,26 @@ export class Check {
     return (performance.now() - this.#startedMs) / 1_000;
   }
 
-  /** A source key that our user may read. */
+  /** A source key that etcd-syncer's user may read. */
   get #readable(): ByteString {
     const { filter, onlyPrefix } = this.#options;
     return scopeOf(filter, onlyPrefix).source[0] ?? onlyPrefix;
   }
 
   #sourceHeader(): Promise<ResponseHeader> {
-    return this.#patience.with('ask the source', () =>
+    return this.#patience.with("read the source's revision", () =>
       readHeader(this.#options.source, this.#readable),
     );
   }
 
-  /** Returns the source's committed index; undefined = the source tells it only to the role root. */
+  /**
+   * Returns the source's commit index, or undefined if the source reports it to the root role only.
+   */
   async #committedIndex(): Promise<number | undefined> {
     const { source } = this.#options;
     if (this.#isWatched) return (await this.#sourceHeader()).revision;
     try {
-      const { raftIndex } = await this.#patience.with('ask the source', () => source.status());
+      const { raftIndex } = await this.#patience.with("read the source's status", () => source.status());
       return toNumber(raftIndex);
     } catch (error) {
       if (error instanceof SyncerError && error.code === 'SOURCE_PERMISSION') return undefined;
@@ -239,8 +258,10 @@ export class Check {
   }
 
   /**
-   * A standby may have the source's cluster ID (see refuseSource), but not its checkpoint: the source has none, or the
-   * mark of a promotion, when it was a standby itself. Returns the checkpoint of the destination.
+   * Returns the destination's checkpoint. Throws SAME_CLUSTER if the destination is the source.
+   *
+   * Equal cluster IDs do not prove that (see `refuseSource`), but equal checkpoints do. A real
+   * source has no checkpoint, or a promotion record from when it was a standby itself.
    */
   async #refuseSource(clusterId: bigint, key: ByteString): Promise<FoundCheckpoint> {
     const { source, destination } = this.#options;
@@ -249,11 +270,12 @@ export class Check {
     const there = await look(destination);
     if (there.answeredBy !== clusterId) return there;
     try {
-      // The position may have moved between the two answers, the writer's name stays.
+      // Compare the writer IDs, because the position may advance between the two reads.
       const here = await look(source);
       if (here.checkpoint?.writer === there.checkpoint?.writer) throw sameCluster(clusterId);
     } catch (error) {
-      // The source's checkpoint was replaced by hand (docs/cut-over.md). The destination's is readable, so they differ.
+      // The source's checkpoint was overwritten by hand (docs/cut-over.md). The destination's is
+      // readable, so the clusters differ.
       if (!(error instanceof SyncerError) || error.code !== 'DEST_CHECKPOINT_FORMAT') throw error;
     }
     return there;
@@ -317,7 +339,7 @@ export class Check {
       const isRefused = error instanceof SyncerError && error.code === 'SOURCE_PERMISSION';
       if (!isRefused || !this.#isWatched) throw error;
       const text =
-        'our user may not see all leases of the source: only the bindings of keys were compared';
+        'the source user may not list all leases: only the lease bindings of keys were compared';
       this.#options.logger.warn(text);
     }
   }
@@ -370,15 +392,15 @@ export class Check {
   }
 }
 
-/** The default time to wait: a replicator with nothing to write moves its checkpoint only once a minute. */
+/** Default wait. An idle etcd-syncer advances its checkpoint only once a minute. */
 export const WAIT_SECONDS = 90;
 
-/** The options that only the caller of a check can supply. */
+/** The options that have no default. */
 type Given = 'source' | 'destination' | 'confirmedIndex' | 'limit' | 'logger' | 'signal';
 
 /**
- * Returns default options that compare everything that `run` with this configuration replicates, at full speed. The
- * caller overrides them as needed. Errors: CONFIG_INVALID.
+ * Returns the default options: compare everything that `run` replicates with this configuration, at
+ * full speed. Throws CONFIG_INVALID if the key filter is invalid.
  */
 export function checkOptionsOf(
   config: FilterConfig & DestinationConfig,

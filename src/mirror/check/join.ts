@@ -2,22 +2,22 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { HeldKey, KeyPage } from '../writer/planner/page-cursor.ts';
 import { mergePages, PageCursor } from '../writer/planner/page-cursor.ts';
 
-/** A key with what each side holds; undefined = it is not there. */
+/** A key with its state on each side, which is undefined where the key is absent. */
 export interface Row {
   readonly key: ByteString;
   readonly source: HeldKey | undefined;
   readonly destination: HeldKey | undefined;
 }
 
-/** All keys up to `reached`, that one included, that were not in an earlier piece. */
+/** The rows after the previous chunk, up to and including the key `reached`. */
 export interface Piece {
   readonly rows: readonly Row[];
   readonly reached: ByteString;
 }
 
 /**
- * Puts two streams of keys side by side; both ascend by the destination's key. Memory holds a page of each.
- * Pure but for the pages it is given.
+ * Merge-joins two streams of keys, both in ascending order of destination key. Holds one page of
+ * each in memory.
  */
 export async function* join(
   source: AsyncIterable<KeyPage>,

@@ -22,33 +22,34 @@ const DIGEST_CHARS = 12;
 
 export interface KeyCheckOptions {
   readonly source: KeySource;
-  /** Counts the keys, for the progress. */
+  /** Counts the keys, for progress reports. */
   readonly count?: ((pair: AlignedPair) => Promise<number>) | undefined;
   readonly destination: Pick<EtcdClient, 'range' | 'status' | 'memberList'>;
   readonly pairs: Pick<AlignedPairs, 'take'>;
   readonly filter: KeyFilter;
-  /** Prefixes of the destination to look under, ascending. */
+  /** Destination prefixes to scan, in ascending order. */
   readonly prefixes: readonly ByteString[];
   readonly withValues: boolean;
-  /** The share of the keys whose values are compared, 0 to 1. */
+  /** Fraction of the keys whose values are compared, from 0 to 1. */
   readonly share: number;
   readonly seed: number;
-  /** Keys that only the destination has are no difference. */
+  /** If true, keys that exist only at the destination are not differences. */
   readonly keepsForeign: boolean;
   /** Limits how fast the destination is read. */
   readonly pace: Pace;
   readonly patience: Patience;
   readonly findings: Findings;
-  /** The point that an earlier check had reached. */
+  /** Where to resume an earlier check. */
   readonly from?: KeyCheckMark | undefined;
 }
 
-/** Keys up to `reached`, that one included, are compared. */
+/** All keys up to and including `reached` have been compared. */
 export type KeyCheckMark = Omit<KeyCheckProgress, 'total'> & { readonly reached: ByteString };
 
 /**
- * Compares keys, values and bindings, each key at one aligned pair. When a side is compacted on the way,
- * what is left is compared at a newer pair.
+ * Compares keys, values and lease bindings. Each key is compared at one aligned pair of revisions.
+ * If either cluster compacts that pair during the check, the remaining keys are compared at a newer
+ * pair.
  */
 export class KeyCheck {
   readonly #options: KeyCheckOptions;
@@ -88,10 +89,7 @@ export class KeyCheck {
     };
   }
 
-  /**
-   * Errors: those of AlignedPairs.take and the clients; SOURCE_HISTORY_DIVERGED when the source has never
-   * come to the checkpoint's revision.
-   */
+  /** Throws SOURCE_HISTORY_DIVERGED if the source has not reached the checkpoint's revision. */
   async run(): Promise<void> {
     const { pairs } = this.#options;
     let pair = await pairs.take();
@@ -107,7 +105,7 @@ export class KeyCheck {
     }
   }
 
-  /** Counts the keys; 0 when that fails, since only the progress needs the count. */
+  /** Counts the keys. Returns 0 on failure, since the count is only used to report progress. */
   async #countAt(pair: AlignedPair): Promise<number> {
     try {
       return (await this.#options.count?.(pair)) ?? 0;
@@ -118,20 +116,21 @@ export class KeyCheck {
   }
 
   /**
-   * Returns a newer pair to go on with after `pair` was compacted. Errors: SOURCE_HISTORY_DIVERGED for a revision that
-   * the source has not reached; `error` itself when it is no compaction.
+   * Returns a newer pair if `error` reports that `pair` was compacted. Throws
+   * SOURCE_HISTORY_DIVERGED if it reports a future revision, and rethrows any other error.
    */
   async #newer(pair: AlignedPair, error: unknown): Promise<AlignedPair> {
     if (isEtcdError(error, 'is a future revision')) {
       throw new SyncerError(
         'SOURCE_HISTORY_DIVERGED',
-        `the destination stands at revision ${pair.sourceRevision} of the source, which has not come so far`,
+        `the destination is at source revision ${pair.sourceRevision}, which the source has not reached`,
         {},
         { cause: error },
       );
     }
     if (!isEtcdError(error, 'has been compacted')) throw error;
-    // At the destination any newer revision will do; a newer source revision needs a new checkpoint.
+    // If the destination compacted, any newer revision will do. If the source did, the checkpoint
+    // has to advance first.
     const isSource = error instanceof SyncerError && error.code === 'SOURCE_REFUSED';
     return await this.#options.pairs.take(isSource ? pair.sourceRevision : 0);
   }
@@ -153,7 +152,8 @@ export class KeyCheck {
       }),
     );
     for await (const piece of pieces) {
-      // A piece counts as a whole or not at all: its values may be gone by the time they are asked for.
+      // A chunk is recorded whole or not at all, because its values may be compacted before they
+      // are read.
       findings.add(await this.#differencesOf(piece, pair));
       this.#reached = piece.reached;
       patience.signal.throwIfAborted();
@@ -215,7 +215,10 @@ export class KeyCheck {
     return found;
   }
 
-  /** A lease that the source no longer has binds nothing, though a record can still name it. */
+  /**
+   * Returns true if the key is unbound at the destination because its lease no longer exists at the
+   * source. A key record can still name such a lease.
+   */
   async #bindsNothing({ lease }: HeldKey, destination: HeldKey): Promise<boolean> {
     const { source } = this.#options;
     return lease !== 0n && destination.lease === 0n && !(await source.isLive(lease));

@@ -9,9 +9,9 @@ import { pagesAt } from './pages.ts';
 import type { Patience } from './retry-budget.ts';
 import type { AlignedPair } from './types.ts';
 
-/** The side that the destination is compared with. Keys have their names at the destination. */
+/** The data that the destination is compared with. All keys are given in their destination form. */
 export interface KeySource {
-  /** Keys behind `after`, ascending; values may be empty when they are not wanted. */
+  /** Yields the keys after `after`, in ascending order. With `keysOnly`, values may be empty. */
   pages(after: ByteString, pair: AlignedPair, keysOnly: boolean): AsyncIterable<KeyPage>;
   value(key: ByteString, pair: AlignedPair): Promise<Uint8Array>;
   isLive(lease: bigint): Promise<boolean>;
@@ -22,13 +22,13 @@ export interface KeySource {
 interface LiveSourceOptions {
   readonly client: Pick<EtcdClient, 'range' | 'status' | 'memberList' | 'leaseTimeToLive'>;
   readonly filter: KeyFilter;
-  /** Source prefixes to look under, ascending. */
+  /** Source prefixes to scan, in ascending order. */
   readonly prefixes: readonly ByteString[];
   readonly pace: Pace;
   readonly patience: Patience;
 }
 
-/** The source cluster, read at the pair's revision. Errors of all methods: those of the client. */
+/** The running source cluster, read at the pair's source revision. */
 export class LiveSource implements KeySource {
   readonly #options: LiveSourceOptions;
   readonly #liveLeases = new Map<bigint, boolean>();
@@ -53,7 +53,10 @@ export class LiveSource implements KeySource {
     return await valueAt(client, filter.unmap(key), pair.sourceRevision, pace, patience);
   }
 
-  /** Counts the keys under the prefixes, including any that the filter leaves out. Call it once: it loads the member. */
+  /**
+   * Counts the keys under the prefixes, including any that the filter excludes. Call it only once:
+   * it is expensive for the member.
+   */
   async count(pair: AlignedPair): Promise<number> {
     const { client, prefixes } = this.#options;
     let total = 0;
@@ -65,7 +68,7 @@ export class LiveSource implements KeySource {
     const { client, patience } = this.#options;
     const known = this.#liveLeases.get(lease);
     if (known !== undefined) return known;
-    const { left } = await patience.with('look for a lease', () => leaseTimes(client, lease));
+    const { left } = await patience.with('look up a lease', () => leaseTimes(client, lease));
     const isLive = left > 0;
     this.#liveLeases.set(lease, isLive);
     return isLive;
@@ -76,7 +79,7 @@ export class LiveSource implements KeySource {
   }
 }
 
-/** The value of a key at a revision; empty where there is no key. Errors: those of the client. */
+/** Reads a key's value at a revision. Returns an empty value if the key does not exist. */
 export async function valueAt(
   client: Pick<EtcdClient, 'range'>,
   key: ByteString,

@@ -15,16 +15,19 @@ const LOOKUPS_IN_FLIGHT = 16;
 
 interface LeaseLookOptions {
   readonly source: Pick<EtcdClient, 'leases' | 'leaseTimeToLive' | 'range'>;
-  /** A prefix that our user may read at the source. */
+  /** A source prefix that etcd-syncer's user may read. */
   readonly sourcePrefix: ByteString;
   readonly destination: Pick<EtcdClient, 'leases' | 'leaseTimeToLive' | 'range'>;
   /** The prefix of etcd-syncer's own keys at the destination. */
   readonly checkpointPrefix: ByteString;
-  /** Leases that only the destination has are no difference. */
+  /** If true, leases that exist only at the destination are not differences. */
   readonly keepsForeign: boolean;
-  /** With a filter: tells whether a source key is replicated. Only leases with such keys have to match. */
+  /**
+   * Set when keys are filtered: returns true if a source key is replicated. Only leases with such
+   * keys have to match.
+   */
   readonly replicates?: ((sourceKey: ByteString) => boolean) | undefined;
-  /** The share of the leases whose TTLs are compared, 0 to 1. */
+  /** Fraction of the leases whose TTLs are compared, from 0 to 1. */
   readonly share: number;
   readonly seed: number;
   readonly pace: Pace;
@@ -33,7 +36,6 @@ interface LeaseLookOptions {
   readonly onProgress?: (done: number, total: number) => void;
 }
 
-/** The result of one comparison of the leases. */
 interface LeaseLook {
   readonly differences: readonly Difference[];
   readonly compared: number;
@@ -41,8 +43,8 @@ interface LeaseLook {
 }
 
 /**
- * Compares which leases exist, and checks that each TTL at the destination is at least the source's (it may be raised).
- * Errors: those of the clients.
+ * Compares the sets of leases, and checks that each TTL at the destination is at least the
+ * source's. It may be higher, because of --lease-ttl-floor.
  */
 export async function lookAtLeases(options: LeaseLookOptions): Promise<LeaseLook> {
   const { source, destination, keepsForeign, share, seed, patience } = options;
@@ -53,7 +55,8 @@ export async function lookAtLeases(options: LeaseLookOptions): Promise<LeaseLook
     read: () => Promise<Iterable<bigint>>,
   ): Promise<Set<bigint>> =>
     patience.with('list leases', async () => {
-      // A member lists only the leases that it has applied. This read makes it apply all that was committed.
+      // A member lists only the leases that it has applied. This linearizable read waits until it
+      // has applied everything committed.
       await readHeader(client, readable);
       return new Set(await read());
     });
@@ -85,8 +88,9 @@ export async function lookAtLeases(options: LeaseLookOptions): Promise<LeaseLook
 }
 
 /**
- * False for a lease that carries no replicated key at the source: the promotion of another prefix may have shortened it,
- * or its client may have ended it. Where its keys cannot be listed, the comparison of keys shows any that are missing.
+ * Returns false for a lease that has no replicated key at the source. The promotion of another
+ * prefix may have shortened such a lease, or its client may have revoked it. Also returns false if
+ * its keys cannot be listed: the key comparison then reports any that are missing.
  */
 async function isNeeded(id: bigint, options: LeaseLookOptions): Promise<boolean> {
   const { source, replicates, pace, patience } = options;
@@ -114,7 +118,7 @@ async function ttlDifferences(
     const startedMs = performance.now();
     const [left, right] = await Promise.all([granted(source, id), granted(destination, id)]);
     await pace.take(1, performance.now() - startedMs);
-    // Skip a lease that has ended meanwhile.
+    // Skip a lease that has expired in the meantime.
     if (left > 0 && right > 0 && right < left && (await isNeeded(id, options))) {
       found.push(difference('lease-ttl', id, `TTL ${left} s`, `TTL ${right} s`));
     }
@@ -139,8 +143,8 @@ function difference(
 }
 
 /**
- * Returns the leases of keys under the checkpoint prefix: the writing replica has one that is not the source's. Errors:
- * those of the client.
+ * Returns the leases of keys under the checkpoint prefix. The active instance holds one that does
+ * not come from the source.
  */
 async function ownLeases(
   destination: Pick<EtcdClient, 'range'>,

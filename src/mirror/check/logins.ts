@@ -2,25 +2,27 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Difference } from './types.ts';
 
-/** A user whose password is known, to be tried at both sides. */
+/** Credentials to try at both clusters. */
 export interface Login {
   readonly user: string;
   readonly password: string;
 }
 
-/** The outcome of a login; `off` = the cluster checks no credentials. */
+/** The outcome of a login. `off` means that auth is disabled in the cluster. */
 type LoginAnswer = 'logs in' | 'refused' | 'off';
 
-/** Logs in at a side. Errors: those of the client. */
+/** Tries a login at one cluster. */
 export type Authenticate = (login: Login) => Promise<LoginAnswer>;
 
 interface LoginLook {
   readonly differences: readonly Difference[];
-  /** Users whose password the source took. */
+  /** Number of users whose password the source accepted. */
   readonly tried: number;
 }
 
-/** Logs in as each user at both sides, since no list of users shows whether the passwords are equal. */
+/**
+ * Logs in as each user at both clusters. That is the only way to tell whether the passwords match.
+ */
 export async function lookAtLogins(
   logins: readonly Login[],
   source: Authenticate,
@@ -28,12 +30,12 @@ export async function lookAtLogins(
 ): Promise<LoginLook> {
   const differences: Difference[] = [];
   let tried = 0;
-  // One after the other: each costs a member a bcrypt.
+  // Log in sequentially, because each login costs a member a bcrypt computation.
   for (const login of logins) {
     const there = await destination(login);
     const wanted = await source(login);
     if (wanted === 'logs in') tried += 1;
-    // Where auth is off no password counts, so nothing can be said.
+    // A cluster with auth disabled does not check passwords, so there is nothing to compare.
     if (wanted === 'off' || there === 'off' || wanted === there) continue;
     differences.push({
       kind: 'login',

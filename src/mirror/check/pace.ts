@@ -3,13 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const BEHIND_POLL_MS = 500;
 
 interface PaceOptions {
-  /** Keys a second; 0 = as fast as it goes. */
+  /** Keys per second, or 0 for no limit. */
   readonly perSecond: number;
   /**
-   * Share of the time that is spent reading, 0 to 1. A busy cluster answers more slowly, and so gets longer pauses.
+   * Fraction of the time spent reading, from 0 to 1. A busy cluster responds more slowly, and so
+   * gets longer pauses.
    */
   readonly share: number;
-  /** Returns true when the replicator lags so far behind that reading has to wait. */
+  /** Returns true while replication lags so much that reading must pause. */
   readonly isBehind: () => Promise<boolean>;
   /** Monotonic milliseconds. */
   readonly now: () => number;
@@ -18,16 +19,16 @@ interface PaceOptions {
 
 /** Limits on the load that a comparison causes. */
 export interface PaceLimits {
-  /** Keys a second and side; 0 = as fast as it goes. */
+  /** Keys per second for each cluster, or 0 for no limit. */
   readonly maxRate: number;
-  /** Share of the time that each side may be read, 0 to 1. */
+  /** Fraction of the time that may be spent reading each cluster, from 0 to 1. */
   readonly maxLoad: number;
-  /** Returns true when the replicator lags too far behind for anything to be read. */
+  /** Returns true while replication lags so much that reading must pause. */
   readonly isBehind: () => Promise<boolean>;
   readonly signal: AbortSignal;
 }
 
-/** The pace of one side, by the clock. */
+/** Creates the rate limiter for one cluster, using the real clock. */
 export function paceOf({ maxRate, maxLoad, isBehind, signal }: PaceLimits): Pace {
   return new Pace({
     perSecond: maxRate,
@@ -38,7 +39,7 @@ export function paceOf({ maxRate, maxLoad, isBehind, signal }: PaceLimits): Pace
   });
 }
 
-/** Holds the readers of one side back. */
+/** Limits the rate at which one cluster is read. */
 export class Pace {
   readonly #options: PaceOptions;
   #freeAtMs = 0;
@@ -47,16 +48,16 @@ export class Pace {
     this.#options = options;
   }
 
-  /** The most keys in one request, so that a low rate does not turn into a series of bursts. */
+  /** Maximum keys per request, so that a low rate does not turn into a series of bursts. */
   get pageKeys(): number {
     const { perSecond } = this.#options;
     return perSecond === 0 ? Number.POSITIVE_INFINITY : Math.max(1, perSecond);
   }
 
   /**
-   * Waits until the limits allow more reading, and counts these keys against the rate.
+   * Charges `keys` against the rate, and waits until the limits allow the next read.
    *
-   * @param tookMs how long the cluster took to answer with these keys
+   * @param tookMs how long the cluster took to return these keys
    */
   async take(keys: number, tookMs: number): Promise<void> {
     const { perSecond, share, isBehind, now, sleep } = this.#options;

@@ -10,29 +10,32 @@ import type { KeyPage } from '../writer/planner/page-cursor.ts';
 import type { Pace } from './pace.ts';
 import type { Patience } from './retry-budget.ts';
 
-/** From this version on, a member answers a keys-only read from its index, which has no leases. */
+/**
+ * From this version on, etcd serves keys-only reads from its index, which does not store leases.
+ */
 const KEYS_WITHOUT_LEASES = '3.7.0';
 
 export interface PagesOptions {
   readonly client: Pick<EtcdClient, 'range' | 'status' | 'memberList'>;
-  /** Ascending, none within another; [''] = all keys. */
+  /** In ascending order, and not nested. [''] selects all keys. */
   readonly prefixes: readonly ByteString[];
-  /** The pages begin after this key, named as on this side; '' = at the first key. */
+  /**
+   * Start after this key, given as this cluster names it. The empty string starts at the first key.
+   */
   readonly after: ByteString;
   readonly revision: number;
-  /** Values are not wanted: they may be empty. Leases are always there. */
+  /** If true, values may be empty. Leases are always returned. */
   readonly keysOnly: boolean;
-  /** The destination's key for one of this side; undefined = it is left out. */
+  /** Maps a key of this cluster to its destination key, or to undefined to skip it. */
   readonly map: (key: ByteString) => ByteString | undefined;
   readonly pace: Pace;
   readonly patience: Patience;
 }
 
 /**
- * One side's keys at a revision, under their names at the destination, ascending, in pages of bounded size, no faster
- * than the pace allows.
- *
- * Errors: those of the client; etcd's "has been compacted" and "is a future revision" among them.
+ * Yields one cluster's keys at a revision, in ascending order and in their destination form. Pages
+ * are bounded in size and rate-limited by `pace`. The caller must handle etcd's "has been
+ * compacted" and "is a future revision" errors.
  */
 export async function* pagesAt(options: PagesOptions): AsyncGenerator<KeyPage> {
   const { client, prefixes, after, revision, keysOnly, map, pace, patience } = options;
@@ -57,9 +60,10 @@ export async function* pagesAt(options: PagesOptions): AsyncGenerator<KeyPage> {
 }
 
 /**
- * Returns a range function whose answers always include leases. It reads keys without values while the answering member
- * is known to include leases then, and with values from the first doubt on. Members may run different versions, and a
- * balancer may send each request to another one, so the member IDs of the range and status answers have to match.
+ * Returns a range function whose responses always include leases. It uses keys-only reads while the
+ * responding member is known to include leases in them, and switches to full reads for good as soon
+ * as that is in doubt. Members may run different versions, and a load balancer may route each
+ * request differently, so the range and status responses must come from the same member.
  */
 function rangesWithLeases(
   client: PagesOptions['client'],
@@ -75,7 +79,10 @@ function rangesWithLeases(
   };
 }
 
-/** The ID of the member in use when its answers without values name leases; undefined = they don't, or it does not tell. */
+/**
+ * Returns the ID of the current member if its keys-only responses include leases. Returns undefined
+ * if they do not, or if its version is unknown.
+ */
 async function olderMember(client: PagesOptions['client']): Promise<bigint | undefined> {
   try {
     const { header, version } = await client.status();
@@ -83,7 +90,7 @@ async function olderMember(client: PagesOptions['client']): Promise<bigint | und
       ? toId(header?.member_id)
       : undefined;
   } catch (error) {
-    // Some releases tell their version to the role root alone.
+    // Some etcd releases report their version to the root role only.
     if (error instanceof SyncerError) return undefined;
     throw error;
   }

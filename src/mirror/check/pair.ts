@@ -15,43 +15,49 @@ const POLL_MS = 200;
 interface PairOptions {
   readonly destination: Pick<EtcdClient, 'range'>;
   readonly checkpointKey: ByteString;
-  /** How long a usable pair is waited for. */
+  /** How long to wait for a usable pair. */
   readonly waitMs: number;
   readonly patience: Patience;
-  /** Index that a running replicator has confirmed; undefined = there is none to be asked. */
+  /** Returns the index confirmed by a running etcd-syncer, or undefined if none is reachable. */
   readonly confirmedIndex: () => Promise<number | undefined>;
 }
 
-/** How far the source was at some moment. */
+/** The source's position at one moment. */
 interface SourceStand {
-  /** undefined = the source does not tell its index. */
+  /** Undefined if the source does not report its index. */
   readonly index: number | undefined;
   readonly revision: number;
 }
 
 export interface AlignOptions {
   readonly destination: EtcdClient;
-  /** The source's. */
+  /** The source's cluster ID. */
   readonly clusterId: bigint;
-  /** A key that our user may read. */
+  /** A key that etcd-syncer's user may read. */
   readonly readable: ByteString;
   readonly patience: Patience;
 }
 
-/** How a check relates the destination to the source. */
+/** How a check matches revisions of the destination to revisions of the source. */
 export interface Alignment {
   readonly pairs: Pick<AlignedPairs, 'take' | 'reaches'>;
   readonly ownership: Ownership;
-  /** True when the destination follows a watch, whose positions are revisions. */
+  /**
+   * True if the destination is fed by the watch source, whose positions are revisions rather than
+   * raft indexes.
+   */
   readonly isWatched: boolean;
-  /** Waits for a sign that replication has not stopped. */
+  /** Waits for evidence that replication is still running. Returns false on timeout. */
   isReplicating(): Promise<boolean>;
 }
 
 /**
- * Pairs of revisions at which both sides have to be equal, taken from the checkpoint: it is written in the
- * transaction that it tells of. The destination counts at the revision of the answer in which the checkpoint
- * was read, not at that of its transaction: what somebody else wrote there since is seen, too.
+ * Finds pairs of revisions at which the two clusters must be equal. They come from the checkpoint,
+ * which is written in the same transaction as the data that it describes.
+ *
+ * The destination revision of a pair is the one at which the checkpoint was read, not the one at
+ * which it was written. The check therefore also sees what other clients have written to the
+ * destination since.
  */
 export class AlignedPairs {
   readonly #options: PairOptions;
@@ -61,11 +67,10 @@ export class AlignedPairs {
   }
 
   /**
-   * Returns the newest pair, waiting if needed for one beyond a compacted source revision.
+   * Returns the newest pair, and waits for a usable one if necessary. Throws CHECK_NO_CHECKPOINT if
+   * there is no checkpoint, and CHECK_NO_PAIR on timeout or after a promotion.
    *
-   * @param beyond the pair's source revision has to be above this; 0 = any
-   *
-   * Errors: CHECK_NO_CHECKPOINT, CHECK_NO_PAIR when none came in time or none will, those of the client.
+   * @param beyond a compacted source revision that the pair must be above, or 0
    */
   async take(beyond = 0): Promise<AlignedPair> {
     const { waitMs, patience } = this.#options;
@@ -78,7 +83,7 @@ export class AlignedPairs {
         return { index, sourceRevision, destinationRevision: revision };
       }
       if (checkpoint.promoted !== undefined) {
-        const text = `${flaw}; --snapshot compares it, as it stood before, with a snapshot of the source`;
+        const text = `${flaw}; use --snapshot to compare its earlier state with a snapshot of the source`;
         throw new SyncerError('CHECK_NO_PAIR', text);
       }
       if (performance.now() > deadline) throw new SyncerError('CHECK_NO_PAIR', flaw);
@@ -86,14 +91,14 @@ export class AlignedPairs {
     }
   }
 
-  /** Waits until everything up to a source index is at the destination; false when that could not be seen in time. */
+  /** Waits until the destination has everything up to a source index. Returns false on timeout. */
   async reaches(index: number): Promise<boolean> {
     return await this.#shows(index, checkpoint => checkpoint.index >= index);
   }
 
   /**
-   * Waits for a sign that replication goes on, however far it lags: the checkpoint has left entry `from`, or has all
-   * that the source had written by `stand`. False when there was none in time.
+   * Waits for evidence that replication is running, however much it lags: the checkpoint has moved
+   * past entry `from`, or covers all source writes up to `position`. Returns false on timeout.
    */
   async goesOn(from: number, stand: SourceStand): Promise<boolean> {
     // Entries that write nothing at the destination may leave the checkpoint unmoved, so compare revisions too.
@@ -103,7 +108,10 @@ export class AlignedPairs {
     );
   }
 
-  /** Waits until the checkpoint satisfies `isIt`, or the replicator has confirmed `index`; false on timeout. */
+  /**
+   * Waits until the checkpoint satisfies `predicate`, or etcd-syncer has confirmed `index`. Returns
+   * false on timeout.
+   */
   async #shows(index: number, isIt: (checkpoint: Checkpoint) => boolean): Promise<boolean> {
     const { waitMs, patience, confirmedIndex } = this.#options;
     const deadline = performance.now() + waitMs;
@@ -115,7 +123,7 @@ export class AlignedPairs {
     }
   }
 
-  /** The checkpoint, and the destination's revision when it was read. */
+  /** Reads the checkpoint, and the destination's revision at the time of the read. */
   async #read(): Promise<{ readonly checkpoint: Checkpoint; readonly revision: number }> {
     const { destination, checkpointKey, patience } = this.#options;
     const request = { key: Buffer.from(checkpointKey, 'latin1') };
@@ -132,13 +140,16 @@ export class AlignedPairs {
   }
 }
 
-/** Says why the destination matches no single revision of the source, or only a compacted one; undefined = no flaw. */
+/**
+ * Returns the reason why a checkpoint yields no pair, if any: the destination matches no single
+ * source revision, or only a compacted one.
+ */
 export function flawOf(checkpoint: Checkpoint, beyond: number): string | undefined {
   if (checkpoint.promoted !== undefined) {
-    return 'the destination was promoted, and clients may have written there since';
+    return 'the destination was promoted, and clients may have written to it since';
   }
-  if (checkpoint.seeding !== undefined) return 'the destination is being brought to a snapshot';
-  if (checkpoint.partsDone > 0) return 'an entry is only partly at the destination';
+  if (checkpoint.seeding !== undefined) return 'the destination is being seeded from a snapshot';
+  if (checkpoint.partsDone > 0) return 'a large entry is only partly written to the destination';
   if (checkpoint.revision > beyond) return undefined;
-  return `the source has compacted revision ${checkpoint.revision}, at which the checkpoint stands`;
+  return `the source has compacted the checkpoint's revision, ${checkpoint.revision}`;
 }

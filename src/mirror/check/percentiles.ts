@@ -5,7 +5,7 @@ export interface Percentiles {
   readonly max: number;
 }
 
-/** Computes percentiles by nearest rank; undefined for an empty list. Pure. */
+/** Computes percentiles by the nearest-rank method. Returns undefined for an empty list. */
 export function percentilesOf(durations: readonly number[]): Percentiles | undefined {
   const sorted = durations.toSorted((a, b) => a - b);
   const max = sorted.at(-1);

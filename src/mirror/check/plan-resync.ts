@@ -3,19 +3,19 @@ import type { ExistingCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint, Seeding } from '../writer/types.ts';
 import { refusePromoted, toCompare } from '../writer/validate-checkpoint.ts';
 
-/** The state of both sides when an operator wants the source followed anew. */
+/** The state of both clusters when an operator requests a resync. */
 export interface ResyncFacts {
   /** The source's cluster ID. */
   readonly clusterId: bigint;
-  /** The source's revision, as its leader told it; undefined = we may not ask. */
+  /** The source's revision, as reported by its leader. Undefined if it cannot be read. */
   readonly sourceRevision: number | undefined;
-  /** All checkpoints at the destination that can be read. */
+  /** All readable checkpoints at the destination. */
   readonly found: readonly ExistingCheckpoint[];
   /** The configured filter, in the form that a checkpoint stores. */
   readonly filter: string;
-  /** The reason noted in the data directory, if one is at hand, why the source is no longer followed. */
+  /** The divergence recorded in the data directory, if one is available. */
   readonly noted: string | undefined;
-  /** True with --force: resync even when nothing shows that it is needed. */
+  /** --force: resync even without evidence that it is needed. */
   readonly isForced: boolean;
   readonly nowMs: number;
 }
@@ -23,16 +23,16 @@ export interface ResyncFacts {
 export interface ResyncPlan {
   /** The evidence that a resync is needed. */
   readonly reason: string;
-  /** The standby's current checkpoint; undefined = it has none. */
+  /** The destination's current checkpoint, if it has one. */
   readonly before: Checkpoint | undefined;
-  /** The checkpoint to write; undefined = an earlier call has requested the resync, which is still pending. */
+  /** The checkpoint to write. Undefined if a resync was already requested and is still pending. */
   readonly next: Omit<Checkpoint, 'writer'> | undefined;
 }
 
 /**
- * Decides whether the standby is to be compared with the source as it is now, and from which checkpoint. Pure.
- *
- * Errors: RESYNC_NOT_NEEDED, DEST_PROMOTED, DEST_CHECKPOINT_FOREIGN.
+ * Decides whether the destination needs a resync, which is a full comparison with the source's
+ * current data, and computes the checkpoint that starts it. Throws RESYNC_NOT_NEEDED, DEST_PROMOTED
+ * or DEST_CHECKPOINT_FOREIGN if it refuses.
  */
 export function planResync(facts: ResyncFacts): ResyncPlan {
   const { clusterId, found, isForced } = facts;
@@ -40,13 +40,13 @@ export function planResync(facts: ResyncFacts): ResyncPlan {
   if (own !== undefined && own.successor === undefined) return ofOneCluster(own, facts);
   const before = formerOf(facts);
   if (before === undefined && !isForced) {
-    const text = `the destination has no checkpoint of cluster ${clusterId.toString(16)}, nor of another one with these prefixes: \`run\` fills it by itself`;
+    const text = `the destination has no checkpoint of cluster ${clusterId.toString(16)}, or of any other cluster with these prefixes: \`run\` seeds it without a resync`;
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
   const reason =
     before === undefined
       ? 'the destination has no checkpoint'
-      : `the source is cluster ${clusterId.toString(16)}, and the standby has what cluster ${before.clusterId.toString(16)} had`;
+      : `the source is cluster ${clusterId.toString(16)}, but the standby was replicated from cluster ${before.clusterId.toString(16)}`;
   return { reason, before, next: anew(facts, before, own) };
 }
 
@@ -55,24 +55,24 @@ function ofOneCluster(own: Checkpoint, facts: ResyncFacts): ResyncPlan {
   const { sourceRevision = own.revision, noted, isForced } = facts;
   const isAskedFor = own.history !== undefined && own.index === 0 && own.seeding !== undefined;
   if (isAskedFor && own.diverged === undefined) {
-    return { reason: 'this was asked for before', before: own, next: undefined };
+    return { reason: 'a resync was already requested', before: own, next: undefined };
   }
-  const older = `the source is at revision ${sourceRevision}, and the standby has its revision ${own.revision}`;
+  const older = `the source is at revision ${sourceRevision}, but the standby already has source revision ${own.revision}`;
   const reason =
     own.diverged ??
     noted ??
     (sourceRevision < own.revision ? older : undefined) ??
     (isForced ? '--force was given' : undefined);
   if (reason === undefined) {
-    const text = `nothing says that the source has another history than the standby, which has its revision ${own.revision}; if you know that it was restored, add --force`;
+    const text = `there is no evidence that the source's history has diverged from the standby, which is at source revision ${own.revision}; if you know that the source was restored, add --force`;
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
   return { reason, before: own, next: anew(facts, own, own) };
 }
 
 /**
- * The checkpoint of the source from when it was another cluster, with the same prefixes. Errors: DEST_PROMOTED,
- * DEST_CHECKPOINT_FOREIGN.
+ * Finds the checkpoint with the same prefixes that the source had under a previous cluster ID.
+ * Throws DEST_CHECKPOINT_FOREIGN if there are several, and DEST_PROMOTED if it was promoted.
  */
 function formerOf({ clusterId, found, filter }: ResyncFacts): Checkpoint | undefined {
   const [former, other] = found
@@ -81,14 +81,18 @@ function formerOf({ clusterId, found, filter }: ResyncFacts): Checkpoint | undef
     .filter(({ successor }) => successor === undefined);
   if (former !== undefined && other !== undefined) {
     const ids = [former, other].map(({ clusterId: id }) => id.toString(16)).join(' and ');
-    const text = `the destination has what clusters ${ids} had, both with these prefixes: delete the checkpoint of the one that the source never was`;
+    const text = `the destination has checkpoints of clusters ${ids}, both with these prefixes: delete the one that does not belong to the source's previous cluster ID`;
     throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
   }
   if (former !== undefined) refusePromoted(former);
   return former;
 }
 
-/** @param own the checkpoint that the new one replaces */
+/**
+ * Builds the checkpoint that starts a new history.
+ *
+ * @param own the checkpoint that the new one replaces
+ */
 function anew(
   { clusterId, nowMs }: ResyncFacts,
   before: Checkpoint | undefined,

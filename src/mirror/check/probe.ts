@@ -12,17 +12,17 @@ import { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { type Percentiles, percentilesOf } from './percentiles.ts';
 import type { ProbedSource } from './probed-source.ts';
 
-/** Puts that may wait for the source's answer at a time: a slow source is not flooded. */
+/** Limits the puts in flight, so that a slow source is not flooded. */
 const MAX_IN_FLIGHT = 64;
-/** Interval of checking whether the destination has deleted the probe's keys. */
+/** Interval for checking whether the probe's keys are gone from the destination. */
 const POLL_MS = 100;
 /** The longest delay that a timer accepts. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
-/** Time that keys on their way get to arrive after the probe was told to end. */
+/** How long keys in flight may still take to arrive after the probe is cancelled. */
 const LAST_WAIT_MS = 1_000;
 /** How long the destination may take to delete the probe's keys. */
 const CLEAN_UP_MS = 10_000;
-/** Seconds by which the keys outlive a probe that can't delete them. */
+/** How long the keys outlive a probe that fails to delete them. */
 const RESERVE_SECONDS = 60;
 const VALUE = Buffer.from('etcd-syncer probe');
 
@@ -32,40 +32,44 @@ interface ProbeOptions {
   /** Endpoints of the destination's client. */
   readonly destEndpoints: readonly string[];
   readonly filter: KeyFilter;
-  /** The key prefix at the source. Each run appends a random name, and writes its keys below that. */
+  /**
+   * The key prefix at the source. Each run appends a random name and writes its keys under that.
+   */
   readonly prefix: ByteString;
   readonly count: number;
   readonly intervalMs: number;
-  /** Stop sending after this time, whatever the count; undefined = when `count` keys are sent. */
+  /** Stop sending after this time, even if fewer than `count` keys were sent. */
   readonly durationMs: number | undefined;
-  /** How long keys may take to arrive after the last was sent. */
+  /** How long to wait for keys to arrive after the last one was sent. */
   readonly waitMs: number;
-  /** Ends the probe early; the results so far are reported. */
+  /** Cancels the probe. The results so far are still reported. */
   readonly signal: AbortSignal;
 }
 
 export interface ProbeReport {
   readonly sent: number;
   readonly visible: number;
-  /** From sending a key to its event at the destination; undefined when none arrived. */
+  /** Time from sending a key to its watch event at the destination. Undefined if no key arrived. */
   readonly lag: Percentiles | undefined;
-  /** From sending a key to the source's answer; this is part of `lag`. */
+  /** Time from sending a key to the source's response. It is included in `lag`. */
   readonly write: Percentiles | undefined;
-  /** False when keys are still at the destination: they go when the replicator gets there, or with their lease. */
+  /**
+   * False if keys remain at the destination. They disappear when replication catches up, or when
+   * their lease expires.
+   */
   readonly isClean: boolean;
 }
 
 /**
- * Measures what a client would see: puts keys at the source and watches them arrive at the destination. They go on both sides
- * at the end, also when the probe dies.
- *
- * Errors: those of the clients; CONFIG_INVALID when the prefix is not replicated.
+ * Measures replication lag as a client sees it: puts keys at the source, and watches them arrive at
+ * the destination. The keys are removed from both clusters afterwards, even if the probe crashes.
+ * Throws CONFIG_INVALID if the prefix is not replicated.
  */
 export async function runProbe(options: ProbeOptions): Promise<ProbeReport> {
   const prefix = `${options.prefix}${randomBytes(6).toString('hex')}/` as ByteString;
   const target = options.filter.map(prefix);
   if (target === undefined) {
-    const text = `keys under ${JSON.stringify(options.prefix)} are not replicated: name others with --probe-prefix`;
+    const text = `keys under ${JSON.stringify(options.prefix)} are not replicated: choose another prefix with --probe-prefix`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   const run = new Run(options, prefix, target);
@@ -79,7 +83,7 @@ class Run {
   readonly #sentAt = new Map<ByteString, number>();
   readonly #lags: number[] = [];
   readonly #writes: number[] = [];
-  /** Notified when a put has ended, a key has arrived, or the watch has failed. */
+  /** Notified when a put completes, a key arrives, or the watch fails. */
   readonly #changed = new Condition();
   #sent = 0;
   #inFlight = 0;
@@ -93,7 +97,8 @@ class Run {
 
   async run(): Promise<ProbeReport> {
     const { source, destination, destEndpoints } = this.#options;
-    // The watch has no deadline and does not fail over, so first move the client to an endpoint that answers.
+    // The watch has no deadline and does not fail over, so first move the client to an endpoint
+    // that responds.
     await askEachEndpoint(destEndpoints, () => this.#isEmpty());
     const arrivals = await Arrivals.open(
       destination,
@@ -123,7 +128,7 @@ class Run {
     };
   }
 
-  /** Seconds after which the keys may expire by themselves. */
+  /** The lifetime of the probe's keys. */
   get #seconds(): number {
     const { count, intervalMs, durationMs = count * intervalMs, waitMs } = this.#options;
     return Math.ceil((durationMs + waitMs) / 1_000) + RESERVE_SECONDS;
@@ -163,7 +168,7 @@ class Run {
 
   #arrived(key: ByteString): void {
     const sentAt = this.#sentAt.get(key);
-    // A second event of the key: the replicator went over it again.
+    // Replication wrote this key a second time.
     if (sentAt === undefined) return;
     this.#sentAt.delete(key);
     this.#lags.push(performance.now() - sentAt);
@@ -185,7 +190,7 @@ class Run {
     if (isPending()) arrivals.throwIfBroken();
   }
 
-  /** Waits for the puts under way, whose keys the clean-up might otherwise miss. */
+  /** Waits for the puts in flight, whose keys the clean-up could otherwise miss. */
   async #settleWrites(): Promise<void> {
     await this.#changed.until(() => this.#inFlight === 0);
   }
@@ -199,7 +204,7 @@ class Run {
     }
   }
 
-  /** Returns true when the destination has no key of the probe. */
+  /** Returns true if the destination has none of the probe's keys. */
   async #isEmpty(): Promise<boolean> {
     // Without the last slash, since a source may also have a key for the parent node.
     const name = this.#target.slice(0, -1) as ByteString;
@@ -210,7 +215,7 @@ class Run {
     return this.#options.signal.aborted || this.#failure !== undefined;
   }
 
-  /** Sleeps, but returns at once when the signal is aborted. */
+  /** Sleeps, but returns early if the signal is aborted. */
   async #pause(ms: number): Promise<void> {
     if (ms <= 0) return;
     const { signal } = this.#options;
@@ -220,7 +225,7 @@ class Run {
   }
 }
 
-/** Watches the keys under a prefix of the destination, and says of each when it was put. */
+/** Watches a prefix at the destination, and reports each key that is put. */
 class Arrivals {
   readonly #stream: ClientDuplexStream<pb.WatchRequest.$Properties, pb.WatchResponse>;
   readonly #created: Promise<void>;
@@ -242,7 +247,7 @@ class Arrivals {
         onBroken();
       };
       stream.on('data', (response: pb.WatchResponse) => {
-        if (response.canceled === true) fail(response.cancel_reason || 'it was cancelled');
+        if (response.canceled === true) fail(response.cancel_reason || 'the watch was cancelled');
         else if (response.created === true) resolve();
         for (const { type, kv } of response.events ?? []) {
           const isPut = (type ?? pb.Event.EventType.PUT) === pb.Event.EventType.PUT;
@@ -250,11 +255,11 @@ class Arrivals {
         }
       });
       stream.on('error', error => fail(error.message));
-      stream.on('end', () => fail('it ended'));
+      stream.on('end', () => fail('the stream ended'));
     });
   }
 
-  /** Resolves when the server watches. Errors: those of the client; DEST_REFUSED when it will not. */
+  /** Resolves once the watch is created. Throws DEST_REFUSED if the server rejects it. */
   static async open(
     client: EtcdClient,
     prefix: ByteString,
@@ -271,7 +276,7 @@ class Arrivals {
     return this.#failure !== undefined;
   }
 
-  /** Errors: DEST_REFUSED when the watch has broken off. */
+  /** Throws DEST_REFUSED if the watch has failed. */
   throwIfBroken(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }

@@ -2,21 +2,21 @@ import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 
-/** The source as a probe writes to it. */
+/** The operations that a probe performs on a source. */
 export interface ProbedSource {
   /**
-   * Called before the first put. When it fails, nothing is left to end.
+   * Called before the first put. If it fails, there is nothing to clean up.
    *
-   * @param prefix the prefix of all keys
-   * @param seconds time after which the keys expire if nobody deletes them
+   * @param prefix the prefix of all probe keys
+   * @param seconds the time after which the keys expire unless they are deleted
    */
   begin(prefix: ByteString, seconds: number): Promise<void>;
   put(key: ByteString, value: Uint8Array): Promise<void>;
-  /** Deletes all keys of the probe. Called when no put is under way. */
+  /** Deletes all probe keys. Called when no put is in flight. */
   end(): Promise<void>;
 }
 
-/** Keys of an etcd, all bound to one lease. */
+/** Writes probe keys to an etcd source, all bound to one lease. */
 export class ProbedEtcd implements ProbedSource {
   readonly #client: EtcdClient;
   readonly #endpoints: readonly string[];
@@ -29,7 +29,7 @@ export class ProbedEtcd implements ProbedSource {
   }
 
   async begin(_: ByteString, seconds: number): Promise<void> {
-    // A lease whose grant went unanswered has no keys, and expires by itself.
+    // If the response to a grant is lost, that lease has no keys and simply expires.
     const { id } = await askEachEndpoint(this.#endpoints, () =>
       this.#client.leaseGrant(0n, seconds),
     );

@@ -13,7 +13,9 @@ export const REPAIR_ACTIONS = [
 ] as const;
 type RepairAction = (typeof REPAIR_ACTIONS)[number];
 
-/** undefined = a repair of the destination does not mend it. */
+/**
+ * The action for each kind of difference. Undefined if writing to the destination cannot repair it.
+ */
 const ACTION_OF: Readonly<Record<DifferenceKind, RepairAction | undefined>> = {
   'key-missing': 'put',
   'key-extra': 'delete',
@@ -26,22 +28,27 @@ const ACTION_OF: Readonly<Record<DifferenceKind, RepairAction | undefined>> = {
   'user-role': 'change user',
   'role-missing': 'change role',
   permission: 'change role',
-  // The user is given the source's password again.
+  // Replicates the source's password again.
   login: 'change user',
 };
 
 const LEASE = / lease$/;
-/** Actions that take several requests one after another, where keys go together. */
+/**
+ * Actions that each take several sequential requests. Keys, in contrast, are written in batches.
+ */
 const SLOW = / (lease|user|role)$/;
 
-/** One thing to be put right. */
+/** One action of a repair plan. */
 export interface RepairStep {
   readonly action: RepairAction;
-  /** A key of the destination, a lease's ID in hex, or the name of a user or role. */
+  /** A destination key, a lease ID in hex, or the name of a user or role. */
   readonly subject: ByteString;
 }
 
-/** Turns differences into repair steps, without duplicates; leases that keys need come first. Pure. */
+/**
+ * Turns differences into repair steps, without duplicates. Leases come before the keys that need
+ * them.
+ */
 export function planRepair(found: readonly Difference[]): readonly RepairStep[] {
   const steps = new Map<string, RepairStep>();
   for (const { kind, subject } of found) {
@@ -51,7 +58,7 @@ export function planRepair(found: readonly Difference[]): readonly RepairStep[] 
   return [...steps.values()].sort((a, b) => orderOf(a) - orderOf(b));
 }
 
-/** A part of a plan as it is sent to the writer. */
+/** The part of a plan that is sent to the writer in one request. */
 interface RepairChunk {
   readonly keys: readonly ByteString[];
   readonly leases: readonly ByteString[];
@@ -64,11 +71,11 @@ interface ChunkLimits {
   readonly steps: number;
   /** Number of steps for leases, users and roles. */
   readonly slow: number;
-  /** Bytes of the names. */
+  /** Total size of the subjects. */
   readonly bytes: number;
 }
 
-/** Cuts a plan into parts of bounded size, in its order. Pure. */
+/** Splits a plan into chunks of bounded size, keeping its order. */
 export function* chunksOf(
   steps: readonly RepairStep[],
   limits: ChunkLimits,
@@ -106,7 +113,10 @@ function chunkOf(steps: readonly RepairStep[]): RepairChunk {
   };
 }
 
-/** The order of steps: leases to grant or renew, keys, leases to revoke, roles, then users, which need the roles. */
+/**
+ * Sort order: lease grants and renewals, keys, lease revocations, roles, and finally users, which
+ * need the roles.
+ */
 function orderOf({ action }: RepairStep): number {
   if (action === 'grant lease' || action === 'renew lease') return 0;
   if (action === 'put' || action === 'delete') return 1;

@@ -6,12 +6,12 @@ import type { Pipeline } from '../pipeline/pipeline.ts';
 import type { RepairReport, RepairRequest } from '../writer/repair.ts';
 
 export const REPAIR_PATH = '/v1/repair';
-/** Replication waits for a repair, so one request may not name more than this. */
+/** Maximum items per request. Replication pauses during a repair. */
 export const MAX_REPAIRS = 200;
-/** Keys may be as long as a request to etcd. */
+/** A key can be as large as an etcd request. */
 const MAX_BODY_BYTES = 4 * 1024 * 1024;
 
-/** A repair as it is sent: names and keys in base64, lease IDs in hex. */
+/** The body of a repair request. Keys and names are in base64, lease IDs in hex. */
 export interface RepairBody {
   readonly cluster_id: string;
   readonly keys: readonly string[];
@@ -20,7 +20,10 @@ export interface RepairBody {
   readonly roles: readonly string[];
 }
 
-/** The answer to a repair request: counts of what was done. */
+/**
+ * The body of a repair response: counts of what was done. `right` counts items that needed no
+ * repair.
+ */
 export interface RepairAnswer {
   readonly puts: number;
   readonly deletes: number;
@@ -33,8 +36,8 @@ export interface RepairAnswer {
 }
 
 /**
- * The route that has the writer repair the differences that `check` found. A request holds only names, never values: the
- * writer knows the right values itself.
+ * The route that asks the writer to repair differences found by `check`. A request carries only
+ * keys and names. The writer takes the correct values from its own state.
  */
 export function repairRoute(pipeline: () => Pipeline | undefined): Route {
   return {
@@ -54,20 +57,20 @@ export function repairRoute(pipeline: () => Pipeline | undefined): Route {
 }
 
 function reasonNot(pipeline: Pipeline | undefined, clusterId: string): string | undefined {
-  if (pipeline === undefined) return 'this replica does not write';
+  if (pipeline === undefined) return 'this instance is not writing to the destination';
   const ours = pipeline.source.identity.clusterId.toString(16);
-  if (ours !== clusterId) return `it follows cluster ${ours}, not ${clusterId}`;
+  if (ours !== clusterId) return `this instance replicates cluster ${ours}, not ${clusterId}`;
   const { phase, isFrozen } = pipeline;
   if (isFrozen) return 'the destination is being promoted';
-  return phase === 'replicating' ? undefined : `its phase is ${phase}, not replicating`;
+  return phase === 'replicating' ? undefined : `the phase is ${phase}, not replicating`;
 }
 
-/** Errors: HTTP_REQUEST. */
+/** Validates a repair request. Throws HTTP_REQUEST if it is malformed or too large. */
 export function parseRepair(body: unknown): RepairRequest & { readonly clusterId: string } {
   const fields = (typeof body === 'object' && body !== null ? body : {}) as Record<string, unknown>;
   const { cluster_id: clusterId } = fields;
   if (typeof clusterId !== 'string' || !/^[0-9a-f]{1,16}$/.test(clusterId)) {
-    throw new RequestError(400, 'cluster_id is missing, or no ID in hex');
+    throw new RequestError(400, 'cluster_id must be a cluster ID in hex');
   }
   const request = {
     clusterId,
@@ -79,7 +82,7 @@ export function parseRepair(body: unknown): RepairRequest & { readonly clusterId
   const { keys, leases, users, roles } = request;
   const count = keys.length + leases.length + users.length + roles.length;
   if (count > MAX_REPAIRS) {
-    throw new RequestError(413, `${count} things to repair at once, the most is ${MAX_REPAIRS}`);
+    throw new RequestError(413, `the request has ${count} items to repair, but the limit is ${MAX_REPAIRS}`);
   }
   return request;
 }
@@ -88,7 +91,7 @@ function bytesOf(fields: Record<string, unknown>, name: string): ByteString[] {
   return textsOf(fields, name).map(text => {
     const bytes = Buffer.from(text, 'base64');
     if (bytes.length === 0 || bytes.toString('base64') !== text) {
-      throw new RequestError(400, `${name} must be base64, and none empty`);
+      throw new RequestError(400, `${name} must contain non-empty base64 strings`);
     }
     return bytes.toString('latin1') as ByteString;
   });
@@ -97,10 +100,10 @@ function bytesOf(fields: Record<string, unknown>, name: string): ByteString[] {
 function textsOf(fields: Record<string, unknown>, name: string): readonly string[] {
   const texts = fields[name] ?? [];
   if (Array.isArray(texts) && texts.every(text => typeof text === 'string')) return texts;
-  throw new RequestError(400, `${name} is no list of texts`);
+  throw new RequestError(400, `${name} must be a list of strings`);
 }
 
-/** IDs are signed at etcd's API. */
+/** Lease IDs are signed in etcd's API. */
 function leaseOf(text: string): bigint {
   const id = /^[0-9a-f]{1,16}$/.test(text) ? BigInt(`0x${text}`) : 0n;
   if (id === 0n) throw new RequestError(400, 'leases must be IDs in hex');

@@ -7,42 +7,54 @@ export interface BesideKeys {
   readonly leases: number;
   readonly users: number;
   readonly roles: number;
-  /** Users who logged in at the source. */
+  /** Number of users that could log in at the source. */
   readonly logins: number;
-  /** Number of leases that only the destination has, and is allowed to have. */
+  /** Number of leases that exist only at the destination, and are allowed to. */
   readonly foreignLeases: number;
-  /** Names of users that only the destination has. One that was deleted at the source may be among them, and can log in. */
+  /**
+   * Users that exist only at the destination. This can include a user that was deleted at the
+   * source, and can still log in at the destination.
+   */
   readonly foreignUsers: readonly ByteString[];
   readonly foreignRoles: readonly ByteString[];
 }
 
 export interface CheckReport extends BesideKeys {
-  /** The source is a ZooKeeper ensemble, whose revisions are zxids; undefined = an etcd. */
+  /** Set if the source is a ZooKeeper ensemble, whose revisions are zxids. Undefined for etcd. */
   readonly kind?: 'zookeeper';
   readonly clusterId: bigint;
   readonly pairs: readonly AlignedPair[];
-  /** The source's revision at the end of the check, which shows how far it is ahead of what was compared. */
+  /**
+   * The source's revision at the end of the check. It shows how far the source is ahead of the
+   * compared data.
+   */
   readonly sourceRevision: number;
-  /** The source had written more before the check began, and none of it was seen to arrive. */
+  /**
+   * True if the source was ahead when the check started, and the destination made no progress
+   * during it.
+   */
   readonly isStale: boolean;
   readonly keys: number;
   readonly values: number;
-  /** Keys that only the destination has and may have. */
+  /** Number of keys that exist only at the destination, and are allowed to. */
   readonly foreignKeys: number;
-  /** Keys that changed between the pair and a snapshot, or at each look: nothing can be told of them. */
+  /**
+   * Number of keys that could not be compared, because they changed between the pair and the
+   * snapshot, or on every attempt.
+   */
   readonly unknownKeys: number;
   readonly total: number;
   readonly counts: Readonly<Record<DifferenceKind, number>>;
   readonly first: readonly Difference[];
-  /** Number of differences that may only be changes still on their way; not part of `total`. */
+  /** Number of differences that may only be changes in flight. Not included in `total`. */
   readonly unsettled: number;
   readonly firstUnsettled: readonly Difference[];
   readonly seconds: number;
 }
 
-/** Explains `isStale` to people. */
+/** The message for `isStale`. */
 export const STALE =
-  'the source had written more before the check began, and the checkpoint has not moved since';
+  'the source was ahead when the check started, and the checkpoint has not advanced since';
 
 /** The defaults of a report when only keys were compared. */
 const NOTHING_BESIDE = {
@@ -58,7 +70,11 @@ const NOTHING_BESIDE = {
   isStale: false,
 };
 
-/** @param rest the fields that the comparison of keys does not supply; those of BesideKeys are optional */
+/**
+ * Builds a report from the results of a key comparison.
+ *
+ * @param rest the remaining fields, of which those of NonKeyResults are optional
+ */
 export function reportOf(
   { compared, values, foreign, unknown, pairs }: KeyCheckProgress,
   { total, counts, first }: Findings,
@@ -78,7 +94,9 @@ export function reportOf(
   };
 }
 
-/** `unknown` when all that differs may be on its way still, or replication does not go on. */
+/**
+ * Returns `unknown` if every difference may be a change in flight, or if replication has stalled.
+ */
 export function resultOf({
   total,
   unsettled,
@@ -88,13 +106,13 @@ export function resultOf({
   return unsettled > 0 || isStale ? 'unknown' : 'equal';
 }
 
-/** Counts differences by kind and keeps the first ones. */
+/** Counts differences by kind, and keeps the first few. */
 export class Findings {
   readonly #limit: number;
   readonly #counts = new Map<DifferenceKind, number>();
   readonly #first: Difference[] = [];
 
-  /** @param limit how many are kept */
+  /** @param limit how many differences to keep */
   constructor(limit: number) {
     this.#limit = limit;
   }
@@ -106,7 +124,7 @@ export class Findings {
     }
   }
 
-  /** Takes over what was found before. */
+  /** Restores the findings of an interrupted check. */
   restore({
     counts,
     first,
@@ -118,7 +136,7 @@ export class Findings {
     this.#first.push(...first.slice(0, this.#limit));
   }
 
-  /** Differences of every kind, in the order of reports. */
+  /** The count for every kind of difference, in report order. */
   get counts(): Readonly<Record<DifferenceKind, number>> {
     const entries = DIFFERENCE_KINDS.map(kind => [kind, this.#counts.get(kind) ?? 0] as const);
     return Object.fromEntries(entries) as Record<DifferenceKind, number>;
@@ -137,16 +155,16 @@ export class Findings {
 
 /** Counts of the keys that a check has compared so far. */
 export interface KeyCheckProgress {
-  /** Keys that either side has. */
+  /** Keys that exist in either cluster. */
   readonly compared: number;
-  /** Keys of which the values were compared. */
+  /** Keys whose values were compared. */
   readonly values: number;
-  /** Keys that only the destination has and may have. */
+  /** Keys that exist only at the destination, and are allowed to. */
   readonly foreign: number;
   /** Keys whose state at the pair's source revision is not known. */
   readonly unknown: number;
-  /** Number of source keys under the compared prefixes; 0 = not counted. */
+  /** Number of source keys under the compared prefixes, or 0 if they were not counted. */
   readonly total: number;
-  /** The pairs that were used; one more each time a side had been compacted. */
+  /** The pairs used so far. Each compaction during the check adds one. */
   readonly pairs: readonly AlignedPair[];
 }

@@ -26,7 +26,10 @@ import { sameCluster } from '../writer/refuse-source.ts';
 import type { Checkpoint } from '../writer/types.ts';
 import { planResync, type ResyncPlan } from './plan-resync.ts';
 
-/** A running etcd-syncer writes its checkpoint all the time until it notices that ours is there. */
+/**
+ * Replacing the checkpoint races with a running etcd-syncer, which keeps updating it until it sees
+ * the replacement.
+ */
 const ATTEMPTS = 20;
 
 interface ResyncOptions extends Context {
@@ -41,10 +44,11 @@ export interface ResyncReport extends ResyncPlan {
 }
 
 /**
- * Requests that the destination be compared with the source as it is now, by whichever etcd-syncer runs or is started
- * later. Only the checkpoint is changed: its new history marks their data directories as outdated.
+ * Requests a full comparison of the destination with the source's current data. A running
+ * etcd-syncer, or the next one to start, carries it out. Only the checkpoint is changed: its new
+ * history number marks existing data directories as outdated.
  *
- * Errors: those of planResync, SAME_CLUSTER, DEST_NOT_EMPTY, of the source and the destination.
+ * Throws SAME_CLUSTER, DEST_NOT_EMPTY, or a refusal from `planResync`.
  */
 export async function resync(options: ResyncOptions): Promise<ResyncReport> {
   const { config } = options;
@@ -58,13 +62,13 @@ export async function resync(options: ResyncOptions): Promise<ResyncReport> {
     if (attempt === ATTEMPTS) {
       throw new SyncerError(
         'DEST_UNREACHABLE',
-        'the checkpoint moved each time it was to be replaced: try again',
+        'the checkpoint changed during every attempt to replace it: try again',
       );
     }
   }
 }
 
-/** undefined = a checkpoint moved meanwhile. */
+/** Returns undefined if a checkpoint changed concurrently. */
 async function attemptResync(
   { config, dryRun, isForced }: ResyncOptions,
   source: EtcdClient | undefined,
@@ -74,7 +78,8 @@ async function attemptResync(
   const prefix = utf8ToByteString(config.checkpointPrefix);
   const key = checkpointKey(prefix, clusterId);
   const ask = <T>(question: () => Promise<T>) => askEachEndpoint(config.destEndpoints, question);
-  // An unreadable checkpoint was put there by hand, to keep every etcd-syncer away.
+  // This throws on an unreadable checkpoint, which an operator has put there to lock out every
+  // etcd-syncer.
   const there = await ask(() => readCheckpoint(client, key));
   const sourceRevision = await revisionOf(
     source,
@@ -107,7 +112,10 @@ async function attemptResync(
   return (await replaceCheckpoints(client, changes)) ? report : undefined;
 }
 
-/** Begins at a destination whose keys may be anybody's: --on-nonempty says what becomes of them. Errors: DEST_NOT_EMPTY. */
+/**
+ * Applies --on-nonempty to a destination without a checkpoint, whose keys may belong to other
+ * writers. Throws DEST_NOT_EMPTY if the policy refuses them.
+ */
 async function intoUnknown(
   next: Omit<Checkpoint, 'writer'>,
   config: Config,
@@ -123,10 +131,11 @@ function versionOf(found: readonly ExistingCheckpoint[], clusterId: bigint): num
 }
 
 /**
- * The source's revision, as its leader tells: a standby that is whole must not be given up for a source that can't be
- * followed. undefined = our user may not ask, or there is only its peer port to ask.
+ * Reads the source's revision linearizably, which also proves that the source is usable: a
+ * consistent standby must not be given up for a source that cannot be replicated. Returns undefined
+ * if the user lacks permission, or if only peer URLs are configured.
  *
- * Errors: SAME_CLUSTER when the source has the destination's own checkpoint; those of the client.
+ * Throws SAME_CLUSTER if the source has the destination's own checkpoint.
  */
 async function revisionOf(
   source: EtcdClient | undefined,
@@ -140,7 +149,7 @@ async function revisionOf(
       source.range({ key: Buffer.from(key, 'latin1') }),
     );
     const here = decodeIfKnown(kvs?.[0]?.value ?? EMPTY_BYTES);
-    // The position may have moved between the two answers, the writer's name stays.
+    // Compare the writer IDs, because the position may advance between the two reads.
     if (hasOneId && here?.writer === there?.writer) throw sameCluster(there?.clusterId ?? 0n);
     return toNumber(header?.revision);
   } catch (error) {

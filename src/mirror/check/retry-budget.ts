@@ -4,27 +4,30 @@ import { retry } from '../../base/util/retry.ts';
 
 const MAX_DELAY_MS = 2_000;
 
-/** Repeats reads while a cluster is away, for a limited time: a check has to end. */
+/**
+ * Retries reads while a cluster is unreachable, but only for a limited time, because a check has to
+ * finish.
+ */
 export class Patience {
   readonly signal: AbortSignal;
   readonly #logger: Logger;
   readonly #limitMs: number;
 
-  /** @param limitMs how long one request is repeated before its error counts */
+  /** @param limitMs how long one request is retried before its error is thrown */
   constructor(logger: Logger, signal: AbortSignal, limitMs: number) {
     this.#logger = logger;
     this.signal = signal;
     this.#limitMs = limitMs;
   }
 
-  /** Errors: those of `attempt`; the signal's reason. */
+  /** @param what the action, as it follows "could not" in the log */
   with<T>(what: string, attempt: () => Promise<T>): Promise<T> {
     const deadline = performance.now() + this.#limitMs;
     return retry(attempt, {
       logger: this.#logger,
       signal: this.signal,
       what,
-      // Nobody waits for certificates: they are not mended within the time of a check.
+      // Certificate errors are not retried: they will not be fixed while a check is running.
       isPermanent: ({ code }) =>
         !isRetried(code) ||
         ERROR_CODES[code].about === 'connection' ||

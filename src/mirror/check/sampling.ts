@@ -3,16 +3,16 @@ import type { ByteString } from '../../base/model/bytes.ts';
 const RANGE = 2 ** 32;
 
 /**
- * Returns true when a key is in the sample. A hash of the key decides, so that the same seed picks the same keys again,
- * on either side and in any paging. Pure.
+ * Returns true if a key is in the sample. The choice depends only on the key and the seed, so it is
+ * the same for both clusters and for any paging.
  *
- * @param share 0 to 1
+ * @param share the sampled fraction, from 0 to 1
  */
 export function isSampled(key: ByteString, seed: number, share: number): boolean {
   return share >= 1 || hashOf(key, seed) < share * RANGE;
 }
 
-/** 32 bits, murmur3's mixing over the units of the key. */
+/** A 32-bit hash that applies murmur3's mixing to each code unit of the key. */
 function hashOf(key: ByteString, seed: number): number {
   let hash = seed >>> 0;
   for (let i = 0; i < key.length; i += 1) {

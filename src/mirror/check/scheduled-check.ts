@@ -11,27 +11,29 @@ import { Check, checkOptionsOf } from './check.ts';
 import { type CheckReport, resultOf, STALE } from './report.ts';
 import type { Difference } from './types.ts';
 
-/** Differences that are kept for the message. */
+/** Number of differences named in the error message. */
 const LIMIT = 3;
-/** Share of the interval before the first check: a process that keeps restarting must not read everything each time. */
+/**
+ * Fraction of the interval to wait before the first check, so that a crash-looping process does not
+ * read everything on each start.
+ */
 const FIRST_SHARE = 0.1;
 const MAX_FIRST_MS = 600_000;
 const POLL_MS = 500;
 
 export interface ScheduledCheckOptions {
   readonly intervalSeconds: number;
-  /** Returns true when the replicator has caught up; until then nothing is compared. */
+  /** Returns true once replication has caught up. Checks wait for that. */
   readonly isReplicating: () => boolean;
-  /** Makes one comparison. @param run the number of earlier comparisons */
+  /** Runs one comparison. `run` is the number of earlier ones. */
   readonly compare: (run: number, signal: AbortSignal) => Promise<CheckReport>;
-  /** Called when the last comparison has ended. */
+  /** Called by `stop`, after the last comparison has finished. */
   readonly close: () => void;
   readonly metrics: Metrics;
   readonly errors: ErrorLog;
   readonly logger: Logger;
 }
 
-/** The replication that is checked. */
 interface CheckedPipeline {
   readonly isReplicating: () => boolean;
   readonly confirmedIndex: () => number;
@@ -39,9 +41,9 @@ interface CheckedPipeline {
 }
 
 /**
- * Compares the destination with the source every --check-interval while `run` replicates, and for the first time soon
- * after it has begun to. What it finds is told by metrics and CHECK_DIFFERENT; a check that fails is told as well, and
- * nothing ends.
+ * Compares the destination with the source every --check-interval while `run` replicates, starting
+ * soon after replication does. Differences are reported through metrics and as CHECK_DIFFERENT. A
+ * failed check is reported too. Neither stops replication.
  */
 export class ScheduledCheck {
   readonly #options: ScheduledCheckOptions;
@@ -56,7 +58,7 @@ export class ScheduledCheck {
     this.#running = this.#loop();
   }
 
-  /** undefined without --check-interval. Errors: those of opening the clients. */
+  /** Returns undefined if --check-interval is not set. */
   static async start(
     context: RunContext,
     options: CheckedPipeline,
@@ -101,12 +103,12 @@ export class ScheduledCheck {
     }
   }
 
-  /** The result of the last completed check; undefined before the first. */
+  /** The result of the last completed check, if there is one. */
   get last(): CheckStatus | undefined {
     return this.#last;
   }
 
-  /** Resolves when what is under way has ended. */
+  /** Cancels a running check, and resolves when it has stopped. */
   async stop(): Promise<void> {
     const { metrics, close } = this.#options;
     metrics.set('etcd_syncer_check_interval_seconds', 0);
@@ -148,13 +150,16 @@ export class ScheduledCheck {
     }
   }
 
-  /** Errors: CHECK_NO_PAIR when all that differs may be on its way still, or replication does not go on. */
+  /**
+   * Publishes the result. Throws CHECK_NO_PAIR if every difference may be a change in flight, or if
+   * replication has stalled.
+   */
   #tell(report: CheckReport): void {
     const { metrics, errors, logger } = this.#options;
     const { keys, values, leases, total, unsettled, counts, first, seconds } = report;
     if (resultOf(report) === 'unknown') {
       const names = namesOf(report.firstUnsettled);
-      const text = `${unsettled} leases, users or roles may be on their way, such as ${names}`;
+      const text = `${unsettled} differences in leases, users or roles may be changes still in flight, such as ${names}`;
       throw new SyncerError('CHECK_NO_PAIR', unsettled > 0 ? text : STALE);
     }
     for (const [kind, count] of Object.entries(counts)) {
@@ -168,7 +173,7 @@ export class ScheduledCheck {
     if (total === 0) return;
     const kinds = Object.entries(counts).filter(([, count]) => count > 0);
     const text = kinds.map(([kind, count]) => `${count} ${kind}`).join(', ');
-    errors.report(new SyncerError('CHECK_DIFFERENT', `${text}; such as ${namesOf(first)}`));
+    errors.report(new SyncerError('CHECK_DIFFERENT', `${text}; for example ${namesOf(first)}`));
   }
 }
 

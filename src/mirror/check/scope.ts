@@ -1,16 +1,16 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 
-/** Where to look for replicated keys, at the source and at the destination; both ascend together. */
+/** The prefixes to scan in each cluster. Both lists are ascending, and correspond item by item. */
 interface Scope {
   readonly source: readonly ByteString[];
   readonly destination: readonly ByteString[];
 }
 
 /**
- * The prefixes that a filter lets through, narrowed to those source keys that begin with `only`. Pure.
+ * Returns the prefixes that a filter replicates, narrowed to source keys that start with `only`.
  *
- * @param only '' = all
+ * @param only the empty string selects everything
  */
 export function scopeOf(filter: KeyFilter, only: ByteString): Scope {
   const [renamedTo] = filter.destinationPrefixes;
@@ -20,7 +20,7 @@ export function scopeOf(filter: KeyFilter, only: ByteString): Scope {
     const narrowed = prefix.startsWith(only) ? prefix : only.startsWith(prefix) ? only : undefined;
     if (narrowed === undefined) continue;
     source.push(narrowed);
-    // Several prefixes keep their names: see KeyFilter.
+    // Keys are renamed only when there is a single prefix: see KeyFilter.
     const isRenamed = filter.sourcePrefixes.length === 1 && renamedTo !== undefined;
     destination.push(
       isRenamed ? (`${renamedTo}${narrowed.slice(prefix.length)}` as ByteString) : narrowed,

@@ -4,20 +4,26 @@ import type { Patience } from './retry-budget.ts';
 import type { Difference } from './types.ts';
 
 /**
- * How often to look after the destination has caught up: a lease is revoked there shortly after the batch that deleted
- * its keys.
+ * Number of comparisons after the destination has caught up. One is not enough, because a lease is
+ * revoked there shortly after the batch that deleted its keys.
  */
 const LOOKS = 3;
-/** How often to look where leases and users are polled, every 10 s at the most. */
+/**
+ * Number of comparisons for a source that polls leases and users, which it does at least every 10
+ * s.
+ */
 const POLLED_LOOKS = 13;
 const LOOK_MS = 1_000;
 
 interface SettleOptions {
   /** Returns the current differences, reading the destination first and the source afterwards. */
   readonly look: () => Promise<readonly Difference[]>;
-  /** Index up to which the source has committed; undefined = it does not tell. */
+  /** Returns the source's commit index, or undefined if the source does not report it. */
   readonly committedIndex: () => Promise<number | undefined>;
-  /** True when leases and users have no position, as with a watch: they come some seconds after it. */
+  /**
+   * True if changes to leases and users have no position, as with the watch source. They then
+   * arrive a few seconds after the keys.
+   */
   readonly isPolled?: boolean;
   readonly pairs: Pick<AlignedPairs, 'reaches'>;
   readonly patience: Pick<Patience, 'signal'>;
@@ -25,16 +31,17 @@ interface SettleOptions {
 
 interface Settled {
   readonly differences: readonly Difference[];
-  /** False when the destination was not seen to catch up: the differences may be changes still on their way. */
+  /**
+   * False if the destination was not seen to catch up, so the differences may be changes in flight.
+   */
   readonly isCertain: boolean;
 }
 
 /**
- * Finds the lasting differences in data without revisions (leases, users, roles), of which etcd tells only the current
- * state. Differences are looked at again once the destination has everything that the source had committed by then;
- * changes that were merely on their way have arrived by that time.
- *
- * Errors: those of `look` and AlignedPairs.
+ * Finds persistent differences in leases, users and roles. These have no revisions, so etcd returns
+ * only their current state, and a change in flight looks like a difference. To rule that out, the
+ * comparison is repeated once the destination has everything that the source had committed at the
+ * first attempt.
  */
 export async function settledDifferences(options: SettleOptions): Promise<Settled> {
   const { look, committedIndex, pairs, patience } = options;

@@ -26,10 +26,9 @@ interface SnapshotCheckOptions extends CompareOptions {
 }
 
 /**
- * Compares the destination, where it stood at a snapshot's revision or shortly before, with the snapshot: keys,
- * values and bindings. Leases, users and roles have no history there and are left out.
- *
- * Errors: CHECK_NO_CHECKPOINT, CHECK_NO_PAIR, those of the client; the signal's reason.
+ * Compares a snapshot with the destination as it was at the snapshot's revision, or shortly before.
+ * Only keys, values and lease bindings are compared, since etcd keeps no history of leases, users
+ * and roles. Throws CHECK_NO_CHECKPOINT or CHECK_NO_PAIR if there is no such past state.
  */
 export async function checkSnapshot(options: SnapshotCheckOptions): Promise<CheckReport> {
   const { destination, filter, contents, clusterId, signal, limit } = options;
@@ -80,8 +79,9 @@ interface Found {
 }
 
 /**
- * The last revision of the destination at which it stood at the snapshot's revision or before it. It is in the
- * checkpoint's own history, which the destination keeps until it is compacted.
+ * Finds the last destination revision that corresponds to the snapshot's revision or an earlier
+ * one. It searches the history of the checkpoint key, which the destination keeps until it is
+ * compacted.
  */
 export class SnapshotPairs {
   readonly #options: SnapshotPairOptions;
@@ -90,7 +90,7 @@ export class SnapshotPairs {
     this.#options = options;
   }
 
-  /** Errors: CHECK_NO_CHECKPOINT, CHECK_NO_PAIR, those of the client. */
+  /** Throws CHECK_NO_CHECKPOINT or CHECK_NO_PAIR if there is no such revision. */
   async take(): Promise<AlignedPair> {
     const { sourceRevision, checkpointKey } = this.#options;
     const newest = await this.#at(0);
@@ -101,7 +101,7 @@ export class SnapshotPairs {
     const isBefore = ({ checkpoint }: Found): boolean => checkpoint.revision <= sourceRevision;
     const found = isBefore(newest) ? newest : await this.#search(newest.writtenAt - 1, isBefore);
     if (found === undefined) {
-      const text = `the destination has compacted where it stood at the snapshot's revision ${sourceRevision}`;
+      const text = `the destination has compacted its state as of the snapshot's revision ${sourceRevision}`;
       throw new SyncerError('CHECK_NO_PAIR', text);
     }
     const { checkpoint, revision } = await this.#whole(found);
@@ -113,8 +113,8 @@ export class SnapshotPairs {
   }
 
   /**
-   * Returns `found`, or the last consistent checkpoint before it if `found` is in the middle of a change. Errors:
-   * CHECK_NO_PAIR.
+   * Returns `found`, or the last consistent checkpoint before it if `found` is in the middle of a
+   * change. Throws CHECK_NO_PAIR if there is none.
    */
   async #whole(found: Found): Promise<Found> {
     const flaw = flawOf(found.checkpoint, 0);
@@ -125,14 +125,14 @@ export class SnapshotPairs {
       ({ checkpoint }) => checkpoint.index < index || flawOf(checkpoint, 0) === undefined,
     );
     if (earlier === undefined) {
-      throw new SyncerError('CHECK_NO_PAIR', `${flaw}; nothing tells how it stood before`);
+      throw new SyncerError('CHECK_NO_PAIR', `${flaw}; no earlier consistent state is available`);
     }
     return await this.#whole(earlier);
   }
 
   /**
-   * Finds the last checkpoint up to the destination's revision `last` that satisfies `isBefore`. Checkpoints never go
-   * back, so a binary search works.
+   * Finds the last checkpoint that satisfies `isBefore`, up to destination revision `last`.
+   * Checkpoints only move forward, so a binary search works.
    */
   async #search(last: number, isBefore: (found: Found) => boolean): Promise<Found | undefined> {
     let found: Found | undefined;
@@ -149,7 +149,10 @@ export class SnapshotPairs {
     return found;
   }
 
-  /** @param revision 0 = now. Undefined where there is no checkpoint, or its history is compacted. */
+  /**
+   * Reads the checkpoint at a destination revision, where 0 means the current one. Returns
+   * undefined if it did not exist then, or if the revision is compacted.
+   */
   async #at(revision: number): Promise<Found | undefined> {
     const { destination, checkpointKey, patience } = this.#options;
     const key = Buffer.from(checkpointKey, 'latin1');
@@ -174,22 +177,23 @@ export class SnapshotPairs {
 /** The contents of a snapshot of the source. */
 export interface SnapshotContents {
   readonly state: StateReader;
-  /** Returns the source revision at which an absent key was deleted; undefined = not known. */
+  /** Returns the source revision at which an absent key was deleted, if known. */
   readonly deletedAt: (key: ByteString) => number | undefined;
-  /** `deletedAt` knows the deletions after this revision, unless they were compacted. */
+  /** `deletedAt` covers the deletions after this revision, unless they were compacted. */
   readonly deletionsAfter: number;
 }
 
 /**
- * The source as a snapshot of it tells. The destination never stood at the snapshot's own revision, unless a
- * batch ended just there; so a pair lies at or before it, and what changed in between can't be told.
+ * Reads the source's data from a snapshot. The destination was never at exactly the snapshot's
+ * revision, unless a batch happened to end there. A pair is therefore at or before that revision,
+ * and keys that changed in between cannot be compared.
  */
 export class SnapshotSource implements KeySource {
   readonly #contents: SnapshotContents;
   readonly #filter: KeyFilter;
   readonly #prefixes: readonly ByteString[];
 
-  /** @param prefixes source prefixes to look under, ascending */
+  /** @param prefixes source prefixes to scan, in ascending order */
   constructor(contents: SnapshotContents, filter: KeyFilter, prefixes: readonly ByteString[]) {
     this.#contents = contents;
     this.#filter = filter;
@@ -209,8 +213,8 @@ export class SnapshotSource implements KeySource {
   }
 
   /**
-   * A key that changed after the pair's revision had another state then; and a compaction may have removed the record of
-   * when a key was deleted.
+   * A key's state is unknown if it changed after the pair's revision, or if a compaction may have
+   * removed the record of its deletion.
    */
   isKnown(key: ByteString, { sourceRevision }: AlignedPair): boolean {
     const { state, deletedAt, deletionsAfter } = this.#contents;

@@ -1,6 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 
-/** The ways in which two clusters can differ, in the order of reports. */
+/** The ways in which two clusters can differ, in report order. */
 export const DIFFERENCE_KINDS = [
   'key-missing',
   'key-extra',
@@ -17,21 +17,24 @@ export const DIFFERENCE_KINDS = [
 ] as const;
 export type DifferenceKind = (typeof DIFFERENCE_KINDS)[number];
 
-/** One thing in which the destination is not as the source. All texts are bytes; values are never in them. */
+/**
+ * One difference between the destination and the source. The strings are raw bytes, and never
+ * contain a key's value.
+ */
 export interface Difference {
   readonly kind: DifferenceKind;
-  /** A key of the destination, a lease's ID in hex, or the name of a user or role. */
+  /** A destination key, a lease ID in hex, or the name of a user or role. */
   readonly subject: ByteString;
   readonly source: ByteString;
   readonly destination: ByteString;
 }
 
 /**
- * Two revisions that belong together: the destination at `destinationRevision` has to equal the source at
+ * Two matching revisions: the destination at `destinationRevision` must equal the source at
  * `sourceRevision`.
  */
 export interface AlignedPair {
-  /** Index of the source's last entry that the checkpoint stands for. */
+  /** Index of the last source entry that the checkpoint covers. */
   readonly index: number;
   readonly sourceRevision: number;
   readonly destinationRevision: number;

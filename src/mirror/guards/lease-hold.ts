@@ -14,9 +14,9 @@ import { LeaseScope } from '../writer/lease-scope.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
 const DEADLINE_MS = 2_000;
-/** Well below the quiet time of a promotion, in which only clients may renew leases. */
+/** Well below a promotion's quiet period, during which only clients may renew leases. */
 const POLL_MS = 500;
-/** Bounds how long a single renewal delays the exit. It allows for some 100,000 leases. */
+/** Limits how long the final renewal can delay the exit. Enough for about 100,000 leases. */
 const RENEW_TIMEOUT_MS = 15_000;
 
 export interface LeaseHoldOptions extends Context {
@@ -24,15 +24,15 @@ export interface LeaseHoldOptions extends Context {
 }
 
 /**
- * Renews a pair's leases at the destination while replication is stopped. It sends only keepalives: nothing is granted,
- * revoked or written. It sends none once the checkpoint is promoted or gone, because the leases then belong to the
- * destination's clients.
+ * Renews a pair's leases at the destination while replication is stopped. It only sends keepalives,
+ * and never grants, revokes or writes. It stops once the checkpoint is promoted or deleted, because
+ * the leases then belong to the destination's clients.
  */
 export class LeaseHold {
   readonly #options: LeaseHoldOptions;
   readonly #leases: readonly { id: bigint; ttl: number; hasKeys: boolean }[];
 
-  /** @param state read only here, so the caller may close it afterwards */
+  /** @param state only read by the constructor, so the caller may close it afterwards */
   constructor(options: LeaseHoldOptions, state: ConfirmedState) {
     const scope = new LeaseScope(keyFilterOf(options.config), undefined);
     this.#options = options;
@@ -48,7 +48,10 @@ export class LeaseHold {
     return this.#leases.some(({ hasKeys }) => hasKeys);
   }
 
-  /** Renews every lease once, so that each has its whole TTL. A failure is logged, and never hides why replication stopped. */
+  /**
+   * Renews every lease once, so that each has its full TTL. Failures are only logged, so that they
+   * cannot mask the reason why replication stopped.
+   */
   async renewOnce(signal: AbortSignal): Promise<void> {
     if (this.#leases.length === 0) return;
     await this.#withClient(signal, async (client, keeper) => {
@@ -63,14 +66,15 @@ export class LeaseHold {
       );
       this.#options.logger.warn(
         { leases: held.length, seconds },
-        `renewed the leases at the destination: leased keys begin to expire in ${seconds} s unless etcd-syncer is started again`,
+        `renewed the leases at the destination: leased keys will start to expire in ${seconds} s unless etcd-syncer is restarted`,
       );
     });
   }
 
   /**
-   * Keeps the leases alive until the signal is aborted or `isOver` accepts the checkpoint, and waits for a destination that
-   * is down. Returns false when the leases cannot or must not be held any longer.
+   * Keeps the leases alive until the signal is aborted or `isDone` accepts the checkpoint. Retries
+   * while the destination is down. Returns false if the leases cannot or must not be held any
+   * longer.
    */
   async keepUntil(
     signal: AbortSignal,
@@ -102,7 +106,8 @@ export class LeaseHold {
     try {
       const limits = { deadlineMs: DEADLINE_MS };
       using client = await openDestinationClient(this.#options, limits);
-      // A lease that has expired comes back when replication resumes, or with a promotion.
+      // Lost leases need no handling here: they are restored when replication resumes, or by a
+      // promotion.
       const keeper = new LeaseKeeper(client, config.leaseTtlFloor, logger, () => undefined);
       try {
         await work(client, keeper);
@@ -122,7 +127,7 @@ export class LeaseHold {
     return (await askEachEndpoint(config.destEndpoints, read)).checkpoint;
   }
 
-  /** Returns false when the leases are not this pair's to renew. */
+  /** Returns false if this pair must not renew the leases. */
   #adoptAll(keeper: LeaseKeeper, checkpoint: Checkpoint | undefined): boolean {
     if (!isReplicated(checkpoint)) return false;
     keeper.setScope(new LeaseScope(keyFilterOf(this.#options.config), checkpoint));

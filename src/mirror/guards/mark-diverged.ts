@@ -6,13 +6,14 @@ import { openDestinationClient } from '../../config/destination-client.ts';
 import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../writer/checkpoint.ts';
 import { judgeHistory } from '../writer/validate-checkpoint.ts';
 
-/** How long we keep trying when the destination does not answer, or is being written to. */
+/** How long to retry while the destination is unreachable or the checkpoint keeps changing. */
 const TELL_MS = 15_000;
 const DEADLINE_MS = 2_000;
 
 /**
- * Notes at the destination that the source has another history: no replica may go on then, whatever its own log says. Where
- * that can't be done it is logged, and the note in our own data directory keeps at least us from going on.
+ * Records in the destination's checkpoint that the source's history has diverged. That stops every
+ * instance, whatever its own log contains. A failure is only logged: the record in the data
+ * directory still stops this instance.
  */
 export async function markDiverged(
   context: Context,
@@ -27,21 +28,22 @@ export async function markDiverged(
   const mark = async (): Promise<void> => {
     const { checkpoint, version } = await readCheckpoint(client, key);
     if (checkpoint === undefined || checkpoint.promoted !== undefined) return;
-    // Throws if another process has already noted the divergence, or an operator has decided how to go on.
+    // Throws if another process has already recorded the divergence, or an operator has run
+    // `resync`.
     judgeHistory(checkpoint, { history });
     const marked = { ...checkpoint, diverged: reason };
     if (await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])) return;
-    throw new SyncerError('DEST_UNREACHABLE', 'the checkpoint moved while it was marked');
+    throw new SyncerError('DEST_UNREACHABLE', 'the checkpoint changed while it was being marked as diverged');
   };
   try {
     await retry(mark, {
       logger,
       signal: AbortSignal.timeout(TELL_MS),
-      what: 'note at the destination that the source has another history',
+      what: 'record the diverged source history at the destination',
       maxDelayMs: 1_000,
     });
   } catch (error) {
     const { code, message } = toSyncerError(error);
-    logger.warn({ code, reason: message }, 'did not note it at the destination');
+    logger.warn({ code, reason: message }, 'gave up recording the diverged source history at the destination');
   }
 }

@@ -6,14 +6,16 @@ import { askEachEndpoint } from '../../etcd/client/each-endpoint.ts';
 import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
-/** Missing this deadline does no harm: the checkpoint is judged again before anything is written. */
+/** A timeout is harmless: the checkpoint is validated again before anything is written. */
 const DEADLINE_MS = 2_000;
 
 /**
- * Reads the checkpoint early, so that no seat is taken in vain; undefined = there is none, or the destination does not
- * answer. An empty data directory adopts the history that the checkpoint names.
+ * Reads the checkpoint before the source is opened, so that no learner is added for a start that
+ * will be refused. Returns undefined if there is no checkpoint or the destination does not respond.
+ * An empty data directory adopts the checkpoint's history.
  *
- * Errors: DEST_CHECKPOINT_FORMAT, DEST_CHECKPOINT_FOREIGN, DATA_DIR, CONFIG_FILE, those of TlsSource.
+ * Throws DEST_CHECKPOINT_FORMAT if the checkpoint cannot be decoded, and DEST_CHECKPOINT_FOREIGN if
+ * the data directory is empty and `resync` has switched the destination to another cluster.
  */
 export async function lookAtCheckpoint(
   context: Context,
@@ -24,7 +26,7 @@ export async function lookAtCheckpoint(
   if (found === undefined || (await config.dataDir.clusterId()) !== undefined) return found;
   if (found.successor !== undefined) {
     const ids = [found.successor, clusterId].map(id => id.toString(16));
-    const text = `the destination follows cluster ${ids[0]}, since \`resync\` was run, and the source is cluster ${ids[1]}`;
+    const text = `\`resync\` switched the destination to cluster ${ids[0]}, but the source is cluster ${ids[1]}`;
     throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
   }
   if (found.history !== undefined) await config.dataDir.history.write(found.history);
@@ -45,7 +47,7 @@ async function readIfAnswered(
   } catch (error) {
     const { code, message } = toSyncerError(error);
     if (code === 'DEST_CHECKPOINT_FORMAT') throw error;
-    logger.debug({ code, reason: message }, 'could not read the checkpoint before the start');
+    logger.debug({ code, reason: message }, 'could not read the checkpoint before starting');
     return undefined;
   }
 }

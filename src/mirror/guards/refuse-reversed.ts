@@ -11,23 +11,23 @@ import type { Checkpoint } from '../writer/types.ts';
 import { checkpointsAmong, pairReversed, wayBack } from './upstream.ts';
 
 /*
- * Who else writes to either side. Two histories are never merged, and nothing goes round in a circle. Read this file, then
- * upstream-watch.ts.
+ * Detects replication loops from the checkpoints that the two clusters hold. Two histories must
+ * never be merged, and no write may return to its source. Read this file, then upstream-watch.ts.
  */
 
-/** Deadline for each member of either side: a start does not wait for one that is away. */
+/** Per endpoint, so that a member that is down does not hold up the start. */
 const DEADLINE_MS = 2_000;
 
-/** The checkpoints that a cluster holds, which show who writes to it. */
+/** The checkpoints in a cluster. They show which sources are replicated into it. */
 export interface Writers {
-  /** ID of the cluster that answered. */
+  /** ID of the cluster that responded. */
   readonly clusterId: bigint;
   /** That cluster's revision. */
   readonly revision: number;
   readonly checkpoints: readonly Checkpoint[];
 }
 
-/** Reads all checkpoints under a prefix, linearizably. Errors: those of the client. */
+/** Reads all checkpoints under a prefix, linearizably. */
 export async function readWriters(
   client: Pick<EtcdClient, 'range'>,
   checkpointPrefix: string,
@@ -41,7 +41,10 @@ export async function readWriters(
   };
 }
 
-/** True when the destination was promoted from this source: the other direction is then the intended way back. Pure. */
+/**
+ * True if the destination was promoted from this source. Replication in the opposite direction is
+ * then an intended failback, not a loop.
+ */
 export function isCutOver(source: Writers, destination: Writers): boolean {
   return destination.checkpoints.some(
     ({ clusterId, promoted }) => clusterId === source.clusterId && promoted !== undefined,
@@ -49,16 +52,18 @@ export function isCutOver(source: Writers, destination: Writers): boolean {
 }
 
 /**
- * Looks whether what we write at the destination would come back to the source, before a seat is taken or anything is
- * written. Returns why that can't be told, when a side does not answer, or our user may not read there: whoever goes on
- * then learns it from the source's log (see UpstreamWatch).
+ * Throws PAIR_REVERSED if writes to the destination would be replicated back to the source. Runs
+ * before a learner is added or anything is written.
  *
- * Errors: PAIR_REVERSED, CONFIG_FILE, those of TlsSource.
+ * If the check is inconclusive because a cluster is unreachable or denies the read, the error is
+ * returned instead of thrown. The caller may continue, since UpstreamWatch later detects a loop
+ * from the source's log.
  */
 export async function refuseReversed(context: Context): Promise<SyncerError | undefined> {
   const { config, logger } = context;
   const { sourceEndpoints, destEndpoints, checkpointPrefix } = config;
-  // Without endpoints there is nobody to ask; --dest-is-clone declares a chain.
+  // Without endpoints the source cannot be queried. --dest-is-clone declares that the clusters form
+  // a chain, not a loop.
   if (sourceEndpoints.length === 0 || config.destIsClone) return undefined;
   const limits = { deadlineMs: DEADLINE_MS };
   using source = await openSourceClient(context, limits);
@@ -74,7 +79,7 @@ export async function refuseReversed(context: Context): Promise<SyncerError | un
   } catch (error) {
     const reason = toSyncerError(error);
     if (reason.code === 'PAIR_REVERSED') throw reason;
-    logger.debug({ code: reason.code, reason: reason.message }, 'could not look for a way back');
+    logger.debug({ code: reason.code, reason: reason.message }, 'could not check for a replication loop');
     return reason;
   }
 }

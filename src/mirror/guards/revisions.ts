@@ -7,44 +7,43 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { RevisionState } from '../../server/status/status.ts';
 import { readWriters } from './refuse-reversed.ts';
 
-/** A number of revisions beyond what a source gives out in years: at 1,000 writes a second they last for ten. */
+/** A lead that the source needs years to make up: about ten at 1,000 writes per second. */
 const YEARS = 3e11;
 
 interface RevisionVerdict {
   readonly state: RevisionState;
-  /** A sentence with both revisions and, unless the state is `high`, what that means for clients. */
+  /** States both revisions and, unless the state is `high`, the consequence for clients. */
   readonly text: string;
 }
 
 const MEANING =
-  'after a cut-over Kubernetes, and whoever else watches or compares by revision, may take old data for new without an error. Clients that keep no revisions, as those of Dubbo and Patroni, notice nothing';
+  'after a promotion, Kubernetes and other clients that watch or compare by revision may silently mistake old data for new. Clients that do not keep revisions, such as those of Dubbo and Patroni, are not affected';
 
 /**
- * Says whether clients may come to the destination with what they know of the source. Nothing is wrong before a cut-over, and
- * until then it can be mended at little cost. Pure.
+ * Decides whether the destination's revision is high enough for clients that remember revisions of
+ * the source. A low revision is harmless until promotion, and cheap to fix before then.
  *
- * @param source the highest revision that the source may have given out
+ * @param source the highest revision that the source may have issued
  */
 export function judgeRevisions(source: number, destination: number): RevisionVerdict {
-  const ours = `the destination's revision, ${formatCount(destination)},`;
-  const theirs = `the source's, ${formatCount(source)}`;
+  const ours = `the destination's revision (${formatCount(destination)})`;
+  const theirs = `the source's (${formatCount(source)})`;
   if (destination - source >= YEARS)
     return { state: 'high', text: `${ours} is far above ${theirs}` };
   return destination > source
-    ? { state: 'overtaken', text: `${ours} is not for long above ${theirs}: ${MEANING}` }
+    ? { state: 'overtaken', text: `${ours} is above ${theirs}, but the source may overtake it: ${MEANING}` }
     : { state: 'low', text: `${ours} is not above ${theirs}: ${MEANING}` };
 }
 
-/** How far both sides have counted their writes. */
 interface Revisions {
-  /** The highest revision that the source is known to have given out; 0 = unknown. */
+  /** The highest revision that the source is known to have issued; 0 if unknown. */
   readonly source: number;
   readonly destination: number;
 }
 
 /**
- * Asks both sides. A source that doesn't answer, or doesn't let us read, is known by what the checkpoints at the destination
- * say. Errors: those of the destination's client.
+ * Reads the revisions of both clusters. If the source is unreachable or denies the read, its
+ * revision is taken from the checkpoints at the destination.
  */
 export async function readRevisions(
   { checkpointPrefix }: Pick<DestinationConfig, 'checkpointPrefix'>,
@@ -57,7 +56,10 @@ export async function readRevisions(
   return { source: Math.max(told?.revision ?? 0, ...known), destination: revision };
 }
 
-/** ZooKeeper has no revision that an etcd client could have kept, so the destination's cannot be too low for it. */
+/**
+ * ZooKeeper has no revisions that an etcd client could remember, so the destination's cannot be too
+ * low.
+ */
 export function hasRevisions(source: SourceKind): boolean {
   return source !== 'zookeeper';
 }
@@ -68,7 +70,10 @@ interface Parts {
   readonly storage: { readonly state: { readonly revision: number } };
 }
 
-/** How the revisions of both sides stand to each other; undefined until both are known, or if the source has none. */
+/**
+ * Compares a pipeline's two revisions. Returns undefined until both are known, or if the source has
+ * no revisions.
+ */
 export function revisionsOf(parts: Parts): RevisionVerdict | undefined {
   const { destination, storage } = parts;
   if (!hasRevisions(parts.source.identity.kind)) return undefined;
@@ -78,9 +83,10 @@ export function revisionsOf(parts: Parts): RevisionVerdict | undefined {
 }
 
 /**
- * Logs DEST_REVISION_LOW when the destination's revision is too low for clients that keep revisions.
+ * Logs DEST_REVISION_LOW if the destination's revision is too low for clients that keep revisions.
  *
- * @param isNew nobody has replicated there before: a warning, since setting it up anew costs least now
+ * @param isNew true on the first replication to this destination. Logs a warning then, because that
+ *   is the cheapest time to recreate it.
  */
 export function tellRevisions(parts: Parts, isNew: boolean, logger: Logger): void {
   const found = revisionsOf(parts);
@@ -88,20 +94,24 @@ export function tellRevisions(parts: Parts, isNew: boolean, logger: Logger): voi
   logger[isNew ? 'warn' : 'info']({ code: 'DEST_REVISION_LOW' }, found.text);
 }
 
-/** More revisions than any etcd gives out in its life: 3,000 a second for ten years. */
+/** More revisions than an etcd cluster issues in its lifetime: 3,000 per second for ten years. */
 const STEP = 1e12;
-/** Upper limit: an etcd-syncer that later replicates from the standby keeps revisions in 48 bits (state/record-codec.ts). */
+/**
+ * An etcd-syncer that later replicates from the standby stores revisions in 48 bits (see
+ * record-codec.ts).
+ */
 const HIGHEST = 1e14;
 
 /**
- * The revision that a standby begins with: one that the source has not given out and never will. Pure. Errors:
- * CONFIG_INVALID.
+ * Chooses a new standby's initial revision, which the source has not reached and never will. Throws
+ * CONFIG_INVALID if `wanted` is out of range.
  *
- * @param wanted by the operator; undefined = a round number a step or more above the source's
+ * @param wanted the operator's choice; the default is a round number at least REVISION_STEP above
+ *   the source's
  */
 export function firstRevision(source: number, wanted: number | undefined): number {
   if (wanted === undefined) return Math.ceil((source + STEP) / STEP) * STEP;
   if (wanted > source && wanted <= HIGHEST) return wanted;
-  const text = `--standby-revision must be above the source's, ${source}, and at most ${HIGHEST}`;
+  const text = `--standby-revision must be above the source's revision (${source}) and at most ${HIGHEST}`;
   throw new SyncerError('CONFIG_INVALID', text);
 }

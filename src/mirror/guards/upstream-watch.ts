@@ -11,30 +11,40 @@ import { decodeIfKnown } from '../writer/checkpoint.ts';
 import { checkpointsAmong, pairReversed, upstreamOf, wayBack } from './upstream.ts';
 
 const EVERY_MS = 1_000;
-/** How long an etcd-syncer that has begun the other way, by mistake, may take to notice. */
+/**
+ * How long an etcd-syncer that was started in the opposite direction by mistake gets to notice the
+ * loop and exit.
+ */
 const GIVES_WAY_MS = 30_000;
 
 interface UpstreamWatchOptions {
   readonly checkpointPrefix: string;
   /** Cluster ID of the destination. */
   readonly destinationId: bigint;
-  /** The source's state, as far as its log was applied. */
+  /** The source's state as of the last applied entry. */
   readonly state: Pick<StateReader, 'getKey' | 'scanKeys'>;
-  /** True when the state is up to date with the source: a checkpoint in an older state may no longer hold. */
+  /**
+   * True when the state has caught up with the source. A checkpoint in an older state may be
+   * obsolete.
+   */
   readonly isCurrent: () => boolean;
-  /** Called after each look that finds no way back, with the clusters that are replicated into the source. */
+  /**
+   * Called after each check that finds no loop, with the clusters that are replicated into the
+   * source.
+   */
   readonly onUpstream: (clusterIds: readonly bigint[]) => void;
 }
 
 /**
- * Watches, as long as we write, who writes to the source. Their checkpoints are in its log, which takes no right to read: an
- * etcd-syncer that goes the other way may have begun at the same moment, later, or with another --checkpoint-prefix.
+ * Detects a replication loop while replication is running. An etcd-syncer for the opposite
+ * direction may have started at the same moment, later, or with another --checkpoint-prefix. Its
+ * checkpoints appear in the source's log, which needs no read permission.
  */
 export class UpstreamWatch {
   readonly #options: UpstreamWatchOptions;
-  /** The suffix of the key of a checkpoint that has our destination as its source, whatever its prefix. */
+  /** The key suffix of any checkpoint whose source is this pair's destination. */
   readonly #ending: ByteString;
-  /** Keys at the source that have this suffix, under any prefix. */
+  /** Source keys with that suffix, under any prefix. */
   readonly #suspects = new Set<ByteString>();
 
   #isIntruder = false;
@@ -44,12 +54,12 @@ export class UpstreamWatch {
     this.#ending = utf8ToByteString(options.destinationId.toString(16));
   }
 
-  /** True when another etcd-syncer already went the other way when we began. */
+  /** True if the opposite direction was already running when this pair first started. */
   get isIntruder(): boolean {
     return this.#isIntruder;
   }
 
-  /** Notes the keys put by an entry that may be such checkpoints. */
+  /** Remembers the keys put by an entry that could be checkpoints of the opposite direction. */
   applied(changes: readonly Change[]): void {
     for (const change of changes) {
       if (change.kind === 'put' && change.key.endsWith(this.#ending))
@@ -58,8 +68,9 @@ export class UpstreamWatch {
   }
 
   /**
-   * Looks from time to time. Resolves with PAIR_REVERSED when what we write comes back: at once when we are new and it was
-   * so at the first look, else when it still does after GIVES_WAY_MS. Rejects with the signal's reason.
+   * Checks periodically, and resolves with PAIR_REVERSED when there is a loop. A new pair that
+   * finds one on its first check resolves immediately. Otherwise the loop must persist for
+   * LOOP_GRACE_MS. Rejects when the signal is aborted.
    */
   async run(isNew: boolean, signal: AbortSignal): Promise<SyncerError> {
     this.#isIntruder = isNew;
@@ -74,7 +85,7 @@ export class UpstreamWatch {
     }
   }
 
-  /** Looks once for a way back in what the source holds; undefined = there is none. */
+  /** Checks the source's state once. Returns PAIR_REVERSED if it shows a loop. */
   look(): SyncerError | undefined {
     const { checkpointPrefix, destinationId, state, onUpstream } = this.#options;
     const prefix = utf8ToByteString(checkpointPrefix);

@@ -3,13 +3,16 @@ import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/byt
 import { decodeIfKnown } from '../writer/checkpoint.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
-/** A key as a client reads it. */
+/** A key-value pair from a range response. */
 interface CheckpointRow {
   readonly key?: Uint8Array | null;
   readonly value?: Uint8Array | null;
 }
 
-/** The checkpoints among keys that begin with `prefix`: the others there are those of replicas. */
+/**
+ * Picks the checkpoints out of the keys under `prefix`. The other keys there belong to --ha
+ * instances.
+ */
 export function checkpointsAmong(
   rows: Iterable<CheckpointRow>,
   prefix: ByteString,
@@ -19,14 +22,17 @@ export function checkpointsAmong(
     .flatMap(({ value }) => decodeIfKnown(value ?? EMPTY_BYTES) ?? []);
 }
 
-/** True while a checkpoint is in use: its destination was not promoted, and has not gone over to another cluster. */
+/**
+ * True while a checkpoint is in use: its destination has been neither promoted nor switched to
+ * another source cluster.
+ */
 export function isActive({ promoted, successor }: Checkpoint): boolean {
   return promoted === undefined && successor === undefined;
 }
 
 /**
- * The clusters whose changes arrive at the cluster that holds these checkpoints: the sources of the etcd-syncers that
- * write there, and those behind them. Pure.
+ * Returns the clusters whose changes reach the cluster that holds these checkpoints, directly or
+ * through a chain of pairs.
  */
 export function upstreamOf(checkpoints: Iterable<Checkpoint>): ReadonlySet<bigint> {
   const active = [...checkpoints].filter(isActive);
@@ -34,8 +40,8 @@ export function upstreamOf(checkpoints: Iterable<Checkpoint>): ReadonlySet<bigin
 }
 
 /**
- * The checkpoint at the source that shows that what we write at the destination comes back, directly or through other
- * clusters; undefined = none does. Pure.
+ * Returns the checkpoint at the source, if any, which shows that writes to the destination are
+ * replicated back, directly or through other clusters.
  */
 export function wayBack(
   atSource: Iterable<Checkpoint>,
@@ -45,10 +51,10 @@ export function wayBack(
 }
 
 /**
- * The error for a destination whose changes come back through the source.
+ * Builds the error for a replication loop.
  *
- * @param found see wayBack
- * @param prefix the prefix of the checkpoint's key at the source
+ * @param found the checkpoint returned by findLoop
+ * @param prefix the prefix of that checkpoint's key at the source
  */
 export function pairReversed(
   { clusterId }: Checkpoint,
@@ -57,6 +63,6 @@ export function pairReversed(
 ): SyncerError {
   const key = JSON.stringify(`${prefix}${clusterId.toString(16)}`);
   const through = clusterId === destinationId ? '' : `, through cluster ${clusterId.toString(16)}`;
-  const text = `the destination is replicated to the source${through}: the source holds the checkpoint ${key}`;
+  const text = `the destination is already replicated to the source${through}: the source holds the checkpoint ${key}`;
   return new SyncerError('PAIR_REVERSED', text);
 }

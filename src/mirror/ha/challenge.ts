@@ -7,28 +7,36 @@ import type { Route } from '../../server/http/routes.ts';
 
 const STAND_BACK_PATH = '/ha/stand-back';
 const RETRY_MS = 1_000;
-/** Longest pause between challenges. A writer that hears the source may have no log for us for weeks, as with a full disk. */
+/**
+ * Maximum back-off. An active instance that is connected to the source may have no log to send for
+ * weeks, for example when its disk is full.
+ */
 const MAX_RETRY_MS = 60_000;
-/** The pause when we do not reach the source either: it may be down for everybody, and for long. */
+/**
+ * Delay when this instance cannot reach the source either. The source may be down, and stay down.
+ */
 const AWAY_RETRY_MS = 5_000;
 
 export interface ChallengeOptions {
   readonly config: HttpConfig;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** Rejects when the source is not reached from here. */
+  /** Rejects if this instance cannot reach the source. */
   readonly meetSource: () => Promise<unknown>;
 }
 
 /**
- * A standby's reaction when the writer does not hear the source: if the source is reached from here, the writer is asked
- * to stand back. The writer decides, since it may have heard the source meanwhile.
+ * Runs on a passive instance. When the active instance seems to have lost the source and this one
+ * can reach it, asks the active instance to step down. The active instance decides, since it may
+ * have reconnected in the meantime.
  */
 export class Challenge {
   readonly #options: ChallengeOptions;
   #isUnderWay = false;
   #url: string | undefined;
-  /** Doubled each time this writer does not stand back: each attempt also asks the source, which costs it a login. */
+  /**
+   * Doubles each time the same instance declines, because every attempt costs the source a login.
+   */
   #retryMs = RETRY_MS;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
 
@@ -36,7 +44,11 @@ export class Challenge {
     this.#options = options;
   }
 
-  /** The writer at `url` does not seem to hear the source; undefined = it does. Returns at once; one attempt at a time. */
+  /**
+   * Starts a request in the background, unless one is in flight or the back-off has not elapsed.
+   *
+   * @param url the active instance if it seems to have lost the source, otherwise undefined
+   */
   consider(url: string | undefined): void {
     if (url !== this.#url) {
       this.#url = url;
@@ -51,24 +63,24 @@ export class Challenge {
     });
   }
 
-  /** Never rejects. Resolves with the time until the next attempt. */
+  /** Resolves with the delay until the next attempt. Never rejects. */
   async #challenge(url: string): Promise<number> {
     const { config, logger, signal, meetSource } = this.#options;
     try {
       await meetSource();
     } catch (error) {
-      logger.info({ reason: errorText(error) }, 'the source is not reached from here either');
+      logger.info({ reason: errorText(error) }, 'this instance cannot reach the source either');
       return AWAY_RETRY_MS;
     }
     try {
       using writer = await openRemote(config, logger, url);
       const path = STAND_BACK_PATH;
       const answer = await writer.call({ method: 'POST', path, asOperator: true, signal });
-      logger.info({ url, answer }, 'asked the writer to stand back');
+      logger.info({ url, answer }, 'asked the active instance to step down');
       if ((answer as { stands_back?: boolean }).stands_back === false) return this.#nextRetryMs();
     } catch (error) {
       if (!signal.aborted) {
-        logger.info({ url, reason: errorText(error) }, 'could not ask the writer to stand back');
+        logger.info({ url, reason: errorText(error) }, 'could not ask the active instance to step down');
       }
     }
     return RETRY_MS;
@@ -81,7 +93,11 @@ export class Challenge {
   }
 }
 
-/** The writer's side of a challenge. @param standBack decides, and returns true if we stand back */
+/**
+ * The route at which the active instance receives step-down requests.
+ *
+ * @param stepDown decides, and returns true if this instance steps down
+ */
 export function standBackRoute(standBack: () => boolean): Route {
   return {
     method: 'POST',

@@ -27,22 +27,32 @@ import { fencedBy, Leadership } from './leadership.ts';
 import { isDeaf } from './source-contact.ts';
 
 /*
- * Several processes of which one writes. Read this file, then leadership.ts. It does not know how a source is followed.
+ * High availability: several instances elect one active instance, which writes to the destination.
+ * Read this file, then leadership.ts. The election does not depend on the kind of source.
  */
 
-/** How often a standby looks who leads: a leader that left in order is followed within this. */
+/**
+ * How often a passive instance polls the leader key. This bounds the takeover time after a clean
+ * shutdown.
+ */
 const LOOK_MS = 200;
-/** How long a standby without the writer's log waits before it campaigns when nobody leads. */
+/**
+ * How long an instance without the active instance's log waits before it campaigns for a vacant
+ * leadership.
+ */
 const COLD_MS = 800;
-/** The leadership of a writer that died outlives it by a lease, which the destination may have made longer than we ask. */
+/**
+ * How many lease TTLs the leader key may outlive a crashed instance. It is more than one, because
+ * the destination may grant a longer TTL than requested.
+ */
 const OUTLIVED_LEASES = 3;
-/** How long a replica that stood back leaves the leadership to the others. */
+/** How long an instance that stepped down leaves the leadership to the others. */
 const STOOD_BACK_MS = 10_000;
-/** How often a halted replica checks whether an operator has decided how to go on with a diverged source. */
+/** How often a halted instance checks whether an operator has resolved the diverged history. */
 const HALTED_MS = 2_000;
-/** The checkpoint is checked for a promotion at every so many looks at the leader: every 2 s. */
+/** The checkpoint is checked for a promotion once in this many polls, which is every 2 s. */
 const LOOKS_A_CHECKPOINT = 10;
-/** Errors of the destination that a retry cannot fix. */
+/** Destination errors that a retry cannot fix. */
 const PERMANENT: ReadonlySet<ErrorCode> = new Set([
   'DEST_UNAUTHORISED',
   'DEST_PERMISSION',
@@ -57,13 +67,13 @@ const PERMANENT: ReadonlySet<ErrorCode> = new Set([
 
 /** How an instance follows one kind of source while it is passive. */
 export interface PassiveRole<Has> {
-  /** Opens what a standby needs. */
+  /** Opens the local data, and returns the follower that keeps it up to date. */
   readonly standBy: () => Promise<Follower<Has>>;
-  /** Closes a standby's data when it does not come to lead. */
+  /** Closes the follower's data if this instance exits without becoming active. */
   close(had: Has): Promise<void>;
-  /** The longest time between two messages of a healthy source, in milliseconds. */
+  /** The longest interval between two messages from a healthy source. */
   readonly heardEachMs: number;
-  /** Rejects when the source is not reached from here. */
+  /** Rejects if this instance cannot reach the source. */
   readonly meetSource: () => Promise<unknown>;
 }
 
@@ -71,46 +81,66 @@ export interface ContenderOptions<Has> extends PassiveRole<Has> {
   readonly config: Config;
   readonly clusterId: bigint;
   readonly replicaId: string;
-  /** A client with short deadlines. */
+  /** A destination client with short deadlines. */
   readonly client: EtcdClient;
   readonly logger: Logger;
   readonly errors: ErrorLog;
   readonly signal: AbortSignal;
-  /** True when, as leader, we finish a promotion that was begun; otherwise we end with DEST_PROMOTED. */
+  /**
+   * Returns true if this instance should finish an interrupted promotion once it leads. Otherwise
+   * it exits with DEST_PROMOTED.
+   */
   readonly finishesPromotion: () => boolean;
-  /** True when a promotion was asked of us: that is one way to go on when the source has another history. */
+  /**
+   * Returns true if a promotion was requested from this instance. That is one way to resolve a
+   * diverged history.
+   */
   readonly isPromoting: () => boolean;
-  /** Runs in the background while no instance may lead; its signal is aborted when that ends. */
+  /**
+   * Runs in the background while the election is halted. Its signal is aborted when the halt ends.
+   */
   readonly whileHalted?: (follower: Follower<Has>, signal: AbortSignal) => Promise<void>;
 }
 
-/** A term of leadership. */
+/** A period in which this instance is the active one. */
 export interface Lead<Has> {
   readonly leadership: Leadership;
-  /** The data that we kept as a standby. The receiver must close it. */
+  /** The data that this instance kept while it was passive. The receiver must close it. */
   readonly has: Has;
-  /** Aborted with DEST_FENCED when somebody else leads, with SOURCE_UNHEARD when somebody else should. */
+  /**
+   * Aborted with DEST_FENCED when another instance has taken over, or with SOURCE_UNHEARD when this
+   * one steps down.
+   */
   readonly signal: AbortSignal;
-  /** Ends the term before `write` returns; `write` must not write anything after it. */
+  /** Ends the term before `write` returns. `write` must not write anything afterwards. */
   readonly resign: () => Promise<void>;
-  /** Announces in how many milliseconds a seat is taken: until then, a silent source is no reason to replace us. */
+  /**
+   * Announces a planned delay before the learner is added. Until then, a silent source is no reason
+   * to step down.
+   */
   readonly seatDueIn: (delayMs: number) => void;
 }
 
-/** The term of a writer, as long as it is one. */
+/** The contender's own state for the current term. */
 interface Term {
-  /** When we began to lead, or the seat was taken or will be. Silence before that is not held against the writer. */
+  /**
+   * When the term started, or when the learner was or will be added. Silence before that time does
+   * not count as a lost source.
+   */
   seatDueMs: number;
   readonly lost: AbortController;
 }
 
-/** One of several replicas of one source and destination: stands by until it leads, and writes until another does. */
+/**
+ * One of several instances with the same source and destination. It is passive until it wins the
+ * election, and then writes until another instance takes over.
+ */
 export class Contender<Has> {
   readonly #options: ContenderOptions<Has>;
   readonly #key: ByteString;
   readonly #checkpointKey: ByteString;
   readonly self: ReplicaName;
-  /** Key of the record of the seat that the replicas share. */
+  /** Key of the learner record that the instances share. */
   readonly recordKey: ByteString;
   #role: Role = 'candidate';
   #leader: Leader | undefined;
@@ -119,7 +149,7 @@ export class Contender<Has> {
   #takeovers = 0;
   #term: Term | undefined;
   #hasStoodBack = false;
-  /** The reason why nobody may lead until an operator has decided; undefined = any replica may. */
+  /** Set while no instance may lead, until an operator has resolved this error. */
   #halted: SyncerError | undefined;
   #haltEnded: AbortController | undefined;
 
@@ -154,30 +184,39 @@ export class Contender<Has> {
     };
   }
 
-  /** True when we stand by and a takeover would go on from our data. */
+  /** True if this instance is passive, and a takeover could continue from its data. */
   get isWarm(): boolean {
     return this.#standby?.isWarm === true;
   }
 
-  /** @param silentMs since the source was heard; undefined = never, or there is no seat */
+  /**
+   * Returns true if this instance is active, and the source has been silent for too long.
+   *
+   * @param silentMs time since the source's last message; undefined if there was none, or if there
+   *   is no learner
+   */
   isDeaf(silentMs: number | undefined, heartbeatMs = 0): boolean {
     const ledMs = this.#term === undefined ? 0 : performance.now() - this.#term.seatDueMs;
     return isDeaf({ ledMs, silentMs }, Math.max(this.#options.heardEachMs, heartbeatMs));
   }
 
-  /** Answers a standby that wants to write: stands back and returns true if we do not hear the source. */
+  /**
+   * Handles a step-down request from a passive instance. Ends the term and returns true if this
+   * instance has lost the source.
+   */
   standBack(silentMs: number | undefined, heartbeatMs?: number): boolean {
     const term = this.#term;
     if (term === undefined || !this.isDeaf(silentMs, heartbeatMs)) return false;
-    const text = 'the source is not heard here, and another replica reaches it';
+    const text = 'this instance has lost contact with the source, and another instance can reach it';
     term.lost.abort(new SyncerError('SOURCE_UNHEARD', text, { silent_ms: silentMs }));
     return true;
   }
 
   /**
-   * Calls `write` whenever we lead, until it returns because it was told to stop. When it fails because another replica
-   * leads, or should, we stand by again. Rejects with any other error of `write`, permanent errors of the destination, or
-   * the signal's reason.
+   * Calls `write` for each term that this instance wins, and resolves when `write` returns after a
+   * stop request. If `write` fails because another instance took over or this one stepped down, the
+   * instance becomes passive again. Any other error from `write`, and any permanent destination
+   * error, is thrown.
    */
   async run(write: (lead: Lead<Has>) => Promise<void>): Promise<void> {
     const { errors, logger } = this.#options;
@@ -192,7 +231,7 @@ export class Contender<Has> {
       this.#hasStoodBack = false;
       this.#role = 'writer';
       this.#takeovers += 1;
-      logger.info({ ...this.self, warm: this.#hasLog(standby) }, 'leading: this replica writes');
+      logger.info({ ...this.self, warm: this.#hasLog(standby) }, 'elected: this instance is now active');
       try {
         const has = await standby.stop();
         this.#standby = undefined;
@@ -210,7 +249,7 @@ export class Contender<Has> {
       } finally {
         await this.#resign(leadership);
       }
-      logger.warn('standing by again');
+      logger.warn('this instance is passive again');
     }
   }
 
@@ -220,7 +259,9 @@ export class Contender<Has> {
     await leadership.resign();
   }
 
-  /** Stands by until we lead. When it rejects, what the standby had is closed. */
+  /**
+   * Stays passive until this instance wins the election. Closes the follower's data if it rejects.
+   */
   async #elected(standby: Follower<Has>): Promise<Leadership> {
     standby.start();
     try {
@@ -245,11 +286,12 @@ export class Contender<Has> {
     };
     let vacantSinceMs: number | undefined;
     for (let looks = 0; ; looks += 1) {
-      // A promotion can do without the source.
+      // A promotion does not need the source.
       if (standby.failure !== undefined && !isPromoting()) throw standby.failure;
       try {
         const leader = await this.#findLeader();
-        // A new leader may follow another history of the source: its log must not be appended to ours.
+        // A new leader may follow a different history of the source. Its log must not be appended
+        // to the local one.
         const isNew =
           leader !== undefined && leader.createRevision !== this.#leader?.createRevision;
         if (isNew || looks % LOOKS_A_CHECKPOINT === 0) {
@@ -260,7 +302,7 @@ export class Contender<Has> {
         if (leader === undefined) {
           vacantSinceMs ??= performance.now();
           if (performance.now() - vacantSinceMs >= this.#vacancyMs(standby)) {
-            // The destination may have been promoted since the last look.
+            // The destination may have been promoted since the checkpoint was last read.
             await this.#judgeCheckpoint(standby);
             const mandate = await campaign(client, this.#key, this.self, config.haLeaseTtl);
             if (mandate !== undefined) return new Leadership(options, mandate);
@@ -274,14 +316,17 @@ export class Contender<Has> {
         if (PERMANENT.has(failure.code)) throw failure;
         if (failure.code === 'SOURCE_HISTORY_DIVERGED') this.#halt(failure, standby);
         else errors.note(failure);
-        logger.debug({ code: failure.code, reason: failure.message }, 'could not look who leads');
+        logger.debug({ code: failure.code, reason: failure.message }, 'could not read the leader key');
       }
       signal.throwIfAborted();
       await pause(this.#halted === undefined ? LOOK_MS : HALTED_MS, signal);
     }
   }
 
-  /** Halts the campaign. The process stays up so that it can be asked, and goes on once an operator has decided. */
+  /**
+   * Halts the election until an operator resolves the error. The process stays up to serve
+   * requests.
+   */
   #halt(error: SyncerError, follower: Follower<Has>): void {
     const { errors, whileHalted } = this.#options;
     if (this.#halted === undefined) {
@@ -294,20 +339,24 @@ export class Contender<Has> {
     this.#halted = error;
   }
 
-  /** How long nobody must lead before we campaign: a replica with the writer's log goes first, one that stood back last. */
+  /**
+   * How long the leadership must be vacant before this instance campaigns. An instance with the
+   * previous leader's log goes first, and one that stepped down goes last.
+   */
   #vacancyMs(standby: Follower<Has>): number {
     if (this.#hasStoodBack) return STOOD_BACK_MS;
     return this.#hasLog(standby) ? 0 : COLD_MS;
   }
 
-  /** True when the standby still followed the writer when that was last alive. */
+  /** Returns true if the follower was up to date when the previous leader was last alive. */
   #hasLog(standby: Follower<Has>): boolean {
     return standby.wasWarm(OUTLIVED_LEASES * this.#options.config.haLeaseTtl * 1_000);
   }
 
   /**
-   * Returns the checkpoint. Once the destination is promoted, we lead only to finish that: two at once would let clients
-   * in at two moments. Errors: DEST_PROMOTED when that is not for us to do, those of judgeHistory and readCheckpoint.
+   * Reads and validates the checkpoint. After a promotion, an instance may lead only in order to
+   * finish it, and throws DEST_PROMOTED otherwise. Finishing needs the leadership, because two
+   * instances would open the destination to clients at two different times.
    */
   async #judgeCheckpoint(standby: Follower<Has>): Promise<Checkpoint | undefined> {
     const { client, finishesPromotion, isPromoting } = this.#options;
@@ -321,12 +370,13 @@ export class Contender<Has> {
     return checkpoint;
   }
 
-  /** The current leader; undefined = nobody leads. Errors: those of readLeader and the client. */
+  /** Returns the current leader, if there is one. */
   async #findLeader(): Promise<Leader | undefined> {
     const { client } = this.#options;
     const leader = await readLeader(client, this.#key);
     if (leader === undefined || !isSameReplica(leader, this.self)) return leader;
-    // The key is of an earlier process with this data directory. We hold its lock, so that process is gone.
+    // The key was left by an earlier process with this data directory. This process holds the
+    // directory's lock, so that one is gone.
     await client.leaseRevoke(leader.leaseId);
     return undefined;
   }
@@ -334,8 +384,8 @@ export class Contender<Has> {
   #noteLeader(leader: Leader | undefined): void {
     const { logger } = this.#options;
     if (leader?.createRevision !== this.#leader?.createRevision) {
-      if (leader === undefined) logger.warn('nobody leads');
-      else logger.info({ id: leader.id, name: leader.name, url: leader.url }, 'standing by');
+      if (leader === undefined) logger.warn('no instance is active');
+      else logger.info({ id: leader.id, name: leader.name, url: leader.url }, 'following the active instance');
     }
     this.#leader = leader;
     this.#role = leader === undefined ? 'candidate' : 'standby';
@@ -348,8 +398,8 @@ export class Contender<Has> {
   }
 
   /**
-   * True when writing ended because another replica leads, or should; that replica may also have removed our seat.
-   * Rejects with the signal's reason.
+   * Returns true if writing failed because another instance took over, or because this one stepped
+   * down. The new active instance may also have removed this one's learner.
    */
   async #isDeposed(error: unknown, leadership: Leadership): Promise<boolean> {
     const { signal } = this.#options;

@@ -2,27 +2,42 @@ import type { SyncerError } from '../../base/errors/errors.ts';
 import type { StandbyStatus } from '../../server/status/ha-status.ts';
 import type { State } from '../../storage/state/state.ts';
 
-/** Keeps a replica up to date while another one writes, so that it can take over with its data, of type `Has`. */
+/**
+ * Keeps the data of a passive instance up to date, so that the instance can take over from where
+ * the active one stopped.
+ */
 export interface Follower<Has> {
   readonly status: StandbyStatus;
   readonly state: State;
-  /** The error that has stopped the follower; undefined = it is running. */
+  /** The error that stopped the follower. Undefined while it is running. */
   readonly failure: SyncerError | undefined;
-  /** The number of the source's history that the follower's data belongs to. */
+  /** The number of the source history that the follower's data belongs to. */
   readonly history: number;
-  /** True when the follower keeps up with the writer: a takeover would go on from its data. */
+  /**
+   * True if the follower keeps up with the active instance, so that a takeover could continue from
+   * its data.
+   */
   readonly isWarm: boolean;
-  /** The writer does not seem to hear the source, or has nothing to follow: it may lack a seat. */
+  /**
+   * True if the active instance seems to have lost the source, or has nothing to send because it
+   * has no learner.
+   */
   readonly doubtsWriter: boolean;
   start(): void;
-  /** Sets the writer to follow. While nobody leads, the last one is kept: it may have more to send. */
+  /**
+   * Sets the active instance to follow. While there is no leader, the last one is kept, since it
+   * may have more to send.
+   */
   follow(url: string): void;
-  /** True when the follower was warm `agoMs` milliseconds ago or at any time since. */
+  /** Returns true if the follower was warm at any time in the last `agoMs` milliseconds. */
   wasWarm(agoMs: number): boolean;
-  /** Drops what was kept of a former history, now that the destination holds one history completely. */
+  /**
+   * Drops the data kept from a previous history. Called once the destination is consistent with a
+   * single history.
+   */
   compared(): Promise<void>;
-  /** Stops following, because there is nothing to follow any more. `stop` is still called later. */
+  /** Stops following, because replication has ended. `stop` is still called later. */
   rest(): Promise<void>;
-  /** Stops following and returns the data, which is durable then. The caller must close it. */
+  /** Stops following, makes the data durable, and returns it. The caller must close it. */
   stop(): Promise<Has>;
 }

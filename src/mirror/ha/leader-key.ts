@@ -8,47 +8,61 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeValueCompare } from '../../etcd/wire/txn-encode.ts';
 import { checkpointKey } from '../writer/checkpoint.ts';
 
-/** A replica's identity, as stored in the leader's key. */
+/** An instance's identity, as stored in the leader key. */
 export interface ReplicaName {
-  /** ID of the replica's data directory: another directory is another replica, whatever its name. */
+  /**
+   * ID of the instance's data directory. A different directory is a different instance, even under
+   * the same name.
+   */
   readonly id: string;
-  /** For people. */
+  /** Display name. */
   readonly name: string;
-  /** Where other replicas reach its HTTP port. */
+  /** The URL at which other instances reach its HTTP port. */
   readonly url: string;
 }
 
-/** True when both name one replica. A replica made from a copy of a data directory has the same ID, but another URL. */
+/**
+ * Compares the URL as well as the ID, because an instance started from a copied data directory has
+ * the same ID.
+ */
 export function isSameReplica(a: ReplicaName, b: ReplicaName): boolean {
   return a.id === b.id && a.url === b.url;
 }
 
-/** The leader's key as it was found. */
+/** The contents of the leader key. */
 export interface Leader extends ReplicaName {
   readonly createRevision: number;
   readonly leaseId: bigint;
 }
 
-/** A lease of ours with the leader's key bound to it. */
+/** The lease to which this instance's leader key is bound. */
 export interface Mandate {
   readonly leaseId: bigint;
   readonly createRevision: number;
   readonly ttlSeconds: number;
-  /** When the grant was sent, on the monotonic clock: the lease lasts at least `ttlSeconds` from then. */
+  /**
+   * When the grant was sent, on the monotonic clock. The lease lasts at least `ttlSeconds` from
+   * then.
+   */
   readonly grantedAtMs: number;
 }
 
-/** The leader's key: one for each source, beside its checkpoint, where keys are never replicated. */
+/**
+ * Returns the leader key of a source. It is under the checkpoint prefix, which is never replicated.
+ */
 export function leaderKey(checkpointPrefix: ByteString, clusterId: bigint): ByteString {
   return below(checkpointPrefix, clusterId, 'leader');
 }
 
-/** The key of the record of the seat that the replicas share. */
+/** Returns the key of the learner record that the instances share. "seat" is the stored name. */
 export function seatKey(checkpointPrefix: ByteString, clusterId: bigint): ByteString {
   return below(checkpointPrefix, clusterId, 'seat');
 }
 
-/** The key that names the last leader. It has no lease, so a returning replica sees that another led meanwhile. */
+/**
+ * Returns the key that names the last leader. It has no lease, so a reconnecting instance can see
+ * that another one led in the meantime.
+ */
 function lastLeaderKey(leaderKey: ByteString): ByteString {
   return (leaderKey + utf8ToByteString('/last')) as ByteString;
 }
@@ -57,7 +71,10 @@ function below(prefix: ByteString, clusterId: bigint, name: string): ByteString 
   return (checkpointKey(prefix, clusterId) + utf8ToByteString(`/${name}`)) as ByteString;
 }
 
-/** Reads who leads, linearizably; undefined = nobody. Errors: those of the client, DEST_CHECKPOINT_FORMAT. */
+/**
+ * Reads the current leader linearizably, if there is one. Throws DEST_CHECKPOINT_FORMAT if the key
+ * is malformed.
+ */
 export async function readLeader(
   client: Pick<EtcdClient, 'range'>,
   key: ByteString,
@@ -72,7 +89,7 @@ export async function readLeader(
   };
 }
 
-/** Reads who led last, or leads; undefined = nobody did. Errors: as of readLeader. */
+/** Reads the current or most recent leader. Returns undefined if there has never been one. */
 export async function readLastLeader(
   client: Pick<EtcdClient, 'range'>,
   key: ByteString,
@@ -81,10 +98,10 @@ export async function readLastLeader(
 }
 
 /**
- * Grants a lease and creates the leader's key with it, unless there is one: undefined then, and no lease is
- * left over. Errors: those of the client.
+ * Grants a lease and creates the leader key with it. If the key already exists, revokes the lease
+ * and returns undefined.
  *
- * @param last win only if nobody has led since this replica; undefined = no such condition
+ * @param last if given, win only if this instance is still the most recent leader
  */
 export async function campaign(
   client: Pick<EtcdClient, 'txn' | 'leaseGrant' | 'leaseRevoke'>,
@@ -123,5 +140,5 @@ const REPLICA = z.object({ id: z.string(), name: z.string(), url: z.string() });
 function decodeReplica(bytes: Uint8Array): ReplicaName {
   const replica = decodeJson(REPLICA, bytes);
   if (replica !== undefined) return replica;
-  throw new SyncerError('DEST_CHECKPOINT_FORMAT', "the leader's key does not name a replica");
+  throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the leader key does not identify an instance');
 }

@@ -16,15 +16,21 @@ import {
   readLeader,
 } from './leader-key.ts';
 
-/** Keepalives in the lifetime of the lease. */
+/** Keepalives per lease TTL. */
 const BEATS = 5;
-/** A stream that gives no answer for this share of the lifetime is given up for one to the next endpoint. */
+/**
+ * A stream that is silent for the TTL divided by this is abandoned, and the client moves to the
+ * next endpoint.
+ */
 const STALL_SHARE = 3;
 
 type KeepAliveStream = ClientDuplexStream<bigint, pb.LeaseKeepAliveResponse>;
 
 export interface LeadershipOptions {
-  /** A client of its own with short deadlines: what the writer has under way must not hold up a keepalive. */
+  /**
+   * A dedicated client with short deadlines, so that the writer's requests cannot delay a
+   * keepalive.
+   */
   readonly client: EtcdClient;
   readonly key: ByteString;
   readonly replica: ReplicaName;
@@ -33,11 +39,14 @@ export interface LeadershipOptions {
 }
 
 /**
- * The leadership that was won, kept by keepalives of its lease. It lapses when the destination has not
- * answered one for the lease's lifetime, counted from when it was sent: nobody else can lead before. It is
- * lost when somebody else leads, or did meanwhile: what we still want to write may be older than what they wrote.
- * Until then it is taken again as soon as the destination lets us, for a destination that is away must not cost
- * the source its learner.
+ * Holds the leadership by keeping its lease alive.
+ *
+ * The leadership lapses when one TTL has passed since the last acknowledged keepalive was sent. No
+ * other instance can lead before then. A lapsed leadership is regained as soon as the destination
+ * allows, because a destination outage must not cost the source its learner.
+ *
+ * The leadership is lost for good when another instance leads, or has led in the meantime. This
+ * instance's pending writes may then be older than what that one wrote.
  */
 export class Leadership implements WriteGate {
   readonly #options: LeadershipOptions;
@@ -46,7 +55,7 @@ export class Leadership implements WriteGate {
   #successor: ReplicaName | undefined;
   #stream: KeepAliveStream | undefined;
   #endpoint = '';
-  /** When the keepalive of the open stream was sent. */
+  /** When the keepalive on the open stream was sent. */
   #sentAtMs = 0;
   #wasHeld = true;
   #isStopped = false;
@@ -61,7 +70,11 @@ export class Leadership implements WriteGate {
     this.#deadlineMs = deadlineOf(mandate);
   }
 
-  /** Starts renewing the leadership. @param onLost called once, when another replica leads or has led */
+  /**
+   * Starts renewing the lease.
+   *
+   * @param onLost called once, when another instance leads or has led
+   */
   start(onLost: (successor: ReplicaName) => void): void {
     const beat = async (): Promise<void> => {
       await this.#beat();
@@ -88,7 +101,7 @@ export class Leadership implements WriteGate {
   check(): void {
     if (this.#successor !== undefined) throw fencedBy(this.#successor);
     if (!this.isHeld) {
-      throw new SyncerError('DEST_UNREACHABLE', 'our leadership has lapsed: nothing is written');
+      throw new SyncerError('DEST_UNREACHABLE', "this instance's leader lease has lapsed: writes are paused");
     }
   }
 
@@ -96,7 +109,7 @@ export class Leadership implements WriteGate {
     return { key: this.#options.key, createRevision: this.#mandate.createRevision };
   }
 
-  /** Waits until it is known who leads. True: we do. Rejects with the signal's reason. */
+  /** Waits until the leadership is held, lost or resigned. Returns true if it is held. */
   async settled(signal: AbortSignal): Promise<boolean> {
     while (!this.isHeld && this.#successor === undefined && !this.#isStopped) {
       signal.throwIfAborted();
@@ -112,7 +125,10 @@ export class Leadership implements WriteGate {
     return this.isHeld;
   }
 
-  /** Gives up the leadership, so that another replica need not wait for the lease to expire. A second call does nothing. */
+  /**
+   * Gives up the leadership, so that another instance need not wait for the lease to expire.
+   * Idempotent.
+   */
   resign(): Promise<void> {
     this.#resigning ??= this.#resign();
     return this.#resigning;
@@ -130,19 +146,20 @@ export class Leadership implements WriteGate {
     try {
       await client.leaseRevoke(this.#mandate.leaseId);
     } catch (error) {
-      logger.info({ reason: errorText(error) }, 'our leadership expires by itself');
+      logger.info({ reason: errorText(error) }, 'could not revoke the leader lease: leaving it to expire');
     }
   }
 
-  /** Never rejects: whatever fails is tried again with the next beat. */
+  /** Never rejects. The next beat retries whatever failed. */
   async #beat(): Promise<void> {
     const { logger } = this.#options;
     if (this.#wasHeld && !this.isHeld) {
-      logger.warn({ code: 'DEST_UNREACHABLE' }, 'our leadership has lapsed');
+      logger.warn({ code: 'DEST_UNREACHABLE' }, 'the leader lease has lapsed');
     }
     this.#wasHeld = this.isHeld;
     try {
-      // No keepalive once lapsed: if only the answers are lost, our keepalives would keep others from leading.
+      // After a lapse, read the key before sending a keepalive. If only the responses are being
+      // lost, keepalives would stop other instances from taking over.
       if (this.isHeld) await this.#keepAlive();
       const leader = await this.#findLeader();
       if (leader === undefined) await this.#takeAgain();
@@ -150,26 +167,26 @@ export class Leadership implements WriteGate {
       else if (!this.isHeld) await this.#keepAlive();
     } catch (error) {
       const { code, message } = toSyncerError(error);
-      logger.debug({ code, reason: message }, 'could not look after our leadership');
+      logger.debug({ code, reason: message }, 'could not renew the leader lease');
     }
     this.#tell();
   }
 
-  /** Errors: those of readLeader and the client. */
   async #findLeader(): Promise<Leader | undefined> {
     const { client, key, replica } = this.#options;
     const leader = await readLeader(client, key);
     if (leader === undefined || leader.createRevision === this.#mandate.createRevision)
       return leader;
     if (!isSameReplica(leader, replica)) return leader;
-    // We had won the key again, but the answer was lost: nobody renews that lease.
+    // An earlier campaign won the key, but its response was lost. That lease is not being renewed,
+    // so revoke it.
     await client.leaseRevoke(leader.leaseId);
     return undefined;
   }
 
   /**
-   * Each keepalive has a stream of its own: `etcd grpc-proxy` answers a second one on the same stream much later. Errors:
-   * those of the client.
+   * Opens a new stream for each keepalive, because `etcd grpc-proxy` is very slow to answer a
+   * second one on the same stream.
    */
   async #keepAlive(): Promise<void> {
     const { client } = this.#options;
@@ -195,7 +212,7 @@ export class Leadership implements WriteGate {
   #answered(stream: KeepAliveStream, answer: pb.LeaseKeepAliveResponse): void {
     if (stream !== this.#stream) return;
     this.#closeStream();
-    // The lease has expired: the next beat finds the key missing.
+    // The lease has expired. The next beat will find the key missing.
     if (toNumber(answer.TTL) <= 0) return;
     this.#deadlineMs = Math.max(this.#deadlineMs, this.#sentAtMs + toNumber(answer.TTL) * 1_000);
     this.#tell();
@@ -214,7 +231,7 @@ export class Leadership implements WriteGate {
     stream?.cancel();
   }
 
-  /** Campaigns again, after the key has expired with its lease or was deleted. */
+  /** Campaigns again after the leader key has expired or was deleted. */
   async #takeAgain(): Promise<void> {
     const { client, key, replica, ttlSeconds, logger } = this.#options;
     if (this.#isStopped) return;
@@ -224,14 +241,14 @@ export class Leadership implements WriteGate {
       return;
     }
     const mandate = await campaign(client, key, replica, ttlSeconds, last);
-    // Another replica was faster: the next beat finds it.
+    // Another instance won the race. The next beat will find it.
     if (mandate === undefined) return;
     this.#closeStream();
     this.#mandate = mandate;
     this.#deadlineMs = deadlineOf(mandate);
     logger.warn(
       { lease: mandate.leaseId.toString(16) },
-      'leading again: nobody else did meanwhile',
+      'regained the leadership: no other instance took over in the meantime',
     );
   }
 
@@ -248,9 +265,9 @@ export class Leadership implements WriteGate {
   }
 }
 
-/** The error for writes after another replica has taken over. */
+/** Returns the error for a write attempted after another instance has taken over. */
 export function fencedBy({ id, name }: ReplicaName): SyncerError {
-  return new SyncerError('DEST_FENCED', `replica ${name} has taken over`, { writer: name, id });
+  return new SyncerError('DEST_FENCED', `instance ${name} has taken over`, { writer: name, id });
 }
 
 function deadlineOf({ grantedAtMs, ttlSeconds }: Mandate): number {

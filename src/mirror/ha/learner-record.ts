@@ -9,45 +9,55 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 
 const FORMAT_VERSION = 1;
-/** Peer URLs that are remembered: more than a group has replicas. */
+/** Number of peer URLs to remember. It is more than any group has instances. */
 const MAX_URLS = 32;
 
-/** The last entry that a replica acknowledged on the seat before a clean stop: a replica that holds it may go on there. */
+/**
+ * The last entry that an instance acknowledged as the learner before a clean shutdown. An instance
+ * that has this entry may continue as the same learner.
+ */
 export interface HandOver {
   readonly index: number;
   readonly term: number;
-  /** raft's hard state on the seat. */
+  /** The learner's raft hard state. */
   readonly hardTerm: number;
   readonly vote: bigint;
 }
 
-/** The replicas' record of their seat in the source; kept at the destination. */
+/** The record of the learner that the instances share. It is stored at the destination. */
 export interface SeatRecord {
   /** Cluster ID of the destination. */
   readonly destination: bigint;
-  /** Replica that acknowledges on the seat, or did last. */
+  /** The instance that currently acts as the learner, or did last. */
   readonly replicaId: string;
-  /** 0n = being added. */
+  /** 0n while the learner is being added. */
   readonly memberId: bigint;
-  /** Every peer URL that a replica had a seat with: no other member is ever removed. The newest last. */
+  /**
+   * Every peer URL that an instance has used for a learner, newest last. A member with any other
+   * URL is never removed.
+   */
   readonly peerUrls: readonly string[];
   readonly handOver: HandOver | undefined;
-  /** New seats in a row on which no replica caught up with the source. */
+  /** Number of consecutive new learners with which no instance caught up with the source. */
   readonly fruitless: number;
-  /** The last seat, when somebody has promoted it: no replica takes another by itself. */
+  /**
+   * Member ID of the last learner, if it was promoted to a voting member. No instance then adds
+   * another one automatically.
+   */
   readonly promoted?: bigint | undefined;
 }
 
 export interface FoundSeatRecord {
-  /** undefined = there is none of this destination. */
+  /** Undefined if there is no record for this destination. */
   readonly record: SeatRecord | undefined;
   /** Cluster ID of the destination. */
   readonly destination: bigint;
 }
 
 /**
- * Reads the record, ignoring one of another destination. A destination made from another's backup has the record of that
- * one's replicas, whose seat would be taken for ours and removed. Errors: those of the client, DEST_CHECKPOINT_FORMAT.
+ * Reads the record, and ignores one that belongs to another destination. A cluster restored from
+ * another destination's backup contains that pair's record, and trusting it would remove that
+ * pair's learner. Throws DEST_CHECKPOINT_FORMAT if the record is malformed.
  */
 export async function readSeatRecord(
   client: Pick<EtcdClient, 'range'>,
@@ -61,7 +71,10 @@ export async function readSeatRecord(
   return { record: record.destination === destination ? record : undefined, destination };
 }
 
-/** Writes the record, as only the leader may. Errors: DEST_FENCED when we no longer lead, those of the client. */
+/**
+ * Writes the record, which only the active instance may do. Throws DEST_FENCED if this instance no
+ * longer leads.
+ */
 export async function writeSeatRecord(
   client: Pick<EtcdClient, 'txn'>,
   key: ByteString,
@@ -72,7 +85,7 @@ export async function writeSeatRecord(
   writeCreateCompare(writer, fence.key, fence.createRevision);
   writePutOp(writer, key, encodeSeatRecord(record), 0n);
   const { succeeded } = await client.txn(writer.finish());
-  if (!succeeded) throw new SyncerError('DEST_FENCED', 'we do not lead any more');
+  if (!succeeded) throw new SyncerError('DEST_FENCED', 'this instance is no longer the active one');
 }
 
 /** Appends URLs to the list, keeping the newest MAX_URLS. */
@@ -80,7 +93,7 @@ export function withUrls(urls: readonly string[], added: readonly string[]): rea
   return [...urls.filter(url => !added.includes(url)), ...added].slice(-MAX_URLS);
 }
 
-/** IDs are hex strings: a JSON number can't hold 64 bits. */
+/** IDs are stored as hex strings, because a JSON number cannot hold 64 bits. */
 export function encodeSeatRecord(record: SeatRecord): Uint8Array {
   const { destination, replicaId, memberId, peerUrls, handOver, fruitless, promoted } = record;
   return Buffer.from(
@@ -99,9 +112,12 @@ export function encodeSeatRecord(record: SeatRecord): Uint8Array {
   );
 }
 
-/** Strips the destination's ID from a record, so that it stays valid when the destination goes on as another cluster. */
+/**
+ * Strips the destination's ID from a record, so that it stays valid when the destination gets a new
+ * cluster ID.
+ */
 export function withoutDestination(record: Uint8Array): string {
-  // Not decoded with the schema, which would drop the fields of a later release.
+  // Bypass the schema, which would drop fields added by a later release.
   const json: unknown = JSON.parse(Buffer.from(record).toString('utf8'));
   return JSON.stringify(typeof json === 'object' ? { ...json, destination: undefined } : {});
 }
@@ -120,14 +136,14 @@ const STORED = z.object({
 });
 
 /**
- * @param destination the cluster that it was read from; used when the record names none
+ * Throws DEST_CHECKPOINT_FORMAT if the record is malformed.
  *
- * Errors: DEST_CHECKPOINT_FORMAT.
+ * @param destination the cluster that the record was read from, used if the record names none
  */
 export function decodeSeatRecord(bytes: Uint8Array, destination: bigint): SeatRecord {
   const fields = decodeJson(STORED, bytes);
   if (fields === undefined) {
-    throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the record of the seat cannot be read');
+    throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the learner record at the destination is malformed');
   }
   return {
     destination: fields.destination ?? destination,

@@ -1,23 +1,39 @@
-/** The times by which a writer judges whether it hears the source. */
+/** The times from which the active instance decides whether it has lost the source. */
 export interface Hearing {
-  /** Milliseconds since the writer began to lead or got its seat; below 0 while it waits before taking one. */
+  /**
+   * Milliseconds since the instance became active or added its learner. Negative while it is still
+   * waiting to add one.
+   */
   readonly ledMs: number;
-  /** Milliseconds since the last message of a member of the source; undefined = none came since the writer leads. */
+  /**
+   * Milliseconds since the last message from a source member. Undefined if none has arrived in this
+   * term.
+   */
   readonly silentMs: number | undefined;
 }
 
-/** Leaders send heartbeats several times in an election timeout; after two of them the source has another leader. */
+/**
+ * A leader sends several heartbeats per election timeout. After two timeouts, the source would have
+ * elected a new one.
+ */
 const SILENT_TIMES = 2;
 const LEAST_SILENT_MS = 2_000;
-/** A new seat may take its time, or be refused while a member is down. */
+/**
+ * Timeout for the first message. Adding a learner can be slow, and is refused while a member is
+ * down.
+ */
 const UNHEARD_MS = 30_000;
-/** Least time to lead: each change of writer costs the source a learner, so an unsteady network must not cause many. */
+/**
+ * Minimum length of a term. Each takeover costs the source a new learner, so a flapping network
+ * must not cause many.
+ */
 const LEAST_LED_MS = 10_000;
 
 /**
- * True when a writer does not hear the source, so that a replica that reaches it had better write.
+ * Returns true if the active instance has lost the source, and should yield to an instance that can
+ * reach it.
  *
- * @param heardEachMs the longest time between two messages of a healthy source
+ * @param heartbeatIntervalMs the longest interval between two messages from a healthy source
  */
 export function isDeaf({ ledMs, silentMs }: Hearing, heardEachMs: number): boolean {
   if (silentMs === undefined) return ledMs >= UNHEARD_MS;

@@ -16,18 +16,23 @@ import type { Checkpoint } from '../writer/types.ts';
 import { checkpointFor } from '../writer/validate-checkpoint.ts';
 import type { Follower } from './follower.ts';
 
-/** Between two looks at how far the destination is. */
+/** Interval for polling the destination's checkpoint. */
 const LOOK_MS = 500;
-/** A standby that was level with the destination so long ago counts as level. */
+/** A follower counts as warm for this long after it was last caught up with the destination. */
 const LEVEL_MS = 3_000;
-/** A source that says nothing for so long is not heard: a quiet one is asked every 5 s. */
+/**
+ * A source that is silent for this long counts as disconnected. An idle source is polled every 5 s.
+ */
 const HEARD_MS = 12_000;
-/** When the destination lacks entries and has not moved for this long, the writer may have lost the source. */
+/**
+ * If the destination is behind and has not advanced for this long, the active instance may have
+ * lost the source.
+ */
 const DOUBT_MS = 5_000;
 
 export interface SourceStandbyOptions {
   readonly source: KeptSource;
-  /** Client of the destination, which is only read. */
+  /** A destination client, used only for reads. */
   readonly client: EtcdClient;
   readonly checkpointKey: ByteString;
   readonly logger: Logger;
@@ -35,9 +40,9 @@ export interface SourceStandbyOptions {
 }
 
 /**
- * Stands by for a writer whose source every replica can follow for itself. The source supplies the steps, and our state
- * applies them only up to the destination's checkpoint. If this replica leads next, it goes on with the source as it is
- * followed here.
+ * The follower for a source that every instance can read independently. It receives entries
+ * straight from the source, and applies them to the local state only up to the destination's
+ * checkpoint. On takeover, the instance keeps using the same source connection.
  */
 export class SourceStandby implements Follower<KeptSource> {
   readonly #options: SourceStandbyOptions;
@@ -46,7 +51,10 @@ export class SourceStandby implements Follower<KeptSource> {
   #stream: SourceStream | undefined;
   #checkpoint: Checkpoint | undefined;
   #levelMs = Number.NEGATIVE_INFINITY;
-  /** The last time that the destination's checkpoint moved, or had all steps that the source has sent. */
+  /**
+   * The last time that the destination's checkpoint advanced, or covered every entry received from
+   * the source.
+   */
   #movedMs = performance.now();
   #failure: SyncerError | undefined;
   #running: Promise<void> = Promise.resolve();
@@ -65,7 +73,7 @@ export class SourceStandby implements Follower<KeptSource> {
         },
         isBlank: false,
         seed: () => {
-          throw new SyncerError('INTERNAL', 'a standby writes nothing');
+          throw new SyncerError('INTERNAL', 'a passive instance must not write');
         },
       },
       logger,
@@ -78,7 +86,7 @@ export class SourceStandby implements Follower<KeptSource> {
     this.#running = this.#run();
   }
 
-  /** Nothing is asked of the writer. */
+  /** This follower does not need the active instance. */
   follow(): void {}
 
   get failure(): SyncerError | undefined {
@@ -105,7 +113,7 @@ export class SourceStandby implements Follower<KeptSource> {
     return performance.now() - this.#levelMs < agoMs + LEVEL_MS;
   }
 
-  /** The source is heard here. */
+  /** True if this instance has recently received a message from the source. */
   get hearsSource(): boolean {
     const { silentMs, heartbeatMs = 0 } = this.#stream?.contact ?? {};
     const limitMs = Math.max(HEARD_MS, 2 * heartbeatMs);
@@ -133,7 +141,7 @@ export class SourceStandby implements Follower<KeptSource> {
     await source.unfollow();
   }
 
-  /** Stops standing by and returns the source, which is still being followed. */
+  /** Stops polling and returns the source, which stays connected. */
   async stop(): Promise<KeptSource> {
     this.#abort.abort();
     await this.#running;
@@ -155,7 +163,8 @@ export class SourceStandby implements Follower<KeptSource> {
   async #look(signal: AbortSignal): Promise<void> {
     const { client, checkpointKey, source } = this.#options;
     const { checkpoint } = await readCheckpoint(client, checkpointKey);
-    // Until the first writer has begun, the source followed here may not be the one that it gets.
+    // Wait for the first active instance to write a checkpoint. Until then, it may end up with a
+    // different source from the one seen here.
     if (checkpoint === undefined || source.hasFailed) return;
     const before = this.#checkpoint?.index;
     this.#checkpoint = checkpointFor(checkpoint, source.kind) as Checkpoint;
@@ -169,7 +178,8 @@ export class SourceStandby implements Follower<KeptSource> {
     const { source } = this.#options;
     const stream = await source.follow(
       {
-        // A signal that never aborts: the source must outlive the standby, to be taken over when this replica leads.
+        // This signal never aborts: the source must outlive the follower, so that it can be reused
+        // on takeover.
         signal: new AbortController().signal,
         isStandingBy: () => true,
         isCaughtUp: () => false,
@@ -186,15 +196,18 @@ export class SourceStandby implements Follower<KeptSource> {
     return stream;
   }
 
-  /** Brings our state to where the destination stands, as far as the source has told. */
+  /**
+   * Advances the local state to the destination's checkpoint, as far as entries have been received.
+   */
   async #moveState(stream: SourceStream, checkpoint: Checkpoint): Promise<void> {
     const { kept } = this.#options.source;
     const { state, snapshots } = kept;
     const { index, seeding } = checkpoint;
-    // A destination that is being compared has no defined position.
+    // A destination that is being seeded has no defined position.
     if (seeding !== undefined) return;
     if (this.#install.isDue) {
-      // The destination has not reached the snapshot yet, and steps before the snapshot may be missing here.
+      // The destination has not reached the snapshot yet, and the entries before the snapshot may
+      // be missing locally.
       if ((snapshots.find()?.position.index ?? 0) > index) return;
       await state.confirmResolved();
       await this.#install.run();
@@ -219,10 +232,13 @@ export class SourceStandby implements Follower<KeptSource> {
     }
   }
 
-  /** Stops following after a permanent error. An unreachable destination is reported by the leader election instead. */
+  /**
+   * Stops following after a permanent error. The leader election already reports an unreachable
+   * destination.
+   */
   async #lookFailed(error: SyncerError): Promise<void> {
     const { code, message } = error;
-    this.#options.logger.debug({ code, reason: message }, 'could not follow the destination');
+    this.#options.logger.debug({ code, reason: message }, "could not follow the destination's checkpoint");
     if (isRetried(code)) return;
     this.#sourceFailed(error);
     await this.#options.source.unfollow();
@@ -231,8 +247,9 @@ export class SourceStandby implements Follower<KeptSource> {
   #sourceFailed(error: SyncerError): void {
     const { errors, logger } = this.#options;
     errors.note(error);
-    logger.warn({ code: error.code, reason: error.message }, 'does not follow the source any more');
-    // The writer detects a diverged history too, and marks the destination; or we do when we lead.
+    logger.warn({ code: error.code, reason: error.message }, 'stopped following the source');
+    // A diverged history is not fatal here. The active instance detects it too and records it at
+    // the destination, or this instance does once it leads.
     if (error.code !== 'SOURCE_HISTORY_DIVERGED') this.#failure = error;
   }
 }

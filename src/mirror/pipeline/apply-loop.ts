@@ -13,16 +13,19 @@ import type { DestinationWriter } from '../writer/writer.ts';
 import { applySilently } from './apply-silently.ts';
 import type { SnapshotInstall } from './snapshot-install.ts';
 
-/** Changes in memory that are not confirmed; above it we wait for the destination. */
+/** Limit on unconfirmed changes in memory. Above it, the loop waits for the destination. */
 const MAX_OVERLAY_BYTES = 64 * 1024 * 1024;
 /**
- * The longest wait for further entries to gather before they are applied. A batch costs this process as much as some
- * hundred entries, and the destination an fsync.
+ * The longest delay to let more entries accumulate before they are applied. Each batch costs this
+ * process as much as a few hundred entries, and costs the destination an fsync.
  */
 const MAX_GATHERING_MS = 20;
-/** Entries per millisecond from which on it pays to let more gather. */
+/** The rate, in entries per millisecond, above which the delay pays off. */
 const GATHERED_RATE = 1.5;
-/** Entries applied in one go before the event loop gets a turn: answers of the destination wait no longer than that. */
+/**
+ * How long entries are applied before yielding to the event loop. This bounds how long a response
+ * from the destination waits.
+ */
 const TURN_MS = 3;
 
 export interface ApplyLoopOptions {
@@ -30,26 +33,33 @@ export interface ApplyLoopOptions {
   readonly state: State;
   readonly writer: DestinationWriter;
   readonly filter: KeyFilter;
-  /** Called with the result of each entry that is sent. */
+  /** Called with the result of each entry that is sent to the destination. */
   readonly onApplied: (applied: Applied) => void;
   /**
-   * Called once, when `isReady`: entries that the destination had already have moved the state, and no batch reports
-   * them.
+   * Called once, when `isReady` becomes true. Replayed entries have advanced the state by then, and
+   * no batch reports them.
    */
   readonly onReady?: () => void;
   readonly install: Pick<SnapshotInstall, 'isDue' | 'run' | 'compareWithState'>;
-  /** The source's committed index, as its leader told it after the start; undefined until the leader has answered. */
+  /**
+   * The commit index that the source's leader reported after the start; undefined until it has
+   * responded.
+   */
   readonly sourceIndex: () => number | undefined;
-  /** Replaces the real timer. */
+  /** Replaces the real timer in tests. */
   readonly sleep?: (milliseconds: number) => Promise<unknown>;
 }
 
-/** Number of recent writes of which a key is remembered: enough to find out who writes. */
+/**
+ * Number of recent writes for which a key is remembered: enough to identify the client that is
+ * writing.
+ */
 const NAMED_WRITES = 3;
 
 /**
- * Turns committed entries into effects, in order. Entries up to the destination's checkpoint only move the state: the
- * destination has their effects already.
+ * Turns committed entries into effects for the writer, in order. Entries up to the destination's
+ * checkpoint are only replayed into the local state, because the destination already has their
+ * effects.
  */
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
@@ -58,7 +68,7 @@ export class ApplyLoop {
   #commit = 0;
   #resume: (() => void) | undefined;
   #writes = 0;
-  /** One key of each of the last three writes, as a ring. */
+  /** Ring buffer with one key from each of the most recent writes. */
   readonly #writtenKeys: (ByteString | undefined)[] = [];
   #isReady = false;
 
@@ -66,22 +76,30 @@ export class ApplyLoop {
     this.#options = options;
   }
 
-  /** The destination has what was confirmed before the start, with its leases. */
+  /**
+   * True once the destination has everything that was confirmed before the start, including leases.
+   */
   get isReady(): boolean {
     return this.#isReady;
   }
 
-  /** Nothing that came of the source is left to apply. */
+  /** True when every entry received from the source has been applied. */
   get isIdle(): boolean {
     return this.#resume !== undefined;
   }
 
-  /** Entries sent so far with which clients changed keys. A lease that ends takes keys along, but is nobody's write. */
+  /**
+   * Number of entries sent so far in which clients changed keys. Keys deleted by the end of a lease
+   * do not count.
+   */
   get writes(): number {
     return this.#writes;
   }
 
-  /** A key that each of the newest `count` writes changed, the newest first; three at the most, each once. */
+  /**
+   * Returns one key from each of the newest `count` writes, newest first and without duplicates;
+   * three at most.
+   */
   writtenKeys(count: number): readonly ByteString[] {
     const newest = Array.from({ length: Math.min(count, NAMED_WRITES) }, (_, i) => {
       return this.#writtenKeys[(this.#writes - 1 - i) % NAMED_WRITES];
@@ -89,13 +107,13 @@ export class ApplyLoop {
     return [...new Set(newest.filter(key => key !== undefined))];
   }
 
-  /** Entries up to `index` may be applied. */
+  /** Allows entries up to `index` to be applied. */
   committed(index: number): void {
     this.#commit = Math.max(this.#commit, index);
     this.#resume?.();
   }
 
-  /** Wakes the loop: a snapshot is pending, or the leader has told the source's position. */
+  /** Wakes the loop when a snapshot is pending or the source has reported its position. */
   wake(): void {
     this.#resume?.();
   }
@@ -105,7 +123,7 @@ export class ApplyLoop {
     this.#resume?.();
   }
 
-  /** Applies until stopped. Rejects with the first error, which a retry cannot fix. */
+  /** Applies entries until stopped. Rejects with the first error that a retry cannot fix. */
   async run(checkpoint: Checkpoint): Promise<void> {
     const { writer, state, install, sleep = byClock } = this.#options;
     await writer.keepLeases(state.confirmedReader);
@@ -131,8 +149,9 @@ export class ApplyLoop {
   }
 
   /**
-   * Moves the state to entry `index`, which both the log and the destination have. For a promotion without the source,
-   * when the destination is ahead of the log and there is nothing to send.
+   * Replays entries into the state up to `index`, which both the log and the destination must have.
+   * Used by a promotion without the source, when the destination is ahead of the log and there is
+   * nothing to send.
    */
   async moveState(index: number, checkpoint: Checkpoint): Promise<void> {
     const { state } = this.#options;
@@ -146,10 +165,12 @@ export class ApplyLoop {
   }
 
   /**
-   * Brings the state to the destination's position, from snapshots and entries. A destination that was left on its way to
-   * a snapshot that we do not have is compared with the newest state: with an older one, keys would be deleted that the
-   * source has. Leases are revoked only after that, since live keys there may still be bound to leases that have ended
-   * since.
+   * Brings the state to the destination's position, from snapshots and entries.
+   *
+   * If the destination was partly seeded from a snapshot that this instance does not have, it is
+   * compared with the newest state. Comparing with an older one would delete keys that the source
+   * has. Leases are revoked only afterwards, because live keys at the destination may still be
+   * bound to leases that have since ended.
    */
   async #catchUpSilently(checkpoint: Checkpoint): Promise<void> {
     const { state, install, writer, sourceIndex } = this.#options;
@@ -158,7 +179,7 @@ export class ApplyLoop {
     const target = (): number => {
       const { index } = writer.checkpoint?.seeding ?? checkpoint;
       if (index > 0 || !isHalfWay()) return Math.max(index, checkpoint.index);
-      // Our own commit index says little: after a start without a log it is 0.
+      // The local commit index is no substitute: it is 0 after a start without a log.
       return sourceIndex() ?? Number.POSITIVE_INFINITY;
     };
     while (install.isDue || state.resolved.index < target()) {
@@ -173,7 +194,8 @@ export class ApplyLoop {
         if (state.overlayBytes > MAX_SILENT_BYTES) await state.confirmResolved();
       }
       if (signal.aborted) return;
-      // Stay before a revoke until the destination has made it: after a crash only the log can remind us.
+      // Do not confirm past a revoke until it is done at the destination. After a crash, only the
+      // log would record it.
       if (this.#revokedSilently.size === 0) await state.confirmResolved();
     }
     if (isHalfWay()) {
@@ -184,7 +206,10 @@ export class ApplyLoop {
     await state.confirm(state.resolved.index, writer.checkpoint?.index ?? checkpoint.index);
   }
 
-  /** Revokes the leases that a crashed process left at the destination, then confirms the state up to here. */
+  /**
+   * Revokes the leases that a crashed process left at the destination, then confirms the replayed
+   * entries.
+   */
   async #confirmSilent(): Promise<void> {
     const { state, writer } = this.#options;
     const leftOver = [...this.#revokedSilently].filter(id => state.getLease(id) === undefined);
@@ -193,7 +218,10 @@ export class ApplyLoop {
     await state.confirmResolved();
   }
 
-  /** The next committed entries up to `limit`; waits for the first. Empty when stopped. */
+  /**
+   * Returns the next committed entries up to `limit`. If there are none, waits to be woken and
+   * returns an empty array.
+   */
   async #next(limit: number): Promise<readonly Step[]> {
     const { state, install } = this.#options;
     const from = state.resolved.index + 1;
@@ -211,7 +239,10 @@ export class ApplyLoop {
     return [];
   }
 
-  /** A snapshot may take the log away while it is read. */
+  /**
+   * A read error is ignored if a snapshot is due, because the snapshot may have replaced the log
+   * during the read.
+   */
   async #read(from: number, to: number): Promise<readonly Step[]> {
     try {
       return await this.#options.steps.read(from, to);
@@ -226,7 +257,8 @@ export class ApplyLoop {
     if (steps.beside === undefined) return;
     const beside = steps.beside();
     if (beside !== undefined) await this.#submitBeside(beside);
-    // Such changes are not told again after a crash, so a lease may also be too short from before our start.
+    // TTL changes are not reported again after a crash, so a lease may also be too short since
+    // before this start.
     await writer.lengthenLeases(
       beside?.changes.filter(change => change.kind === 'lease-ttl') ?? [],
     );
@@ -234,8 +266,9 @@ export class ApplyLoop {
 
   async #submitBeside(beside: Applied): Promise<void> {
     const { state, writer } = this.#options;
-    // The state must not have an auth change before the destination, since only leases are compared at a start. So drain
-    // first: a batch at the same position that was confirmed later would confirm this change too.
+    // An auth change must not reach the confirmed state before it reaches the destination, since
+    // only leases are compared at startup. Drain first: otherwise confirming an in-flight batch at
+    // the same position would confirm this change too.
     if (beside.changes.some(({ kind }) => kind === 'auth')) {
       await writer.drain(Number.POSITIVE_INFINITY);
     }
@@ -250,11 +283,11 @@ export class ApplyLoop {
     }
   }
 
-  /** Applies entries for TURN_MS at a time; in between, the event loop gets a turn. */
+  /** Applies entries in slices of TIME_SLICE_MS, and yields to the event loop in between. */
   async #applyAll(entries: readonly Step[]): Promise<void> {
     let next = 0;
     while (next < entries.length) {
-      // Few entries may lead to many effects: each change of a user brings all users along.
+      // A few entries can produce large effects: each change to a user carries a copy of all users.
       await this.#options.writer.room();
       if (this.#abort.signal.aborted) return;
       next = await this.#applyTurn(entries, next);
@@ -262,7 +295,10 @@ export class ApplyLoop {
     }
   }
 
-  /** Applies entries for up to TURN_MS. Returns the array index of the first entry that is left. */
+  /**
+   * Applies entries for up to TIME_SLICE_MS. Returns the array index of the first entry that was
+   * not applied.
+   */
   async #applyTurn(entries: readonly Step[], from: number): Promise<number> {
     const { signal } = this.#abort;
     const endMs = performance.now() + TURN_MS;
@@ -270,7 +306,7 @@ export class ApplyLoop {
     for (; next < entries.length && performance.now() < endMs; next += 1) {
       const entry = entries[next] as Step;
       const resolving = this.#options.steps.decide(entry);
-      // Not awaited unless it has to be: that would cost more than most entries do.
+      // Await only when necessary: an await costs more than applying a typical entry.
       const applied = resolving instanceof Promise ? await resolving : resolving;
       if (signal.aborted) break;
       this.#take(entry, applied);
@@ -278,7 +314,10 @@ export class ApplyLoop {
     return next;
   }
 
-  /** Moves the state and the writer's queue in one step: once the state is at an entry, the writer has its effects. */
+  /**
+   * Updates the state and the writer's queue synchronously, so the writer always has the effects of
+   * every entry in the state.
+   */
   #take(entry: Step, applied: Applied): void {
     const { state, filter, writer, onApplied } = this.#options;
     const position = { index: entry.index, term: entry.term };
@@ -315,8 +354,9 @@ function changedKey({ changes }: Applied): ByteString | undefined {
 }
 
 /**
- * Returns the milliseconds to wait for further entries, given how many came last: the time in which as many come again at
- * GATHERED_RATE. Below that rate fewer come and the wait shrinks to 0; above it the wait grows to its maximum.
+ * Returns how many milliseconds to wait for more entries, given the size of the last read: the time
+ * in which the same number would arrive at BATCHING_RATE. Below that rate the reads shrink and the
+ * delay falls to 0. Above it the delay grows to its maximum.
  */
 function gatheringMs(entries: number): number {
   return Math.min(MAX_GATHERING_MS, Math.floor((entries - 1) / GATHERED_RATE));

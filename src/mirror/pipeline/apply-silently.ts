@@ -7,8 +7,9 @@ import type { Steps } from '../source/stream.ts';
 import type { Checkpoint } from '../writer/types.ts';
 
 /**
- * Moves the state by a step that the destination has already: nothing is sent. Returns what the step changed. Errors:
- * SOURCE_HISTORY_DIVERGED when the destination has another one, those of `decide`.
+ * Applies an entry that the destination already has to the local state only, and returns its
+ * changes. Throws SOURCE_HISTORY_DIVERGED if the destination received a different entry at this
+ * index.
  */
 export async function applySilently(
   step: Step,
@@ -16,21 +17,21 @@ export async function applySilently(
   { steps, state }: { readonly steps: Steps; readonly state: State },
 ): Promise<readonly Change[]> {
   refuseOther(step, checkpoint);
-  // Another replica may have settled the step and ended before it could tell us: then the reference member is asked
-  // again.
+  // Another instance may have resolved this entry and exited before sharing the outcome. The
+  // reference member is then queried again.
   const { changes } = await steps.decide(step);
   state.advance({ index: step.index, term: step.term }, changes);
   return changes;
 }
 
 /**
- * Refuses an entry that is not the one that the destination has, as after a restore of the source: nothing else tells when
- * the data directory is lost. Errors: SOURCE_HISTORY_DIVERGED.
+ * Throws SOURCE_HISTORY_DIVERGED if the entry differs from the one that the checkpoint records, as
+ * after a restore of the source. If the data directory was lost, this is the only evidence.
  */
 function refuseOther(entry: Step, { index, term, known }: Checkpoint): void {
-  // A checkpoint that came from a 3.4 file has no term.
+  // A checkpoint created from a 3.4 snapshot file has no term.
   const isOfTerm = entry.index !== index || term === 0 || term === entry.term;
   if (isOfTerm && (entry.index !== known?.index || entryId(entry) === known.id)) return;
-  const text = `the source has another entry ${entry.index} than the one that the destination has from it`;
+  const text = `entry ${entry.index} at the source differs from the one that was replicated to the destination`;
   throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }

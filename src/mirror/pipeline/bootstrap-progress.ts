@@ -5,8 +5,8 @@ import { describeProgress } from '../../server/status/phase.ts';
 const REPORT_MS = 5_000;
 
 /**
- * How far a bootstrap is: one line of the log per interval, also while the destination gives no answer, and the
- * numbers for /status, the metrics and the bar.
+ * Tracks the progress of a bootstrap for /status, the metrics and the progress bar. Also logs it at
+ * a fixed interval, even while the destination is not responding.
  */
 export class BootstrapProgress {
   readonly #logger: Logger;
@@ -18,19 +18,19 @@ export class BootstrapProgress {
     this.#logger = logger;
   }
 
-  /** undefined outside of a bootstrap. */
+  /** undefined unless a bootstrap is running. */
   get current(): Progress | undefined {
     return this.#current;
   }
 
-  /** A step begins; `total` is 0 where it is not known. */
+  /** Starts a step. `total` is 0 if unknown. */
   start(step: Progress['step'], index: number, total: number): void {
     this.#startedMs = performance.now();
     this.#current = { step, index, done: 0, total, writes: 0, seconds: 0 };
     this.#timer ??= setInterval(() => this.#log(), REPORT_MS);
   }
 
-  /** @param total the new total, if it is known by now */
+  /** @param total the new total, if it has become known */
   report(done: number, writes: number, total = this.#current?.total ?? 0): void {
     if (this.#current !== undefined) {
       this.#current = { ...this.#current, done, total, writes, seconds: this.#seconds() };

@@ -14,7 +14,7 @@ import { LeaseKeeper } from '../writer/lease-keeper.ts';
 import type { DestinationParts } from '../writer/parts.ts';
 import { DestinationWriter, type WriterOptions } from '../writer/writer.ts';
 
-/** The writer of the destination, and its parts. */
+/** The destination's writer and the components it uses. */
 export interface Destination
   extends Pick<DestinationParts, 'client' | 'filter' | 'leases' | 'auth'> {
   readonly writer: DestinationWriter;
@@ -24,11 +24,14 @@ type DestinationEvents = Pick<
   WriterOptions,
   'onConfirmed' | 'onBatch' | 'onRetry' | 'onRecovered' | 'fence'
 > & {
-  /** Called with errors that don't stop the writing. */
+  /** Called with errors that do not stop replication. */
   readonly onTrouble?: (error: SyncerError) => void;
 };
 
-/** Wires the writer and its parts. Errors: CONFIG_INVALID for filters and limits that can't work. */
+/**
+ * Builds the writer and its components. Throws CONFIG_INVALID if the filters or limits are
+ * unusable.
+ */
 export function buildDestination(
   config: FilterConfig & DestinationConfig & ProgramConfig,
   client: EtcdClient,

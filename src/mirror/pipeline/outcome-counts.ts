@@ -1,6 +1,9 @@
 import type { Outcome } from '../../base/model/changes.ts';
 
-/** Counts entries by outcome between two calls of `take`: a metrics counter is too slow for every entry. */
+/**
+ * Counts entries by outcome between two calls of `take`. A metrics counter is too slow to update
+ * for every entry.
+ */
 export class OutcomeCounts {
   #counts = new Map<Outcome['kind'], number>();
 

@@ -29,30 +29,38 @@ import { SnapshotInstall } from './snapshot-install.ts';
 import { StateCommits } from './state-commits.ts';
 
 /*
- * From a source to the destination. Read this file, then apply-loop.ts. It knows sources only through
- * source.ts.
+ * The data path from a source to the destination. Read this file, then apply-loop.ts. It depends
+ * only on the source interface (source.ts), never on a particular source.
  */
 
 const DRAIN_MS = 10_000;
 
-/** The parts that a pipeline is built from, and its callbacks. */
 interface PipelineOptions {
   readonly source: OpenedSource;
   /** Client of the destination. */
   readonly client: EtcdClient;
-  /** With --ha: the proof that this replica leads. */
+  /** With --ha: returns the proof that this instance is the active one. */
   readonly fence?: (() => Fence) | undefined;
-  /** Refuses to go on when another etcd-syncer replicates the other way; see the function `refuseReversed`. */
+  /**
+   * Rejects if another etcd-syncer replicates in the opposite direction; see the function
+   * `refuseReversed`.
+   */
   readonly refuseReversed: () => Promise<void>;
-  /** Called when the destination has everything that the source had at our start, and again after entries were missing. */
+  /**
+   * Called when the destination has everything that the source had at startup, and again whenever
+   * it catches up after entries were missing.
+   */
   readonly onCaughtUp?: () => void;
-  /** Called once, when the checkpoint is claimed: the destination can be promoted from then on. */
+  /**
+   * Called once, when the checkpoint has been claimed. The destination can be promoted from then
+   * on.
+   */
   readonly onWriting?: () => void;
 }
 
 /**
- * The way of the data, from a source to the destination: the source's steps move the state and become effects, which the
- * writer sends in batches. Read ApplyLoop for the middle of it.
+ * Replicates one open source to the destination. ApplyLoop applies the source's entries to the
+ * local state and turns them into effects, which DestinationWriter sends in batches.
  */
 export class Pipeline {
   readonly storage: KeptState;
@@ -60,7 +68,10 @@ export class Pipeline {
   readonly source: SourceStream;
   readonly lag = new LagClock();
   readonly outcomes = new OutcomeCounts();
-  /** How many entries the destination has confirmed of this source since it was opened; those of snapshots do not count. */
+  /**
+   * Number of entries that the destination has confirmed since the source was opened, excluding
+   * those covered by snapshots.
+   */
   confirmedEntries = 0;
   readonly #context: RunContext;
   readonly #options: PipelineOptions;
@@ -69,7 +80,7 @@ export class Pipeline {
   readonly #catchUp: CatchUp;
   readonly #install: SnapshotInstall;
   readonly #stalls: StallMonitor;
-  /** undefined until the checkpoint is claimed, and where a chain was declared. */
+  /** undefined until the checkpoint is claimed, and with --dest-is-clone. */
   #upstream: UpstreamWatch | undefined;
   readonly #abort = new AbortController();
   readonly #ended: Promise<SyncerError | undefined>;
@@ -79,10 +90,10 @@ export class Pipeline {
   #isBlocked = false;
   /** Last entry that the destination confirmed. The state follows up to 50 ms later. */
   #confirmedIndex = 0;
-  /** We are the first to write to the destination. */
+  /** True if nothing had been replicated to the destination before this run. */
   #isNew = false;
   #isPromoted = false;
-  /** No checkpoint is to be left at the destination. */
+  /** True if the checkpoint must be deleted on shutdown. */
   #isWithdrawn = false;
   #isFrozen = false;
   #applying: Promise<void> = Promise.resolve();
@@ -169,29 +180,32 @@ export class Pipeline {
     return this.#isDraining ? undefined : this.#stalls.stall;
   }
 
-  /** The error that has ended the pipeline, if one has. */
+  /** The error that ended the pipeline, if any. */
   get failure(): SyncerError | undefined {
     return this.#failure;
   }
 
-  /** The last attempt to write to the destination has failed, or the checkpoint is not claimed yet. */
+  /**
+   * True if the last attempt to write to the destination failed, or the checkpoint is not claimed
+   * yet.
+   */
   get isBlocked(): boolean {
     return this.#isBlocked || this.destination.writer.checkpoint === undefined;
   }
 
-  /** Progress of a bootstrap under way; undefined outside. */
+  /** undefined unless a bootstrap is running. */
   get progress(): Progress | undefined {
     const reading = this.source.incomingSnapshot?.progress;
     const progress = reading && { ...reading, writes: 0 };
     return this.#install.progress ?? progress;
   }
 
-  /** The checkpoint is claimed. */
+  /** True from the claim of the checkpoint until the pipeline ends. */
   get isWriting(): boolean {
     return this.destination.writer.checkpoint !== undefined && !this.#abort.signal.aborted;
   }
 
-  /** No further entry is taken, for good. */
+  /** True once the pipeline has permanently stopped accepting entries. */
   get isFrozen(): boolean {
     return this.#isFrozen;
   }
@@ -209,7 +223,7 @@ export class Pipeline {
     return this.source.committed;
   }
 
-  /** Last entry that the source is known to have committed, whether or not it has come. */
+  /** Last entry that the source is known to have committed, whether or not it has been received. */
   get sourceCommitted(): number {
     return Math.max(this.committed, this.source.progress.index);
   }
@@ -247,27 +261,33 @@ export class Pipeline {
     return this.source.progress.rate;
   }
 
-  /** A snapshot is being received, or brought to the destination. */
+  /** True while a snapshot is being received or written to the destination. */
   get isSnapshotComing(): boolean {
     return this.source.incomingSnapshot !== undefined || this.progress !== undefined;
   }
 
-  /** An index that was committed when this was called; undefined when the source told none in time. */
+  /**
+   * Returns an index that was committed at the time of the call, or undefined if the source does
+   * not respond in time.
+   */
   async readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
     return await this.source.barrier(timeoutMs, signal);
   }
 
-  /** Takes no further entry, for good; resolves when all that were taken are confirmed. Errors: those of the writer. */
+  /** Permanently stops accepting entries, and resolves when all accepted entries are confirmed. */
   async freeze(): Promise<void> {
     this.#isFrozen = true;
     this.#apply.stop();
     await this.#applying;
     if (!(await this.destination.writer.drain(Number.POSITIVE_INFINITY))) {
-      throw new SyncerError('INTERNAL', 'the writer ended before all was confirmed');
+      throw new SyncerError('INTERNAL', 'the writer stopped before all entries were confirmed');
     }
   }
 
-  /** The destination is promoted: the end of the seat is no failure any more. */
+  /**
+   * Records that the destination is promoted. From now on, losing the source or the learner is not
+   * a failure.
+   */
   promoted(): void {
     this.#isPromoted = true;
   }
@@ -280,7 +300,7 @@ export class Pipeline {
     return await this.source.writesAfter(index);
   }
 
-  /** Replicates until `stop` or an error that a retry cannot fix, with which it rejects. */
+  /** Replicates until `stop` is called. Rejects with the first error that a retry cannot fix. */
   async run(signal: AbortSignal): Promise<void> {
     try {
       if (this.#options.source.isStarted === true) this.#joinSource();
@@ -290,29 +310,35 @@ export class Pipeline {
       const error = await this.#ended;
       if (error !== undefined) throw error;
     } finally {
-      // Also when the start fails half way: what runs already would keep the process alive.
+      // Also needed after a partial start: the components already running would keep the process
+      // alive.
       await this.#shutDown();
     }
   }
 
-  /** Ends after what is under way is confirmed, or DRAIN_MS later. */
+  /** Stops once the pending writes are confirmed, or after DRAIN_TIMEOUT_MS. */
   stop(): void {
     this.#end(undefined);
   }
 
-  /** Ends at once: another replica writes. */
+  /**
+   * Stops immediately, without draining, for example because another instance has become active.
+   */
   abandon(error: SyncerError): void {
     this.destination.writer.stop();
     this.#fail(error);
   }
 
-  /** Takes over the positions of a source that is already followed: its earlier events went to the standby. */
+  /**
+   * Reads the positions of a source that is already running. Its earlier events went to the passive
+   * follower.
+   */
   #joinSource(): void {
     this.#onCommitted(this.committed);
     this.#followStand();
   }
 
-  /** Starts writing in the background; any error but an abort fails the pipeline. */
+  /** Starts writing in the background. Any error other than an abort fails the pipeline. */
   #write(signal: AbortSignal): void {
     this.#writing = this.#writeToDestination().catch((error: unknown) => {
       if (error !== signal.reason && !isAbort(error)) this.#fail(toSyncerError(error));
@@ -341,7 +367,8 @@ export class Pipeline {
     if (ownershipOf(this.destination.filter, checkpoint).leases) void this.#sweepLeases();
     if (this.destination.filter.sharesKeys) void this.#bringBackKeys();
     await this.#settleHeld(checkpoint);
-    // Entries that the destination has were committed, whether or not a leader is there to say so.
+    // Entries that the destination has are known to be committed, even if the source has no leader
+    // to confirm it.
     const isHere = this.source.holds(checkpoint);
     this.#apply.committed(Math.max(this.committed, isHere ? checkpoint.index : 0));
     this.#applying = this.#apply.run(checkpoint);
@@ -350,7 +377,10 @@ export class Pipeline {
     await done;
   }
 
-  /** Retries held auth changes, but only if the state matches the destination: an older one would undo later changes. */
+  /**
+   * Retries held auth changes, but only if the state matches the destination. An older state would
+   * undo later changes.
+   */
   async #settleHeld({ index, partsDone, seeding, isChangingAuth }: Checkpoint): Promise<void> {
     const { client, auth, filter } = this.destination;
     const { confirmedReader, checkpointIndex } = this.storage.state;
@@ -361,8 +391,9 @@ export class Pipeline {
   }
 
   /**
-   * Ends the pipeline when our writes come back: an etcd-syncer for the other direction may have started with us, or
-   * after us. The new one gives way, and the other one waits for that.
+   * Ends the pipeline if a replication loop appears, since an etcd-syncer for the opposite
+   * direction may start at the same time or later. The newer of the two exits, and the older one
+   * waits for that.
    */
   #watchUpstream(isNew: boolean): void {
     const { config } = this.#context;
@@ -448,7 +479,7 @@ export class Pipeline {
 
   #followStand(): void {
     const { index, isMissing } = this.source.progress;
-    // The source may signal other news before it has told its first index.
+    // A progress event can arrive before the source has reported its first index.
     if (index > 0) {
       this.lag.committed(index, Math.floor(performance.now()));
       this.#catchUp.told(index, isMissing);
@@ -464,7 +495,8 @@ export class Pipeline {
     const isHere = source.committed > confirmed || this.#install.progress !== undefined;
     const isBehind = !this.#isFrozen && (isHere || this.sourceCommitted > confirmed);
     const side = isHere || this.isBlocked ? 'destination' : 'source';
-    // Leases are also polled, so their changes are no sign that missing entries arrive.
+    // Leases are also polled, so lease activity does not show that the missing entries are
+    // arriving.
     const leaseWork = isHere || !this.isReady ? leases.stats.granted + leases.stats.revoked : 0;
     const incoming = source.incomingSnapshot;
     return {
@@ -492,9 +524,9 @@ export class Pipeline {
   }
 
   #fail(error: SyncerError): void {
-    // After a promotion, errors of the source or of our seat no longer matter.
+    // After a promotion, errors of the source or the learner no longer matter.
     if (this.#isPromoted && isOfSource(error.code)) return;
-    // Entries received since may belong to the other history: none of them may reach the destination.
+    // Queued entries may belong to the diverged history, and must not reach the destination.
     if (error.code === 'SOURCE_HISTORY_DIVERGED') this.destination.writer.stop();
     this.#failure ??= error;
     this.#end(error);

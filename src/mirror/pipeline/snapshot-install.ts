@@ -18,18 +18,18 @@ interface SnapshotInstallOptions {
   readonly pending: PendingSnapshots;
   readonly state: State;
   readonly writer: Pick<DestinationWriter, 'checkpoint' | 'isBlank' | 'seed'>;
-  /** undefined = the source never had another history. */
+  /** undefined if the source never had an earlier history. */
   readonly former?: FormerState;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** The destination and the state stand at `index`. */
+  /** Called when the destination and the state have both reached `index`. */
   readonly onInstalled: (index: number) => void;
 }
 
 /**
- * Brings a pending snapshot to the destination and makes it the state: it is loaded into a new
- * generation beside the old one, the difference is written, and then the new one replaces the old. Each
- * step can be repeated after a crash.
+ * Installs a pending snapshot at the destination and in the local state. The snapshot is loaded
+ * into a new state generation next to the old one, the difference is written to the destination,
+ * and the new generation then replaces the old. Each step can be repeated after a crash.
  */
 export class SnapshotInstall {
   readonly #options: SnapshotInstallOptions;
@@ -40,7 +40,7 @@ export class SnapshotInstall {
     this.#progress = new BootstrapProgress(options.logger);
   }
 
-  /** True when there is a snapshot that the state has not reached. */
+  /** True if a pending snapshot is ahead of the state. */
   get isDue(): boolean {
     const { pending, state } = this.#options;
     return (pending.find()?.position.index ?? 0) > state.confirmed.index;
@@ -50,20 +50,23 @@ export class SnapshotInstall {
     return this.#progress.current;
   }
 
-  /** Installs the snapshot that is due. Errors: SNAPSHOT_DAMAGED and the like, STATE_WRITE, those of Seeding. */
+  /**
+   * Installs the snapshot that is due, if any. Throws a code such as SNAPSHOT_DAMAGED if it is
+   * unreadable, and STATE_WRITE if it cannot be stored.
+   */
   async run(): Promise<void> {
     const { pending, onInstalled } = this.#options;
     const snapshot = this.#choose();
     if (snapshot === undefined) return;
     const { index } = snapshot.position;
-    // Older snapshots are of no use any more; a newer one is installed after this one.
+    // Older snapshots are obsolete. A newer one is installed after this one.
     await pending.removeUpTo(index - 1);
     await this.bring(snapshot);
     await pending.removeUpTo(index);
     onInstalled(index);
   }
 
-  /** Makes a snapshot the state, of this process and of the destination. Errors: those of `run`. */
+  /** Brings both the local state and the destination to a snapshot. */
   async bring(snapshot: PendingSnapshot): Promise<void> {
     const { state, writer } = this.#options;
     await this.#progress.during(async () => {
@@ -83,7 +86,7 @@ export class SnapshotInstall {
     });
   }
 
-  /** Loads a snapshot and has `compare` look at it; what was loaded is kept for `bring`. */
+  /** Loads a snapshot and passes it to `compare`. The loaded data is kept for `apply`. */
   async preview<T>(
     snapshot: PendingSnapshot,
     compare: (
@@ -108,8 +111,9 @@ export class SnapshotInstall {
   }
 
   /**
-   * Compares the destination with our state, which is at least as new as any snapshot that it was being brought to. For a
-   * destination that was left half way, or held foreign keys.
+   * Compares the destination with the local state and writes the difference. The state must be at
+   * least as new as any snapshot that the destination was being seeded from. Used when seeding was
+   * interrupted, or the destination held foreign keys.
    */
   async compareWithState(): Promise<void> {
     const { state, writer, former, logger } = this.#options;
@@ -126,7 +130,9 @@ export class SnapshotInstall {
     });
   }
 
-  /** Picks the newest snapshot, unless the destination is already being brought to an older one. */
+  /**
+   * Picks the newest snapshot, unless the destination is already being seeded from an older one.
+   */
   #choose(): PendingSnapshot | undefined {
     const { pending, writer } = this.#options;
     const seeding = writer.checkpoint?.seeding;
@@ -142,7 +148,10 @@ export class SnapshotInstall {
     await loadState(snapshot, store, { position, membership, onProgress, signal });
   }
 
-  /** The destination holds nothing: it gets the rows as they are read, and not when all are loaded. */
+  /**
+   * For an empty destination: writes the rows as they are read, without waiting for the load to
+   * finish.
+   */
   async #seedWhileLoading(pending: PendingSnapshot, store: Store): Promise<void> {
     const { writer, signal } = this.#options;
     const { position, membership } = pending;
@@ -173,7 +182,7 @@ export class SnapshotInstall {
 
   async #seed({ position }: PendingSnapshot, store: Store): Promise<void> {
     const { state, writer, former, logger } = this.#options;
-    // A checkpoint behind the snapshot: the destination is there already, by way of the log.
+    // The destination has already reached the snapshot's position through the log.
     if ((writer.checkpoint?.index ?? 0) >= position.index) return;
     this.#progress.start('comparing', position.index, store.key.count);
     await writer.seed({
@@ -189,9 +198,12 @@ export class SnapshotInstall {
   }
 
   /**
-   * Returns true when the destination holds what the confirmed state says. Entries without effects move the state and not
-   * the checkpoint; on the way to a snapshot the state may have gone ahead silently. If part of the next entry is there,
-   * no state tells which part; before the first entry, all data there is somebody else's.
+   * True if the destination holds exactly what the confirmed state contains.
+   *
+   * The state may be ahead of the checkpoint, because entries without effects advance only the
+   * state. During seeding the two must be equal, because replay may have moved the state ahead. No
+   * state matches a partly written entry, and before the first entry all data at the destination is
+   * foreign.
    */
   #isStateThere(): boolean {
     const { state, writer } = this.#options;

@@ -1,12 +1,16 @@
 import type { State } from '../../storage/state/state.ts';
 
 /**
- * The least time between two commits of the state. Each costs two threads a turn and the disk an fsync; entries lost in a
- * crash are applied again, from the log and without a write to the destination.
+ * Minimum interval between two commits of the state. Each commit costs an fsync and a round trip
+ * between two threads. Entries lost in a crash are replayed from the log, without writing to the
+ * destination.
  */
 const SPACING_MS = 50;
 
-/** Tells the state what the destination has confirmed: the first time at once, then at most every SPACING_MS. */
+/**
+ * Commits the destination's confirmed position to the local state: immediately the first time, then
+ * at most once per MIN_INTERVAL_MS.
+ */
 export class StateCommits {
   readonly #state: Pick<State, 'confirm'>;
   #index = 0;
@@ -19,19 +23,19 @@ export class StateCommits {
     this.#state = state;
   }
 
-  /** Resolves when the state has confirmed at least these indexes. Errors: those of State.confirm. */
+  /** Resolves when the state has confirmed at least these indexes. */
   confirm(index: number, checkpointIndex: number): Promise<void> {
     this.#index = Math.max(this.#index, index);
     this.#checkpointIndex = Math.max(this.#checkpointIndex, checkpointIndex);
     if (this.#pending === undefined) {
       this.#pending = this.#turn().then(() => this.#commit());
-      // The caller of `confirm` gets the failure; `idle` only waits.
+      // The caller of `confirm` receives the failure; `idle` only waits.
       this.#last = this.#pending.catch(() => undefined);
     }
     return this.#pending;
   }
 
-  /** Resolves when nothing is on its way to the state any more. */
+  /** Resolves when no commit is pending. */
   async idle(): Promise<void> {
     await this.#last;
   }

@@ -9,16 +9,22 @@ import {
 import type { CertificateConfig } from '../../server/status/certificate-watch.ts';
 import { filesInUse, type SecureServer } from '../../server/status/certificate-watch.ts';
 
-/** Checks the expiry of the certificates that our side shows and trusts. Errors: TLS_FILES. */
+/**
+ * Checks the expiry of the certificates that etcd-syncer presents and trusts. Throws TLS_FILES if a
+ * file is unusable.
+ */
 export async function lookAtOwnEnds(config: CertificateConfig): Promise<readonly Finding[]> {
   const nowMs = Date.now();
   const ends = await endsOfFiles(filesInUse(config));
-  // An expired peer certificate is reported by its own check.
+  // An expired peer certificate is reported by a separate check.
   const others = ends.filter(({ at, endMs }) => at !== config.peerCertFile || endMs > nowMs);
-  return judge('our certificates', others, nowMs);
+  return judge('local certificates', others, nowMs);
 }
 
-/** Checks the expiry of the servers' certificates. Other checks report an unreachable server. Errors: TLS_FILES. */
+/**
+ * Checks the expiry of the servers' certificates. Unreachable servers are left to other checks.
+ * Throws TLS_FILES if a local file is unusable.
+ */
 export async function lookAtServerEnds(
   side: 'source' | 'destination' | 'standby',
   servers: readonly SecureServer[],
@@ -34,7 +40,7 @@ export async function lookAtServerEnds(
 function judge(check: string, ends: readonly CertificateEnd[], nowMs: number): readonly Finding[] {
   const [first] = ends.toSorted((a, b) => a.endMs - b.endMs);
   if (first === undefined) return [];
-  if (!endsSoon(first, nowMs)) return [ok(check, `${describeEnd(first, nowMs)}, the first to end`)];
+  if (!endsSoon(first, nowMs)) return [ok(check, `${describeEnd(first, nowMs)} (the first to expire)`)];
   return ends
     .filter(end => endsSoon(end, nowMs))
     .map(end =>

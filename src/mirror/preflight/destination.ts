@@ -22,13 +22,13 @@ import { refuseSource, type SourceIdentity } from '../writer/refuse-source.ts';
 import { refusePromoted } from '../writer/validate-checkpoint.ts';
 import { type Limit, maxRequestBytes, maxTxnOps } from './limits.ts';
 
-/** Never written: its transaction's condition does not hold. */
+/**
+ * Key suffix for the permission check. It is never written, because the transaction's condition is
+ * always false.
+ */
 const NEVER_WRITTEN = '__etcd_syncer_preflight__' as ByteString;
 
-/**
- * Checks that the destination has no alarms, has a leader, and is not the source. Errors: those of refuseSource and the
- * client.
- */
+/** Checks that the destination has a leader, has no alarms, and is not the source. */
 export async function lookAtHealth(
   config: DestinationConfig,
   client: EtcdClient,
@@ -41,7 +41,7 @@ export async function lookAtHealth(
     : (await readHeader(client, utf8ToByteString(config.checkpointPrefix))).clusterId;
   if (source !== undefined) await refuseSource(client, id, source);
   if (status === undefined) {
-    return unknown(check, `cluster ${id.toString(16)} tells its alarms to the role root alone`);
+    return unknown(check, `cluster ${id.toString(16)} reports its alarms to the root role only`);
   }
   const { errors, leader } = status;
   const alarms = errors ?? [];
@@ -49,12 +49,12 @@ export async function lookAtHealth(
     alarms.some(text => text.includes(alarm)),
   );
   if (raised !== undefined) return failed(check, `DEST_${raised}`, alarms.join(', '));
-  if (toId(leader) === 0n) return failed(check, 'DEST_UNREACHABLE', 'it has no leader');
+  if (toId(leader) === 0n) return failed(check, 'DEST_UNREACHABLE', 'the cluster has no leader');
   if (alarms.length > 0) return warning(check, 'DEST_REFUSED', alarms.join(', '));
   return ok(check, `cluster ${id.toString(16)}, no alarms`);
 }
 
-/** undefined = our user may not ask. Errors: all others of the client. */
+/** Returns undefined if the user lacks permission. */
 async function statusOf(client: EtcdClient): Promise<pb.StatusResponse | undefined> {
   try {
     return await client.status();
@@ -65,8 +65,8 @@ async function statusOf(client: EtcdClient): Promise<pb.StatusResponse | undefin
 }
 
 /**
- * Checks that we may write where we have to, by a transaction with a put for each prefix whose condition never holds. It
- * changes nothing, but the members check its permissions as for any other.
+ * Checks write permission with a transaction that has a put for each prefix, and a condition that
+ * is always false. It changes nothing, but etcd checks its permissions as usual.
  */
 export async function lookAtDestRights(
   config: FilterConfig & DestinationConfig,
@@ -87,27 +87,27 @@ export async function lookAtDestRights(
   });
   const lacks = (await mayCompact(client))
     ? []
-    : ['nothing is compacted there, so that its database grows', 'promote refuses --bump-revision'];
-  const user = client.user ?? 'our user';
+    : ['the destination cannot be compacted, so its database will grow', 'promote refuses --bump-revision'];
+  const user = client.user ?? 'the destination user';
   if (client.user !== undefined) {
     if (!(await client.authIsOn())) return ok(check, 'auth is off');
     const roles = await client.userRoles(utf8ToByteString(client.user));
     if (config.auth !== 'skip' && roles?.includes(ROOT) !== true) {
-      lacks.push('users and roles cannot be carried over (or give --auth=skip)');
+      lacks.push('users and roles cannot be replicated (--auth=skip turns that off)');
     }
   }
   if (lacks.length === 0 && client.user !== undefined && !(await renewsLeases(client))) {
-    const text = `${client.endpoint} does not renew leases, as a grpc-proxy with auth on: name members in --dest-endpoints`;
+    const text = `${client.endpoint} does not renew leases, which is typical of a grpc-proxy with auth enabled: list the members themselves in --dest-endpoints`;
     return warning(check, 'DEST_LEASES_END', text);
   }
-  if (lacks.length === 0) return ok(check, `${user} may write where it has to`);
-  const text = `${user} may write, but has not the role root: ${lacks.join('; ')}`;
+  if (lacks.length === 0) return ok(check, `${user} has the required write permissions`);
+  const text = `${user} can write, but lacks the root role: ${lacks.join('; ')}`;
   return warning(check, 'DEST_PERMISSION', text);
 }
 
 /**
- * Checks the data that a start would find at the destination. Errors: those of the client, DEST_CHECKPOINT_FORMAT,
- * DEST_PROMOTED.
+ * Checks the data that `run` would find at the destination. Throws DEST_PROMOTED if it was
+ * promoted, and DEST_CHECKPOINT_FORMAT if its checkpoint is unreadable.
  */
 export async function lookAtContents(
   config: FilterConfig & DestinationConfig & ProgramConfig,
@@ -124,7 +124,7 @@ export async function lookAtContents(
   }
   const { onNonempty } = config;
   if (checkpoint?.keepsForeign === true && onNonempty === 'prune') {
-    const text = 'it was merged into what others have there; --on-nonempty=prune: their keys go';
+    const text = "the source was merged with other writers' keys; --on-nonempty=prune will delete those keys";
     return warning(check, 'DEST_NOT_EMPTY', text);
   }
   try {
@@ -132,17 +132,17 @@ export async function lookAtContents(
   } catch (error) {
     if (!(error instanceof SyncerError) || error.code !== 'DEST_NOT_EMPTY') throw error;
     if (onNonempty === 'refuse') return failed(check, error.code, error.message);
-    const what = onNonempty === 'merge' ? 'foreign keys stay' : 'keys that the source lacks go';
+    const what = onNonempty === 'merge' ? 'existing keys will be kept' : 'keys that the source lacks will be deleted';
     return warning(check, error.code, `${error.message}; --on-nonempty=${onNonempty}: ${what}`);
   }
   return checkpoint === undefined
-    ? ok(check, 'empty where keys are to land')
-    : ok(check, `a checkpoint of this source at index ${formatCount(checkpoint.index)}`);
+    ? ok(check, 'no keys under the destination prefixes')
+    : ok(check, `has a checkpoint of this source at index ${formatCount(checkpoint.index)}`);
 }
 
 /**
- * Checks that the destination is safe for clients that hold revisions of the source. Errors: those of the destination's
- * client.
+ * Checks that the destination's revision is high enough for clients that hold revisions of the
+ * source.
  */
 export async function lookAtRevisions(
   config: FilterConfig & DestinationConfig,
@@ -151,12 +151,12 @@ export async function lookAtRevisions(
 ): Promise<Finding> {
   const check = 'revisions';
   const revisions = await readRevisions(config, source, client);
-  if (revisions.source === 0) return unknown(check, "nothing tells the source's");
+  if (revisions.source === 0) return unknown(check, "the source's revision is not available");
   const { state, text } = judgeRevisions(revisions.source, revisions.destination);
   return state === 'high' ? ok(check, text) : notice(check, 'DEST_REVISION_LOW', text);
 }
 
-/** Our flags and the source's limits against those of the destination. Errors: those of the clients. */
+/** Checks the configured request limits, and the source's, against those of the destination. */
 export async function lookAtLimits(
   config: DestinationConfig,
   source: EtcdClient | undefined,
@@ -170,7 +170,7 @@ export async function lookAtLimits(
 
 function opsFinding({ maxTxnOps: ours }: DestinationConfig, theirs: Limit): Finding {
   const check = 'limit of operations';
-  const text = `--max-txn-ops is ${ours}, the destination takes ${shown(theirs, formatCount)}`;
+  const text = `--max-txn-ops is ${ours}, the destination accepts ${shown(theirs, formatCount)}`;
   return ours > theirs.value && theirs.isExact
     ? failed(check, 'DEST_LIMITS', text)
     : ok(check, text);
@@ -182,8 +182,8 @@ function bytesFinding(
   ofSource: Limit | undefined,
 ): Finding {
   const check = 'limit of bytes';
-  const source = ofSource === undefined ? '' : `, the source takes ${shown(ofSource, formatBytes)}`;
-  const text = `--max-request-bytes is ${formatBytes(ours)}, the destination takes ${shown(theirs, formatBytes)}${source}`;
+  const source = ofSource === undefined ? '' : `, the source accepts ${shown(ofSource, formatBytes)}`;
+  const text = `--max-request-bytes is ${formatBytes(ours)}, the destination accepts ${shown(theirs, formatBytes)}${source}`;
   if (ours > theirs.value && theirs.isExact) return failed(check, 'DEST_LIMITS', text);
   if (theirs.isExact && (ofSource?.value ?? 0) > theirs.value) {
     return warning(check, 'LIMITS_DIFFER', text);
@@ -195,12 +195,15 @@ function shown({ value, isExact }: Limit, format: (value: number) => string): st
   return isExact ? format(value) : `${format(value)} or more`;
 }
 
-/** `etcd grpc-proxy` answers a keepalive that members refuse, too, but not before five seconds have gone by. */
+/**
+ * Must be below 5 s. After that, `etcd grpc-proxy` answers even a keepalive that the members
+ * rejected.
+ */
 const ANSWER_MS = 4_000;
-/** An ID that no lease has, so that the trial keepalive renews none. */
+/** An ID that no lease has, so that the trial keepalive renews nothing. */
 const NO_LEASE = 0x7e7c_d57a_6e5b_1001n;
 
-/** Returns true when keepalives get through to the members. Errors: those of the client when it can't log in. */
+/** Returns true if keepalives reach the members. Throws if the client cannot log in. */
 async function renewsLeases(client: Pick<EtcdClient, 'keepAlive'>): Promise<boolean> {
   const stream = await client.keepAlive();
   let timer: NodeJS.Timeout | undefined;
@@ -222,7 +225,10 @@ type Reader = Pick<EtcdClient, 'range'>;
 
 const CHECK = 'other etcd-syncers';
 
-/** Checks for other etcd-syncers that write to the destination, or from it to the source. Errors: those of the clients. */
+/**
+ * Checks for other etcd-syncers that write to the destination, or that replicate from the
+ * destination to the source.
+ */
 export async function lookAtOtherPairs(
   { checkpointPrefix, destIsClone }: Pick<DestinationConfig, 'checkpointPrefix' | 'destIsClone'>,
   source: Reader | undefined,
@@ -237,11 +243,11 @@ export async function lookAtOtherPairs(
   const shared =
     others.length === 0
       ? ok(CHECK, 'none with this --checkpoint-prefix')
-      : warning(CHECK, 'DEST_SHARED', `cluster ${ids.join(', ')} is replicated there, too`);
+      : warning(CHECK, 'DEST_SHARED', `cluster ${ids.join(', ')} is also replicated to this destination`);
   if (source === undefined || destIsClone) return [shared];
   const here = await writersIfAllowed(source, checkpointPrefix);
   if (here === undefined) {
-    const text = `whether one replicates the other way: our user may not read ${JSON.stringify(checkpointPrefix)} at the source`;
+    const text = `cannot check for replication in the opposite direction: the source user may not read ${JSON.stringify(checkpointPrefix)}`;
     return [shared, unknown(CHECK, text)];
   }
   const found = wayBack(here.checkpoints, there.clusterId);
@@ -250,7 +256,10 @@ export async function lookAtOtherPairs(
   return [failed(CHECK, code, message)];
 }
 
-/** undefined = our user may not read at the source; following it needs no such right. */
+/**
+ * Returns undefined if the source user may not read the prefix. Replication itself does not need
+ * that permission.
+ */
 async function writersIfAllowed(source: Reader, prefix: string): Promise<Writers | undefined> {
   try {
     return await readWriters(source, prefix);

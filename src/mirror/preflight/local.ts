@@ -16,12 +16,12 @@ const SYNCS = 20;
 const ENOUGH_MS = 1_000;
 const BLOCK_BYTES = 8 * 1024;
 /**
- * The median fsync time that counts as slow. etcd wants p99 below 10 ms; our disk may be slower, as nobody waits for a
- * single entry.
+ * The median fsync time above which the disk counts as slow. etcd needs a p99 below 10 ms. This
+ * disk can be slower, because no client waits for an individual entry.
  */
 const SLOW_MS = 100;
 
-/** Notes when a promotion can be requested on this host only. */
+/** Adds a notice if a promotion can only be requested from this host. */
 export function lookAtOperators({
   httpTokenFile,
   httpClientCaFile,
@@ -31,7 +31,10 @@ export function lookAtOperators({
   return [notice('operators', 'HTTP_FORBIDDEN', text)];
 }
 
-/** Checks that `run` could listen on its HTTP port. Errors: HTTP_LISTEN. */
+/**
+ * Checks that `run` could listen on its HTTP port. Throws HTTP_LISTEN for any failure except a port
+ * in use.
+ */
 export async function lookAtHttpPort({
   httpListen: listen,
 }: HttpConfig): Promise<readonly Finding[]> {
@@ -42,14 +45,17 @@ export async function lookAtHttpPort({
   } catch (error) {
     const { cause } = toSyncerError(error);
     if (systemCode(cause) !== 'EADDRINUSE') throw error;
-    const text = `${listen} is in use, as it is while \`run\` runs; else give another --http-listen`;
+    const text = `${listen} is in use, which is expected if \`run\` is running; otherwise choose another --http-listen`;
     return [unknown('http port', text)];
   }
   await server.close();
   return [ok('http port', `${listen} is free`)];
 }
 
-/** Room and speed of the data directory's disk, or of the one that it will be made on. Errors: DATA_DIR. */
+/**
+ * Checks the free space and fsync latency of the disk that holds, or will hold, the data directory.
+ * Throws DATA_DIR on a file system error.
+ */
 export async function lookAtDisk(config: Config): Promise<readonly Finding[]> {
   const dir = resolve(config.dataDir.path);
   try {
@@ -62,14 +68,16 @@ export async function lookAtDisk(config: Config): Promise<readonly Finding[]> {
   }
 }
 
-/** Room for a snapshot of so many bytes and the state that it becomes. Errors: those of the file system. */
+/**
+ * Checks that there is space for a snapshot of this size, and for the local state built from it.
+ */
 export async function lookAtSnapshotSpace(
   { dataDir }: ProgramConfig,
   bytes: number,
 ): Promise<Finding> {
   const check = 'snapshot space';
   const free = await nearestThere(resolve(dataDir.path), freeBytes);
-  const text = `${formatBytes(free)} free, a snapshot of the source and its state take ${formatBytes(2 * bytes)}`;
+  const text = `${formatBytes(free)} free; a snapshot of the source and the state built from it need ${formatBytes(2 * bytes)}`;
   return free < 2 * bytes ? warning(check, 'DISK_SPACE', text) : ok(check, text);
 }
 
@@ -88,7 +96,7 @@ async function lookAtSpace(dir: string, config: Config): Promise<Finding> {
   if (!appliesIn('logMaxSize', config))
     return ok('disk space', `${formatBytes(free)} free at ${dir}`);
   const { logMaxSize } = config;
-  const text = `${formatBytes(free)} free at ${dir}, the log may take ${formatBytes(logMaxSize)}`;
+  const text = `${formatBytes(free)} free at ${dir}; the log can grow to ${formatBytes(logMaxSize)}`;
   return free < logMaxSize ? warning('disk space', 'DISK_SPACE', text) : ok('disk space', text);
 }
 
@@ -111,6 +119,6 @@ async function lookAtSync(dir: string): Promise<Finding> {
     await rm(path, { force: true });
   }
   const { p50 = 0, max = 0 } = percentilesOf(durations) ?? {};
-  const text = `fsync takes ${p50.toFixed(1)} ms, at most ${max.toFixed(1)} ms of ${durations.length}`;
+  const text = `fsync takes ${p50.toFixed(1)} ms (median), at most ${max.toFixed(1)} ms in ${durations.length} samples`;
   return p50 > SLOW_MS ? warning('disk', 'DISK_SLOW', text) : ok('disk', text);
 }

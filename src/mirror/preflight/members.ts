@@ -8,17 +8,23 @@ import { isSupported, patchFirst } from '../../etcd/client/supported-releases.ts
 import { hasV2Keys, v2KeysLeftOut } from '../source/v2-keys.ts';
 
 const MAX_BYTES = 4_096;
-/** The Date of an answer has whole seconds, and the answer was on its way for a while. */
+/**
+ * Tolerated clock skew. The Date header has a resolution of one second, and the response spends
+ * some time in transit.
+ */
 const SKEW_SECONDS = 3;
 
 interface Answer {
   readonly url: string;
   readonly version: string;
-  /** The member's clock minus ours; undefined when it does not tell its time. */
+  /** The member's clock minus the local clock. Undefined if the response has no Date header. */
   readonly skewSeconds: number | undefined;
 }
 
-/** Checks that a cluster's members are reachable, and their versions and clocks, by /version of each URL. */
+/**
+ * Checks the reachability, version and clock of a cluster's members, by requesting /version from
+ * each URL.
+ */
 export async function lookAtMembers(
   side: 'source' | 'destination' | 'standby',
   urls: readonly string[],
@@ -52,7 +58,7 @@ async function ask(url: string, tls: TlsSource, signal: AbortSignal): Promise<An
   return {
     url,
     version: versionOf(text, url),
-    // A whole second was cut off: half of one on average.
+    // The Date header is truncated to seconds, which loses half a second on average.
     skewSeconds: Number.isNaN(date) ? undefined : (date + 500 - middleMs) / 1_000,
   };
 }
@@ -64,7 +70,7 @@ function versionOf(text: string, url: string): string {
   } catch (error) {
     throw new SyncerError('PEER_UNREACHABLE', `${url}/version: ${errorText(error)}`);
   }
-  throw new SyncerError('PEER_UNREACHABLE', `${url}/version names no version`);
+  throw new SyncerError('PEER_UNREACHABLE', `${url}/version did not return an etcd version`);
 }
 
 function unreachable(
@@ -82,13 +88,13 @@ function unreachable(
 
 function versions(side: string, answers: readonly Answer[]): Finding {
   const found = [...new Set(answers.map(({ version }) => version))].toSorted();
-  const text = `${answers.length} answer, ${found.join(' and ')}`;
+  const text = `${answers.length} reachable, version ${found.join(' and ')}`;
   const refused = found.filter(version => !isSupported(version));
   if (refused.length === 0) return ok(`${side} members`, text);
   return failed(`${side} members`, 'SOURCE_UNSUPPORTED_VERSION', text);
 }
 
-/** Warns when an upgrade of the source would fail while our seat is there. */
+/** Warns if an upgrade of the source would fail while the learner is a member. */
 function lookAtPatches(found: readonly string[]): readonly Finding[] {
   const needed = patchFirst(found);
   return needed === undefined ? [] : [warning('source upgrade', needed.code, needed.message)];
@@ -100,15 +106,15 @@ function clocks(side: string, answers: readonly Answer[]): Finding {
   );
   const worst = known.toSorted((a, b) => Math.abs(b.skewSeconds) - Math.abs(a.skewSeconds))[0];
   const check = `${side} clocks`;
-  if (worst === undefined) return ok(check, 'no member tells its time');
+  if (worst === undefined) return ok(check, 'no member reports its time');
   const off = Math.abs(worst.skewSeconds);
   if (off <= SKEW_SECONDS)
-    return ok(check, 'equal to ours within the second that they are told in');
+    return ok(check, 'in sync with this host (measured to the second)');
   const way = worst.skewSeconds > 0 ? 'ahead of' : 'behind';
-  return warning(check, 'CLOCK_SKEW', `${worst.url} is ${Math.round(off)} s ${way} us`);
+  return warning(check, 'CLOCK_SKEW', `${worst.url} is ${Math.round(off)} s ${way} this host`);
 }
 
-/** Warns when the source has keys of the v2 API, which are not replicated. Errors: CONFIG_FILE, those of TlsSource. */
+/** Warns if the source has keys in the v2 API, which are not replicated. */
 export async function lookAtV2Keys(
   config: SourceConfig,
   logger: Logger,
@@ -118,5 +124,5 @@ export async function lookAtV2Keys(
   const areThere = await hasV2Keys(config, logger, signal);
   if (areThere === undefined) return ok(check, 'not served');
   const { code, message } = v2KeysLeftOut();
-  return areThere ? warning(check, code, message) : ok(check, 'served, and without keys');
+  return areThere ? warning(check, code, message) : ok(check, 'served, but has no keys');
 }

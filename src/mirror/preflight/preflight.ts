@@ -23,8 +23,9 @@ import { lookAtDisk, lookAtHttpPort, lookAtOperators } from './local.ts';
 import { lookAtMembers } from './members.ts';
 
 /*
- * Preflight checks change nothing on either side, and yield each finding as soon as it is known. Only CONFIG_FILE,
- * CONFIG_INVALID and TLS_FILES are thrown. The checks for a particular source are in its folder.
+ * Preflight checks change nothing in either cluster, and yield each finding as soon as it is known.
+ * They throw only CONFIG_FILE, CONFIG_INVALID and TLS_FILES. The checks for a particular source are
+ * in that source's folder.
  */
 
 /** Checks this host, in any mode. */
@@ -34,7 +35,7 @@ export async function* hostPreflight(options: LookAtSourceOptions): AsyncGenerat
   yield* lookAtOperators(config);
   // `run` already holds the port when it runs these checks.
   if (options.withInbound) yield* await look('http port', () => lookAtHttpPort(config));
-  yield* await look('our certificates', () => lookAtOwnEnds(config));
+  yield* await look('local certificates', () => lookAtOwnEnds(config));
 }
 
 export async function* mirrorPreflight(
@@ -53,10 +54,10 @@ export async function* mirrorPreflight(
     destination.close();
     destTls.close();
   };
-  // Closing the clients makes requests under way fail at once.
+  // Closing the clients fails the requests in flight immediately.
   signal.addEventListener('abort', close);
   try {
-    // `run` checks the prefixes against its own copy of the source.
+    // `run` checks the prefixes against its local copy of the source instead.
     if (options.withInbound && identity !== undefined && config.source !== 'zookeeper') {
       yield* await look('prefixes', () =>
         checkPrefixes(
@@ -87,12 +88,13 @@ async function* lookAtDestination(
   );
   if (signal.aborted) return;
   const isSilent = members.every(({ state }) => state === 'error');
-  // With --listen-client-http-urls, or behind a proxy, the port may serve gRPC alone, and that is all we need of it.
+  // With --listen-client-http-urls, or behind a proxy, the port may serve only gRPC. That is all
+  // that replication needs.
   const version = isSilent ? await versionByGrpc(destination) : undefined;
   if (version === undefined) yield* members;
-  else yield ok('destination members', `${version}; /version is not served there`);
+  else yield ok('destination members', `${version}; the endpoint does not serve /version`);
   if (isSilent && version === undefined) {
-    yield unknown('destination', 'the rest of it: it does not answer');
+    yield unknown('destination', 'remaining checks skipped: the destination is unreachable');
     return;
   }
   yield* await look('destination certificates', () =>
@@ -115,7 +117,7 @@ async function* lookAtDestination(
   yield* await look('limits', () => lookAtLimits(config, source, destination));
 }
 
-/** Asks for the version over gRPC; undefined = the destination does not answer that either. */
+/** Requests the version over gRPC. Returns undefined if that fails too. */
 async function versionByGrpc(destination: EtcdClient): Promise<string | undefined> {
   try {
     return (await destination.status()).version;

@@ -6,17 +6,23 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 
-/** Limits on concurrent writes and on their bytes; enough to share the server's fsyncs. */
+/**
+ * Limits on the number and size of writes in flight. They are high enough for the server to batch
+ * its fsyncs.
+ */
 const IN_FLIGHT = 128;
 const BYTES_IN_FLIGHT = 1024 * 1024;
 const TRIAL_MS = 500;
-/** Bytes sent between two compactions: the destination keeps each write until then, and its space is limited. */
+/**
+ * Bytes written between two compactions. The destination keeps every write until then, and has a
+ * quota.
+ */
 const KEPT_BYTES = 16 * 1024 * 1024;
 
 interface BumpOptions {
   readonly client: Pick<EtcdClient, 'txn' | 'range' | 'deleteRange' | 'compact'>;
   readonly checkpointKey: ByteString;
-  /** True when our user has the right to compact. */
+  /** True if the destination user has permission to compact. */
   readonly mayCompact: boolean;
   /** Called with the number of revisions written so far, and the total. */
   readonly onProgress: (done: number, total: number) => void;
@@ -25,14 +31,16 @@ interface BumpOptions {
 }
 
 /**
- * Raises the destination's revision by writing a key of ours again and again, one revision each. Every write is
- * guarded by the checkpoint being there, the one that was found at the start.
+ * Raises the destination's revision by repeatedly writing a scratch key, one revision per write.
+ * Each write is conditional on the checkpoint key being the one that was read at the start.
  */
 export class RevisionBump {
   readonly #options: BumpOptions;
   readonly #scratchKey: ByteString;
   #revision = 0;
-  /** The revision at which the last call of `raise` began, and the revision that it had to exceed. */
+  /**
+   * The revision at which the last call of `raise` started, and the revision that it had to exceed.
+   */
   #from = 0;
   #target = 0;
 
@@ -41,15 +49,15 @@ export class RevisionBump {
     this.#scratchKey = (options.checkpointKey + utf8ToByteString('/revision')) as ByteString;
   }
 
-  /** The destination's revision, as it was last heard of. */
+  /** The latest destination revision seen in a response. */
   get revision(): number {
     return this.#revision;
   }
 
   /**
-   * Measures how many revisions a second can be written, by sending `count` transactions or as many as fit into half a
-   * second. They pass through the destination's raft log but write nothing. Errors: permanent ones of the client; the
-   * signal's reason.
+   * Measures how many revisions per second the destination can write, by sending `count`
+   * transactions or as many as fit into half a second. They pass through its raft log, but change
+   * nothing.
    */
   async measure(count: number): Promise<number> {
     const writer = new Writer(256);
@@ -63,7 +71,7 @@ export class RevisionBump {
       request,
       () => done < count && performance.now() - startedMs < TRIAL_MS,
       async () => {
-        await retry('measure how fast it writes', () => client.txn(request));
+        await retry("measure the destination's write rate", () => client.txn(request));
         done += 1;
       },
     );
@@ -71,11 +79,9 @@ export class RevisionBump {
   }
 
   /**
-   * Goes on until the revision is above `target`, then deletes the key that was written and compacts everything
-   * before: whoever comes with a revision of the source is told that it is compacted, and begins anew. Can be
-   * repeated.
-   *
-   * Errors: permanent ones of the client, DEST_CHECKPOINT_LOST; the signal's reason.
+   * Raises the revision above `target`, deletes the scratch key, and compacts. A client that
+   * resumes from a source revision then gets a compaction error, and lists again. Idempotent.
+   * Throws DEST_CHECKPOINT_LOST if the checkpoint is deleted or recreated.
    */
   async raise(target: number): Promise<void> {
     const request = await this.#begin();
@@ -90,10 +96,9 @@ export class RevisionBump {
     await this.#compact();
   }
 
-  /** Deletes the key that was written. */
   async #clean(): Promise<void> {
     const { client, retry } = this.#options;
-    const { header } = await retry('delete the key that raised the revision', () =>
+    const { header } = await retry('delete the scratch key that raised the revision', () =>
       client.deleteRange({ key: Buffer.from(this.#scratchKey, 'latin1') }),
     );
     this.#revision = Math.max(this.#revision, toNumber(header?.revision));
@@ -102,7 +107,7 @@ export class RevisionBump {
   /** Compacts the destination up to its current revision. */
   async compact(): Promise<void> {
     const { client, checkpointKey, retry } = this.#options;
-    const { header } = await retry('ask for the revision', () =>
+    const { header } = await retry('read the revision', () =>
       client.range({ key: Buffer.from(checkpointKey, 'latin1') }),
     );
     this.#revision = Math.max(this.#revision, toNumber(header?.revision));
@@ -122,7 +127,7 @@ export class RevisionBump {
     });
   }
 
-  /** Reads the current revision, and returns the guarded transaction that raises it by one. */
+  /** Reads the current revision, and returns the conditional transaction that raises it by one. */
   async #begin(): Promise<Uint8Array> {
     const { client, checkpointKey, retry } = this.#options;
     const { kvs, header } = await retry('read the checkpoint', () =>
@@ -147,7 +152,7 @@ export class RevisionBump {
       async () => {
         const { succeeded, header } = await retry('raise the revision', () => client.txn(request));
         if (!succeeded) {
-          throw new SyncerError('DEST_CHECKPOINT_LOST', 'the checkpoint is gone or was made anew');
+          throw new SyncerError('DEST_CHECKPOINT_LOST', 'the checkpoint was deleted or recreated');
         }
         this.#revision = Math.max(this.#revision, toNumber(header?.revision));
         const total = this.#target + 1 - this.#from;
@@ -156,7 +161,10 @@ export class RevisionBump {
     );
   }
 
-  /** Runs `work`, which sends `request`, repeatedly and concurrently for as long as `isWanted` returns true. */
+  /**
+   * Runs `work` repeatedly and concurrently while `shouldContinue` returns true. The size of
+   * `request`, which `work` sends, limits the concurrency.
+   */
   async #atOnce(
     request: Uint8Array,
     isWanted: () => boolean,

@@ -8,9 +8,11 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeTouchOp } from '../../etcd/wire/txn-encode.ts';
 import { keyPages } from '../writer/key-pages.ts';
 
-/** Transactions under way at once. */
 const IN_FLIGHT = 16;
-/** Keys, and their bytes, written between two compactions: the destination keeps each value twice until then, and its space is limited. */
+/**
+ * Keys and bytes rewritten between two compactions. Until then the destination stores each value
+ * twice, and it has a quota.
+ */
 const KEPT_KEYS = 100_000;
 const KEPT_BYTES = 64 * 1024 * 1024;
 
@@ -18,11 +20,11 @@ export interface FreshRevisionsOptions {
   readonly client: Pick<EtcdClient, 'txn' | 'range'>;
   readonly filter: KeyFilter;
   readonly maxTxnOps: number;
-  /** The source's revision at which the destination stands. */
+  /** The source revision that the destination corresponds to. */
   readonly sourceRevision: number;
-  /** The revision that a key has at the source; undefined = not known. */
+  /** Returns a key's mod revision at the source, if known. */
   readonly sourceRevisionOf: (key: ByteString) => number | undefined;
-  /** The bytes of a key of the destination with its value, as far as they are known. */
+  /** Returns the size of a destination key and its value, as far as it is known. */
   readonly bytesOf: (key: ByteString) => number;
   /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
@@ -30,10 +32,11 @@ export interface FreshRevisionsOptions {
 }
 
 /**
- * Yields pages of our keys at the destination whose revision the source may have given to an older version of the key. A
- * compare-and-swap with such a revision would overwrite a newer value. Errors: permanent ones of the client.
+ * Yields pages of stale keys. A replicated key is stale if the source may have assigned its
+ * destination revision to an older version of the same key. A client's compare-and-swap with that
+ * revision would then succeed, and overwrite a newer value.
  *
- * @param limit the highest revision that the source may have given out
+ * @param limit the highest revision that the source may have assigned
  */
 export async function* staleKeys(
   limit: number,
@@ -42,7 +45,8 @@ export async function* staleKeys(
   const { client, filter, sourceRevision, sourceRevisionOf, retry } = options;
   const isStale = (key: ByteString, revision: number): boolean => {
     if (revision > limit) return false;
-    // Any revision that the source gave out after our position may have belonged to this key.
+    // Any revision that the source assigned after the replicated position may have belonged to this
+    // key.
     if (revision > sourceRevision) return true;
     const latest = sourceRevisionOf(filter.unmap(key));
     return latest === undefined || revision < latest;
@@ -60,10 +64,9 @@ export async function* staleKeys(
 }
 
 /**
- * Rewrites each key that `staleKeys` finds, keeping its value and lease. Can be repeated. Errors: permanent ones of the
- * client; the signal's reason.
+ * Gives each stale key a new revision by rewriting it with the same value and lease. Idempotent.
  *
- * @param onWritten called with the number of keys done so far
+ * @param onWritten called with the number of keys rewritten so far
  * @param compact compacts the destination's history
  */
 export async function refreshRevisions(
@@ -105,7 +108,10 @@ async function rewriteAll(
   await inParallel(parts, IN_FLIGHT, part => rewrite(part, client, retry));
 }
 
-/** A key whose lease has ended meanwhile is passed over: etcd refuses the whole transaction for it. */
+/**
+ * Rewrites keys in one transaction. etcd rejects the whole transaction if a key has expired in the
+ * meantime, so a rejected batch is split until that key can be skipped.
+ */
 async function rewrite(
   keys: readonly ByteString[],
   client: FreshRevisionsOptions['client'],
@@ -114,7 +120,7 @@ async function rewrite(
   const writer = new Writer(16 * 1_024);
   for (const key of keys) writeTouchOp(writer, key);
   const request = writer.finish();
-  const isDone = await retry('write keys once more', async () => {
+  const isDone = await retry('rewrite keys', async () => {
     try {
       await client.txn(request);
       return true;

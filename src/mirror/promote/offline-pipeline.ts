@@ -14,19 +14,28 @@ import type { CutOverPipeline } from './promotion-pipeline.ts';
 interface OfflineOptions extends LeftOverOptions {
   readonly errors: ErrorLog;
   readonly fence?: (() => Fence) | undefined;
-  /** Tells whether the source answers. Used by a dry run, which takes no seat through which to ask. */
+  /**
+   * Returns true if the source responds. A dry run needs this, because it adds no learner through
+   * which to ask.
+   */
   readonly isSourceThere?: () => Promise<boolean>;
 }
 
-/** Brings the data that a replication has left in the data directory to the destination, without the source. */
+/**
+ * Writes the entries that remain in the data directory to the destination, without a connection to
+ * the source.
+ */
 export class OfflinePipeline implements CutOverPipeline {
   readonly destination: Destination;
   readonly sourceRate: number | undefined;
   readonly #options: OfflineOptions;
   readonly #leftOver: LeftOver;
-  /** When the source was heard last, by performance.now(); undefined = not known. */
+  /** When the source's last message arrived, by performance.now(), if known. */
   readonly #heardMs: number | undefined;
-  /** When all that the source had committed was here, by performance.now(); undefined = not known. */
+  /**
+   * When the local data last had everything that the source had committed, by performance.now(), if
+   * known.
+   */
   readonly #levelMs: number | undefined;
   readonly #abort = new AbortController();
   #apply: ApplyLoop | undefined;
@@ -57,7 +66,6 @@ export class OfflinePipeline implements CutOverPipeline {
     });
   }
 
-  /** Errors: those of `openLeftOver`. */
   static async open(options: OfflineOptions, openLeftOver: OpenLeftOver): Promise<OfflinePipeline> {
     const { dataDir } = options.config;
     const silentMs = await dataDir.sourceHeard.sinceMs();
@@ -71,7 +79,7 @@ export class OfflinePipeline implements CutOverPipeline {
     return this.#leftOver.kept;
   }
 
-  /** Aborted with the error that ended the writing. */
+  /** Aborted with the error that stopped the writer or the apply loop. */
   get failed(): AbortSignal {
     return this.#failed.signal;
   }
@@ -100,12 +108,12 @@ export class OfflinePipeline implements CutOverPipeline {
     return this.#leftOver.sourceCommitted;
   }
 
-  /** Without a start there is nothing to wait for. */
+  /** True before `start` too, since there is nothing to wait for. */
   get isReady(): boolean {
     return this.#apply?.isReady ?? true;
   }
 
-  /** Nothing comes of the source any more. */
+  /** No more entries arrive, so the pipeline is drained once it is idle. */
   get isDrained(): boolean {
     return (this.#apply?.isIdle ?? true) && this.destination.writer.isIdle;
   }
@@ -118,7 +126,7 @@ export class OfflinePipeline implements CutOverPipeline {
     return this.#apply?.writtenKeys(count) ?? [];
   }
 
-  /** Opens the destination's writer and begins to send the local data. Errors: those of DestinationWriter.open. */
+  /** Opens the destination writer and starts sending the local data. */
   async start(): Promise<void> {
     this.#starting = this.#start();
     await this.#starting;
@@ -148,7 +156,8 @@ export class OfflinePipeline implements CutOverPipeline {
     });
     const apply = new ApplyLoop({
       install,
-      // A destination without a position is not compared with a log that may be a part only: its keys would be deleted.
+      // Never seed a destination that has no position from the local log. The log may be
+      // incomplete, and keys would be deleted.
       sourceIndex: () => (checkpoint.index > 0 ? this.committed : undefined),
       steps: this.#leftOver.steps,
       state,
@@ -167,13 +176,13 @@ export class OfflinePipeline implements CutOverPipeline {
   }
 
   /**
-   * Handles a destination that is ahead of the local data: a killed process had not saved all that it had sent, or
-   * another replica has written since.
+   * Handles a destination that is ahead of the local data. Either a killed process had not saved
+   * everything that it sent, or another instance has written since.
    */
   async #followDestination(apply: ApplyLoop, checkpoint: Checkpoint): Promise<void> {
     this.#options.logger.warn(
       { checkpoint: checkpoint.index, committed: this.committed },
-      'the destination is ahead of what is here: there is nothing to bring to it',
+      'the destination is ahead of the local data: there is nothing to send',
     );
     if (this.storage.snapshots.find() === undefined) {
       await apply.moveState(this.committed, checkpoint);
@@ -189,12 +198,12 @@ export class OfflinePipeline implements CutOverPipeline {
     await this.#applying;
     this.failed.throwIfAborted();
     if (!(await this.destination.writer.drain(Number.POSITIVE_INFINITY))) {
-      throw new SyncerError('INTERNAL', 'the writer ended before all was confirmed');
+      throw new SyncerError('INTERNAL', 'the writer stopped before all entries were confirmed');
     }
   }
 
   promoted(): void {
-    // There is no seat whose end could be met.
+    // There is no learner whose removal would have to be ignored.
   }
 
   async giveUp(end: End, signal: AbortSignal): Promise<GivenUp> {
@@ -202,13 +211,14 @@ export class OfflinePipeline implements CutOverPipeline {
   }
 
   async writesAfter(): Promise<undefined> {
-    // Nothing is received any more.
+    // Unknown, because nothing is received from the source.
   }
 
   async close(): Promise<void> {
     this.#abort.abort();
     this.destination.writer.stop();
-    // A caller that called the promotion off may not have waited for `start`, which ends now.
+    // A caller that cancelled the promotion may not have awaited `start`, which the abort has just
+    // ended.
     await this.#starting.catch(() => undefined);
     this.#apply?.stop();
     await this.#applying;

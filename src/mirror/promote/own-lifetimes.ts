@@ -24,21 +24,30 @@ import {
 } from '../../etcd/wire/txn-encode.ts';
 import type { LeaseKeeper } from '../writer/lease-keeper.ts';
 
-/** Requests under way at once: enough to share the server's fsyncs. */
+/** Requests in flight. Enough for the server to batch its fsyncs. */
 const IN_FLIGHT = 128;
-/** Groups of leases that are made anew at once; they share the IN_FLIGHT requests. */
+/** Lease groups that are recreated concurrently. They share the IN_FLIGHT requests. */
 const GROUPS_AT_ONCE = 8;
-/** Leases that are made anew between two looks at the clock. */
+/** Leases that are recreated between two checks of the deadline. */
 const AT_ONCE = 2_048;
-/** Keys that a group of leases has together, unless one alone has more. */
+/** Maximum keys in a group of leases, unless a single lease has more. */
 const GROUP_KEYS = 100;
-/** Total keepalives a second that these leases may cost until clients come: a server handles some 10,000 with ease. */
+/**
+ * Keepalive budget for the restored leases until the destination opens to clients. A server easily
+ * handles about 10,000 per second.
+ */
 const KEEPALIVES_PER_SECOND = 5_000;
-/** Keepalives that a lease gets per TTL until clients come. */
+/** Keepalives per TTL that a restored lease gets until the destination opens to clients. */
 const KEEPALIVES = 2;
-/** Time after which etcd has given up an unanswered request: its own timeout is 5 s and two elections. */
+/**
+ * Time after which etcd has certainly dropped an unanswered request. Its own timeout is 5 s plus
+ * two election timeouts.
+ */
 const LATE_MS = 15_000;
-/** Version of a note's key while its keys are detached from their leases; the next version means bound again. */
+/**
+ * Version of an intent key while the keys that it lists are detached from their leases. The next
+ * version means reattached.
+ */
 const UNBOUND = 1;
 
 interface OwnLifetimesOptions {
@@ -47,10 +56,13 @@ interface OwnLifetimesOptions {
     'txn' | 'range' | 'deleteRange' | 'leaseGrant' | 'leaseRevoke' | 'leaseTimeToLive'
   >;
   readonly leases: Pick<LeaseKeeper, 'forget' | 'hold'>;
-  /** Key of the promoted checkpoint; notes lie below it. */
+  /** Key of the promoted checkpoint. Intents are stored under it. */
   readonly checkpointKey: ByteString;
   readonly limits: TxnLimits;
-  /** At a shared destination: tells whether all of a lease's keys are this pair's. Other leases stay as they are. */
+  /**
+   * Set for a shared destination: returns true if all of a lease's keys belong to this pair. Other
+   * leases are left alone.
+   */
   readonly ownsKeys?: ((keys: readonly ByteString[]) => boolean) | undefined;
   /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
@@ -58,21 +70,25 @@ interface OwnLifetimesOptions {
 }
 
 /**
- * Gives leases the TTL that they have at the source, under their IDs and with their keys, before clients come. etcd can't
- * shorten a lease, and ends one with its keys: so the keys are taken off, the lease is revoked and granted anew, and the
- * keys are bound to it again. The transaction that takes them off leaves a note of them at the destination, by which
- * `finish` binds them after a crash, in whatever process.
+ * Restores raised leases to their source TTLs before the destination opens to clients, keeping
+ * their IDs and keys.
  *
- * Every transaction asks for the version of the checkpoint, which changes when clients are let in, and of the note: one that
- * arrives late does nothing. Nobody else may write meanwhile: a key that is bound to a lease in that moment ends with it.
+ * etcd cannot shorten a lease, and revoking one deletes its keys. So the keys are detached, the
+ * lease is revoked and granted again, and the keys are reattached. The transaction that detaches
+ * them also stores an intent that lists them, from which `recover` reattaches them after a crash,
+ * in any process.
  *
- * Errors of all calls: permanent ones of the client, DEST_CHECKPOINT_LOST, DEST_CHECKPOINT_FORMAT; the signal's reason.
+ * Every transaction is conditional on the versions of the intent and of the checkpoint, which
+ * changes when the destination opens, so a delayed transaction has no effect. No other client may
+ * write during this step: a key attached to a lease at that moment would be deleted with it.
+ *
+ * Methods throw DEST_CHECKPOINT_LOST if another process changes the checkpoint.
  */
 export class OwnLifetimes {
-  /** Leases that have their own TTL: ID to TTL in seconds, as the destination granted it. */
+  /** The restored leases: ID to TTL in seconds, as granted by the destination. */
   readonly own = new Map<bigint, number>();
   readonly #options: OwnLifetimesOptions;
-  /** Key prefix of the notes. */
+  /** Key prefix of the intents. */
   readonly #notes: ByteString;
   #checkpointVersion: number | undefined;
 
@@ -81,10 +97,10 @@ export class OwnLifetimes {
     this.#notes = (options.checkpointKey + utf8ToByteString('/unbound/')) as ByteString;
   }
 
-  /** Binds the keys that a process before this one has taken off their leases. */
+  /** Reattaches the keys that an earlier process left detached from their leases. */
   async finish(): Promise<void> {
     const { client, retry } = this.#options;
-    const { kvs } = await retry('look for keys without their leases', () =>
+    const { kvs } = await retry('find keys that are detached from their leases', () =>
       client.range(keysUnder(this.#notes)),
     );
     for (const { key, value, version } of kvs ?? []) {
@@ -95,19 +111,20 @@ export class OwnLifetimes {
     }
   }
 
-  /** Deletes the notes, which are kept until clients were let in. */
+  /** Deletes the intents. They must be kept until the destination has opened to clients. */
   async clear(): Promise<void> {
     const { client, retry } = this.#options;
-    await retry('delete the notes of keys', () => client.deleteRange(keysUnder(this.#notes)));
+    await retry('delete the records of detached keys', () => client.deleteRange(keysUnder(this.#notes)));
   }
 
   /**
-   * Makes leases anew, shortest TTL first, since a raised TTL hurts those most. A lease stays as it is when time runs
-   * out, when it has too many keys for one transaction, or when it carries foreign keys.
+   * Recreates leases with their source TTLs. The shortest go first, since a raised TTL affects them
+   * most. A lease stays raised if time or the keepalive budget runs out, if its keys do not fit
+   * into one transaction, or if it has foreign keys.
    *
-   * @param raised ID and TTL at the source, in seconds
-   * @param untilMs when to stop, on the clock of performance.now()
-   * @param onProgress called with the number of leases looked at, and the total
+   * @param raised each lease's ID, and its TTL at the source in seconds
+   * @param untilMs the deadline, by performance.now()
+   * @param onProgress called with the number of leases processed, and the total
    */
   async give(
     raised: readonly (readonly [bigint, number])[],
@@ -133,10 +150,13 @@ export class OwnLifetimes {
 
   #keysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
     const { client, retry } = this.#options;
-    return retry('ask for the keys of a lease', () => leaseKeys(client, id));
+    return retry('list the keys of a lease', () => leaseKeys(client, id));
   }
 
-  /** Returns true when the keys fit into one transaction, in which the note repeats each key in base64. */
+  /**
+   * Returns true if the keys fit into one transaction, in which the intent repeats each key in
+   * base64.
+   */
   #fit(keys: readonly ByteString[]): boolean {
     const { maxOps, batchBytes } = this.#options.limits;
     const bytes = keys.reduce((sum, key) => sum + 3 * key.length, 0);
@@ -146,17 +166,18 @@ export class OwnLifetimes {
   async #makeAnew(group: readonly Lease[]): Promise<void> {
     const { leases, ownsKeys, signal } = this.#options;
     signal.throwIfAborted();
-    // The name is unique, so a transaction that finds the note already there has been applied before.
+    // The name is unique, so a transaction that finds the intent already present is a retry of one
+    // that was applied.
     const name = randomBytes(16).toString('hex');
     const note = (this.#notes + utf8ToByteString(name)) as ByteString;
     const isUnbound = await this.#write(note, UNBOUND - 1, [
       writer => writePutOp(writer, note, encodeUnbound(group), 0n),
       ...group.flatMap(({ keys }) => keys.map(key => bindOf(key, 0n))),
     ]);
-    // One of the leases has just ended, and its keys with it.
+    // One of the leases has just expired, and its keys with it.
     if (!isUnbound) return;
     await inParallel(group, IN_FLIGHT / GROUPS_AT_ONCE, async lease => {
-      // Another pair may have bound a key since the first lookup, which can be seconds old.
+      // Another pair may have attached a key since the first lookup, which can be seconds old.
       if (ownsKeys !== undefined && (await this.#keysOf(lease.id))?.length !== 0) return;
       leases.forget(lease.id);
       await this.#revoke(lease.id);
@@ -165,11 +186,14 @@ export class OwnLifetimes {
     await this.#bind(group, note);
   }
 
-  /** Revokes a lease. An unanswered attempt could arrive late and revoke the new lease, so its timeout is waited out. */
+  /**
+   * Revokes a lease. An unanswered attempt could arrive late and revoke the recreated lease, so
+   * this waits out its timeout.
+   */
   async #revoke(id: bigint): Promise<void> {
     const { client, retry, signal } = this.#options;
     let isAnswered = true;
-    await retry('end a lease to make it anew', async () => {
+    await retry('revoke a lease to restore its TTL', async () => {
       try {
         await revokeLease(client, id);
       } catch (error) {
@@ -182,23 +206,26 @@ export class OwnLifetimes {
 
   async #grant({ id, ttl }: Lease): Promise<void> {
     const { client, leases, retry } = this.#options;
-    const { granted, isNew } = await retry('make a lease anew', async () => {
+    const { granted, isNew } = await retry('grant a lease with its source TTL', async () => {
       try {
         const answer = await client.leaseGrant(id, ttl);
         if (!answer.error) return { granted: answer.ttl, isNew: true };
         throw new SyncerError('DEST_REFUSED', `lease ${id.toString(16)}: ${answer.error}`);
       } catch (error) {
         if (!isEtcdError(error, 'lease already exists')) throw error;
-        // An attempt before this one has granted it, or a crash came before its end.
+        // Either an earlier attempt granted it, or a crash happened before it was revoked.
         return { granted: (await leaseTimes(client, id)).granted, isNew: false };
       }
     });
-    // etcd raises a TTL below its own minimum.
+    // etcd raises a TTL that is below its minimum, so a new lease can exceed `ttl`.
     if (isNew || granted <= ttl) this.own.set(id, granted);
     leases.hold(id, granted, KEEPALIVES);
   }
 
-  /** Binds keys to their leases again. If a key is gone, etcd refuses the transaction: then each is bound separately. */
+  /**
+   * Reattaches keys to their leases. If a key is gone, etcd rejects the transaction, and the keys
+   * are then attached one by one.
+   */
   async #bind(group: readonly Lease[], note: ByteString): Promise<void> {
     const binds = group.flatMap(({ id, keys }) => keys.map(key => bindOf(key, id)));
     const done: Operation = writer => writePutOp(writer, note, EMPTY_BYTES, 0n);
@@ -208,8 +235,8 @@ export class OwnLifetimes {
   }
 
   /**
-   * Does all operations in one transaction while the note has that version; nothing when it was done before. Returns false,
-   * and has done nothing, when a key is gone.
+   * Runs the operations in one transaction if the intent has the given version, so that a repeat
+   * has no effect. Returns false, having changed nothing, if a key is gone.
    */
   async #write(note: ByteString, noteVersion: number, ops: readonly Operation[]): Promise<boolean> {
     const { client, checkpointKey, limits, retry } = this.#options;
@@ -219,7 +246,7 @@ export class OwnLifetimes {
     writeVersionCompare(writer, note, noteVersion);
     writeOps(writer, ops, limits.childOps);
     const request = writer.finish();
-    return await retry('change what keys are bound to', async () => {
+    return await retry('change the lease bindings of keys', async () => {
       try {
         const { succeeded } = await client.txn(request);
         if (succeeded !== true) await this.#requireMark(version);
@@ -233,7 +260,7 @@ export class OwnLifetimes {
 
   async #requireMark(version: number): Promise<void> {
     if ((await this.#readVersion()) === version) return;
-    const text = 'the mark of the promotion was changed by another process';
+    const text = 'another process changed the promotion record';
     throw new SyncerError('DEST_CHECKPOINT_LOST', text);
   }
 
@@ -251,14 +278,14 @@ export class OwnLifetimes {
   }
 }
 
-/** An operation that writes itself into the success list of a transaction. */
+/** Encodes one operation into the success list of a transaction. */
 type Operation = (writer: Writer) => void;
 
 function bindOf(key: ByteString, lease: bigint): Operation {
   return writer => writeBindOp(writer, key, lease);
 }
 
-/** @param childOps operations of a nested transaction; 0 = all lie flat */
+/** @param childOps operations per nested transaction, or 0 for no nesting */
 function writeOps(writer: Writer, ops: readonly Operation[], childOps: number): void {
   if (childOps === 0 || ops.length <= childOps) {
     for (const write of ops) write(writer);
@@ -278,7 +305,7 @@ function inGroups(leases: readonly Lease[]): Lease[][] {
   const groups: Lease[][] = [];
   let room = 0;
   for (const lease of leases) {
-    // A lease without keys still takes space in the note.
+    // A lease without keys still takes space in the intent.
     const size = Math.max(1, lease.keys.length);
     if (size > room) {
       groups.push([]);
@@ -292,17 +319,17 @@ function inGroups(leases: readonly Lease[]): Lease[][] {
 
 const FORMAT_VERSION = 1;
 
-/** A lease that is made anew: its TTL at the source in seconds, and the keys that are bound to it. */
+/** A lease to recreate, with its source TTL in seconds and its keys. */
 interface Lease {
   readonly id: bigint;
   readonly ttl: number;
   readonly keys: readonly ByteString[];
 }
 
-/** The note at the destination of keys that are without their leases for a moment. */
+/** Encodes an intent: the leases, and the keys that are temporarily detached from them. */
 function encodeUnbound(leases: readonly Lease[]): Uint8Array {
   const rows = leases.map(({ id, ttl, keys }) => ({
-    // A JSON number can't hold 64 bits.
+    // A JSON number cannot hold 64 bits.
     id: id.toString(),
     ttl,
     keys: keys.map(key => Buffer.from(key, 'latin1').toString('base64')),
@@ -310,7 +337,7 @@ function encodeUnbound(leases: readonly Lease[]): Uint8Array {
   return Buffer.from(JSON.stringify({ format: FORMAT_VERSION, leases: rows }));
 }
 
-/** Errors: DEST_CHECKPOINT_FORMAT when the bytes are not a note in our format. */
+/** Throws DEST_CHECKPOINT_FORMAT if the bytes are not an intent in the current format. */
 function decodeUnbound(bytes: Uint8Array): Lease[] {
   try {
     const { format, leases } = JSON.parse(Buffer.from(bytes).toString('utf8')) as {
@@ -324,7 +351,7 @@ function decodeUnbound(bytes: Uint8Array): Lease[] {
       keys: keys.map(key => toByteString(Buffer.from(key, 'base64'))),
     }));
   } catch (cause) {
-    const text = "a note below the checkpoint, of keys without their leases, can't be read";
+    const text = 'a record of keys detached from their leases, stored under the checkpoint key, is unreadable';
     throw new SyncerError('DEST_CHECKPOINT_FORMAT', text, {}, { cause });
   }
 }

@@ -9,7 +9,6 @@ import { OfflinePipeline } from './offline-pipeline.ts';
 import type { PromotedCheckpoint } from './promoted-mark.ts';
 import type { CutOver } from './promotion.ts';
 
-/** The parameters of a promotion without a source. */
 export interface WithoutSource {
   readonly clusterId: bigint;
   readonly client: EtcdClient;
@@ -21,13 +20,14 @@ interface PromoteOfflineOptions extends Context, WithoutSource {
   readonly errors: ErrorLog;
   readonly openLeftOver: OpenLeftOver;
   readonly isAnswering: IsAnswering;
-  /** This process is `etcd-syncer promote`, not `run`. */
+  /** True if this process is `etcd-syncer promote` rather than `run`. */
   readonly isPromoteCommand: boolean;
 }
 
 /**
- * Promotes with the data in the data directory, and settles the leases. Returns false when a replicator should look for
- * its seat again, after a failed promotion or a dry run. Errors: those of CutOver.run.
+ * Promotes from the data directory alone, and settles the leases. Returns false if `run` should
+ * reconnect to the source, because the promotion failed before its point of no return or was a dry
+ * run.
  */
 export async function promoteOffline(
   promotion: CutOver,
@@ -63,8 +63,8 @@ export async function promoteOffline(
 }
 
 /**
- * Reports a finished promotion: a process that was started to replicate and only waits must not look healthy, since the
- * mark may be an old one.
+ * Reports DEST_PROMOTED if `run` finds a promotion that is already complete. The record may be an
+ * old one, and a process that was started to replicate must not look healthy while it does nothing.
  */
 function reportOver(
   { index, promoted }: PromotedCheckpoint,
@@ -72,6 +72,6 @@ function reportOver(
 ): void {
   if (isPromoteCommand || !promoted.areLeasesSettled) return;
   const at = new Date(promoted.atMs).toISOString();
-  const text = `the destination was promoted at ${at}, standing at entry ${index}: nothing is replicated`;
+  const text = `the destination was promoted at ${at}, at entry ${index}: nothing is being replicated`;
   errors.report(new SyncerError('DEST_PROMOTED', text));
 }

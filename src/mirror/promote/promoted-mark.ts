@@ -6,7 +6,10 @@ import type { Checkpoint, Promoted } from '../writer/types.ts';
 
 export type PromotedCheckpoint = Checkpoint & { readonly promoted: Promoted };
 
-/** Reads the promotion mark in the checkpoint and, once it exists, updates it with guarded writes. */
+/**
+ * Reads the promotion record, which is the `promoted` field of the checkpoint, and updates it by
+ * compare-and-swap.
+ */
 export class PromotedMark {
   readonly key: ByteString;
   readonly #client: Pick<EtcdClient, 'range' | 'txn'>;
@@ -16,24 +19,27 @@ export class PromotedMark {
     this.key = checkpointKey(utf8ToByteString(prefix), clusterId);
   }
 
-  /** undefined = not promoted. Errors: those of the client, DEST_CHECKPOINT_FORMAT. */
+  /**
+   * Returns undefined if the destination was not promoted. Throws DEST_CHECKPOINT_FORMAT if the
+   * checkpoint is unreadable.
+   */
   async find(): Promise<PromotedCheckpoint | undefined> {
     const { checkpoint } = await readCheckpoint(this.#client, this.key);
     return checkpoint?.promoted === undefined ? undefined : (checkpoint as PromotedCheckpoint);
   }
 
   /**
-   * Changes the mark. May be repeated. Errors: those of the client; DEST_CHECKPOINT_LOST when there is none;
-   * DEST_UNREACHABLE when somebody else moved it at the same time.
+   * Updates the record. Idempotent. Throws DEST_CHECKPOINT_LOST if there is no record, and
+   * DEST_UNREACHABLE, which callers retry, after a concurrent update.
    */
   async change(change: Partial<Promoted>): Promise<PromotedCheckpoint> {
     const { checkpoint, version } = await readCheckpoint(this.#client, this.key);
     if (checkpoint?.promoted === undefined) {
-      throw new SyncerError('DEST_CHECKPOINT_LOST', 'the mark of the promotion is gone');
+      throw new SyncerError('DEST_CHECKPOINT_LOST', 'the promotion record is missing from the destination');
     }
     const next = { ...checkpoint, promoted: { ...checkpoint.promoted, ...change } };
     if (!(await replaceCheckpoints(this.#client, [{ key: this.key, version, checkpoint: next }]))) {
-      throw new SyncerError('DEST_UNREACHABLE', 'the mark moved while it was changed');
+      throw new SyncerError('DEST_UNREACHABLE', 'the promotion record was changed concurrently');
     }
     return next;
   }

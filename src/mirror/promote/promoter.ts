@@ -13,32 +13,37 @@ import { promoteOffline, type WithoutSource } from './promote-offline.ts';
 import { CutOver, type CutOverOptions } from './promotion.ts';
 import { compareAll } from './promotion-check.ts';
 
-/** How long a seat is looked for before a promotion goes on without it, or is refused. */
+/**
+ * How long a promotion waits for a connection to the source. After that, it continues without one
+ * or is refused.
+ */
 const SEAT_MS = { withLoss: 5_000, withoutLoss: 10_000 };
 
 type PromoterContext = Omit<ModeContext, 'signal' | 'metrics'>;
 
 interface PromoterOptions {
   readonly source: Pick<Source, 'openOffline' | 'isAnswering' | 'check'>;
-  /** The replication that writes at the moment. */
+  /** Returns the current pipeline, if there is one. */
   readonly pipeline: () => Pipeline | undefined;
-  /** undefined without --ha. */
+  /** Returns undefined without --ha. */
   readonly ha: () => HaStatus | undefined;
 }
 
-/** Cluster ID for a promotion that ends before it asks anything of a source. */
+/** Placeholder cluster ID for a promotion that ends before it contacts a source. */
 const NO_CLUSTER = 0n;
 
 const SOURCE_NOT_REACHED =
-  'the source was not reached yet; if it is dead, run this with --accept-loss';
+  'not connected to the source yet; if it is down for good, use --accept-loss';
 
-/** A promotion that waits until a pipeline writes, or until the source is given up on. */
+/**
+ * A requested promotion that waits until a pipeline is writing, or until the source is given up on.
+ */
 class WaitingPromotion implements Promotion {
   readonly phase = undefined;
   readonly hasEnded = false;
   readonly isMarked = false;
   readonly request: PromotionRequest;
-  /** The status of an attempt that a failure of the source has interrupted. */
+  /** The status of an earlier attempt that a source failure interrupted. */
   readonly status: PromotionStatus | undefined;
   readonly callOff: () => boolean;
 
@@ -53,9 +58,12 @@ class WaitingPromotion implements Promotion {
 export class Promoter {
   readonly #context: PromoterContext;
   readonly #options: PromoterOptions;
-  /** Aborted when the waiting promotion goes on without a seat. */
+  /** Aborted when the waiting promotion stops waiting for the source. */
   #search = new AbortController();
-  /** This process is `etcd-syncer promote`, not `run`, which goes on after a promotion that came to nothing. */
+  /**
+   * True if this process is `etcd-syncer promote`. `run`, in contrast, keeps replicating after a
+   * refused promotion.
+   */
   #isPromoteCommand = false;
 
   constructor(context: PromoterContext, options: PromoterOptions) {
@@ -63,22 +71,24 @@ export class Promoter {
     this.#options = options;
   }
 
-  /** True once clients may come; only leases remain to be settled. */
+  /** True once the destination is open to clients. Only the leases remain to be settled. */
   get isOpen(): boolean {
     return this.#promotion?.isOpen ?? false;
   }
 
   /**
-   * See Mode.startPromotion. Throws PROMOTE_STANDBY at a passive instance. Unless loss is accepted, also PROMOTE_SOURCE_SILENT
-   * while the source is not open, and DEST_UNREACHABLE while nothing can be written.
+   * Implements Mode.startPromotion. Throws PROMOTE_STANDBY on a passive instance. Without
+   * --accept-loss, also throws PROMOTE_SOURCE_SILENT while the source is not connected, and
+   * DEST_UNREACHABLE while the destination cannot be written.
    */
   start(request: PromotionRequest): void {
     const { pipeline, ha } = this.#options;
     const status = ha();
-    // While replicas are halted, none writes until an operator steps in, so any of them may promote.
+    // While the election is halted, no instance writes until an operator intervenes, so any of them
+    // may promote.
     const mayLead = request.acceptLoss && status?.halted !== undefined;
     if (status !== undefined && status.role !== 'writer' && !mayLead) {
-      throw new SyncerError('PROMOTE_STANDBY', `this replica stands by; ${writerOf(status)}`);
+      throw new SyncerError('PROMOTE_STANDBY', `this instance is passive; ${writerOf(status)}`);
     }
     const current = pipeline();
     if (current?.isWriting === true) {
@@ -86,25 +96,29 @@ export class Promoter {
       return;
     }
     if (!request.acceptLoss) {
-      // With a seat, we are waiting for the destination: accepting loss would not help.
+      // If the source is connected, the destination is what is missing, and --accept-loss would not
+      // help.
       throw current?.ending.aborted === false
-        ? new SyncerError('DEST_UNREACHABLE', 'the destination took no write of ours yet')
+        ? new SyncerError('DEST_UNREACHABLE', 'the destination has not accepted a write from this process yet')
         : new SyncerError('PROMOTE_SOURCE_SILENT', SOURCE_NOT_REACHED);
     }
     this.#wait(request);
-    this.#endSearch('promoted without the source');
-  }
-
-  /** Queues the request of a `promote` process. It begins once there is a seat, or after a while without one. */
-  beginAtStart(request: PromotionRequest): void {
-    this.#wait(request);
-    this.#isPromoteCommand = true;
-    if (request.dryRun) this.#endSearch('a dry run takes no seat');
+    this.#endSearch('promoting without the source');
   }
 
   /**
-   * Runs `work`, which finds the source, takes the seat, or replicates. While a promotion waits for a seat, `work` has a
-   * short time limit. Errors: those of `work`, whose signal is aborted at that limit, or with `until`.
+   * Queues the request of a `promote` process. It starts once the source is connected, or without
+   * the source after a timeout.
+   */
+  beginAtStart(request: PromotionRequest): void {
+    this.#wait(request);
+    this.#isPromoteCommand = true;
+    if (request.dryRun) this.#endSearch('a dry run does not start replication');
+  }
+
+  /**
+   * Runs `work`, which identifies the source, connects to it, or replicates. Its signal is aborted
+   * with `until`, or after a short timeout if a promotion is waiting for the source.
    */
   async limitSeatSearch<T>(
     until: AbortSignal,
@@ -119,42 +133,46 @@ export class Promoter {
     }
   }
 
-  /** Fails a promotion that has not begun: another replica may lead by now, and has to be asked instead. */
+  /**
+   * Fails a promotion that has not started. Another instance may be active by now, and the request
+   * has to go there.
+   */
   onDeposed(): void {
     const waiting = this.#waiting;
     if (waiting === undefined || this.#isPromoteCommand) return;
-    const text = 'this replica has lost the leadership: ask the one that writes';
+    const text = 'this instance is no longer active: send the request to the active instance';
     const promotion = this.#new(waiting.request, NO_CLUSTER);
     promotion.failed(new SyncerError('PROMOTE_STANDBY', text));
   }
 
-  /** True while a promotion waits for a seat, or for the end of the search for one. */
+  /** True while a promotion waits for the connection to the source to succeed or time out. */
   get awaitsSeat(): boolean {
     return this.#waiting !== undefined;
   }
 
-  /** True when this process should finish a promotion that another process left unfinished. */
+  /** True if this process should finish a promotion that another process left unfinished. */
   get finishesPromotion(): boolean {
     return this.#context.config.afterPromote || this.awaitsSeat;
   }
 
-  /** Begins the waiting promotion, if any, now that a replication writes. */
+  /** Starts the waiting promotion, if any, now that a pipeline is writing. */
   onWriting(pipeline: Pipeline): void {
     const waiting = this.#waiting;
     if (waiting === undefined) return;
-    // An operator who runs a standalone `promote` is watching, and knows the state of the source.
+    // A standalone `promote` is never late: its operator is watching, and knows the state of the
+    // source.
     this.#runWith(waiting.request, pipeline, !this.#isPromoteCommand);
   }
 
   /**
-   * Creates the promotion that is due without a seat, or without the source, after `error` ended the search for a seat;
-   * undefined = none is due.
+   * Called when `error` has ended the attempt to connect to the source. Returns the promotion to
+   * run offline, if one is due.
    */
   beginWithoutSeat(error: unknown, clusterId: bigint): CutOver | undefined {
     const { code, message } = toSyncerError(error);
     const request = this.#dueWithoutSeat(code);
     if (request === undefined) return undefined;
-    this.#context.logger.info({ code, reason: message }, 'promoting without a seat');
+    this.#context.logger.info({ code, reason: message }, 'promoting without a connection to the source');
     const seatless = ERROR_CODES[code].about === 'seat' ? { code, text: message } : undefined;
     const diverged = code === 'SOURCE_HISTORY_DIVERGED' ? message : undefined;
     const isLeftOver = code === 'DEST_PROMOTED';
@@ -162,36 +180,40 @@ export class Promoter {
   }
 
   /**
-   * Returns true when a failed promotion has ended the replication or the search for a seat, which then starts again.
+   * Returns true if a failed promotion interrupted replication, or the attempt to connect, which
+   * should then start again.
    */
   shouldSeekSeatAgain(error: unknown): boolean {
     const isOfPromotion = ERROR_CODES[toSyncerError(error).code].about === 'promotion';
     return isOfPromotion && !this.awaitsSeat && !this.#isPromoteCommand;
   }
 
-  /** True when a data directory of an earlier history may be emptied. Never for `promote`, which has no other data. */
+  /**
+   * True if an outdated data directory may be emptied. Never true for `promote`, which has no other
+   * data to use.
+   */
   get mayBeginAnew(): boolean {
     return !this.#isPromoteCommand;
   }
 
   /**
-   * Refuses a standalone `promote` whose data directory belongs to no source: it would take over the seat and the
-   * checkpoint of the etcd-syncer that runs on another host. Errors: DATA_DIR.
+   * Throws DATA_DIR for a standalone `promote` with an empty data directory. It would otherwise
+   * take over the learner and the checkpoint of an etcd-syncer that is running on another host.
    */
   refuseEmptyDataDir(): void {
-    if (this.#isPromoteCommand) throw this.#emptyDataDir('no etcd-syncer runs at --http-url');
+    if (this.#isPromoteCommand) throw this.#emptyDataDir('no etcd-syncer is running at --http-url');
   }
 
   /**
-   * Turns the error that ended a promotion's search for a seat into DATA_DIR: the data directory belongs to no source, so
-   * there is nothing to promote. Returns other errors unchanged.
+   * Converts the error that ended a promotion's wait for the source into DATA_DIR, since an empty
+   * data directory has nothing to promote from. Returns other errors unchanged.
    */
   explainEmptyDataDir(error: unknown): unknown {
     if (!this.awaitsSeat || !this.#search.signal.aborted) return error;
     return this.#emptyDataDir(toSyncerError(error).message, error);
   }
 
-  /** See promoteOffline. */
+  /** See `promoteOffline`. */
   async withoutSource(promotion: CutOver, without: WithoutSource): Promise<boolean> {
     const isPromoteCommand = this.#isPromoteCommand;
     const { openOffline: openLeftOver, isAnswering } = this.#options.source;
@@ -204,22 +226,28 @@ export class Promoter {
     });
   }
 
-  /** Gives leases their true lifetimes, then waits to be stopped. Errors: those of CutOver.settle. */
+  /** Settles the leases of a promoted destination, then waits for a stop signal. */
   async settle(state: State, client: EtcdClient, signal: AbortSignal): Promise<void> {
     await this.#promotion?.settle(state, client, signal);
     await this.waitForStop(signal);
   }
 
-  /** Waits for the signal after a promotion: a process that exited by itself would be restarted in vain. */
+  /**
+   * Waits for a stop signal after a promotion. If the process exited instead, its supervisor would
+   * restart it for nothing.
+   */
   async waitForStop(signal: AbortSignal): Promise<void> {
     const { logger } = this.#context;
     // A standalone `promote` exits now, and a dry run has promoted nothing.
     if (!this.#isPromoteCommand)
-      logger.info('the promotion is done: stop this process when you like');
+      logger.info('promotion complete: this process can now be stopped');
     await untilAborted(signal);
   }
 
-  /** Waits for the running promotion to end; none may be running when the parts are closed. */
+  /**
+   * Waits for the running promotion to finish. Call it before closing anything that the promotion
+   * uses.
+   */
   async idle(): Promise<void> {
     await this.#context.promotions.idle();
   }
@@ -241,11 +269,13 @@ export class Promoter {
 
   #emptyDataDir(reason: string, cause?: unknown): SyncerError {
     const { dataDir } = this.#context.config;
-    const text = `${reason}, and ${dataDir} holds nothing to promote with: ask the etcd-syncer that runs with --http-url, or name the directory of the one that ran with --data-dir. If that is lost, start \`etcd-syncer run\` first; when the source is dead, see "By hand" in docs/cut-over.md`;
+    const text = `${reason}, and ${dataDir} has no data to promote from: point --http-url at the running etcd-syncer, or --data-dir at the directory of the stopped one. If that directory is lost, start \`etcd-syncer run\` first; if the source is also down, see "By hand" in docs/cut-over.md`;
     return new SyncerError('DATA_DIR', text, {}, { cause });
   }
 
-  /** Returns the request to run after the search for a seat has ended with `code`; undefined = none. */
+  /**
+   * Returns the request to run offline, if any, after the attempt to connect failed with `code`.
+   */
   #dueWithoutSeat(code: ErrorCode): PromotionRequest | undefined {
     const waiting = this.#waiting;
     if (waiting === undefined) {
@@ -259,7 +289,7 @@ export class Promoter {
     const waiting = this.#waiting;
     const waitMs = waiting?.request.acceptLoss === true ? SEAT_MS.withLoss : SEAT_MS.withoutLoss;
     return setTimeout(() => {
-      if (this.#waiting === waiting) this.#endSearch(`no seat was had within ${waitMs / 1_000} s`);
+      if (this.#waiting === waiting) this.#endSearch(`could not connect to the source within ${waitMs / 1_000} s`);
     }, waitMs);
   }
 
@@ -267,7 +297,7 @@ export class Promoter {
     this.#search.abort(new SyncerError('PROMOTE_SOURCE_SILENT', reason));
   }
 
-  /** Creates the promotion and makes it the current one, so that no request is waiting any more. */
+  /** Creates a promotion and makes it the current one, replacing the waiting request. */
   #new(
     request: PromotionRequest,
     clusterId: bigint,
@@ -283,7 +313,7 @@ export class Promoter {
       compare: signal => compareAll(this.#context, this.#options.source, confirmedIndex, signal),
     });
     promotions.add(promotion);
-    // Replication may go on after it, and need another seat some day.
+    // Replication may continue after this promotion, and have to connect to the source again.
     this.#search = new AbortController();
     return promotion;
   }
@@ -299,7 +329,8 @@ export class Promoter {
       if (promotion.isOpen) pipeline.stop();
     } catch (thrown) {
       if (isInterruptedBySource(promotion, pipeline)) {
-        // Queued again: once replication has ended with that error, the promotion restarts without the source.
+        // Requeue the request. Once replication has stopped with that error, the promotion restarts
+        // offline.
         this.#wait(promotion.request, promotion.status);
         return;
       }
@@ -307,28 +338,31 @@ export class Promoter {
       promotion.failed(error);
       if (pipeline.ending.aborted) return;
       this.#context.errors.report(error);
-      // A dry run has ended nothing: another promotion may be under way.
+      // A failed dry run changed nothing, and another promotion may be in progress.
       if (promotion.request.dryRun) return;
-      // A replication that has ended can't resume the remaining steps.
+      // Replication has already ended, so this pipeline cannot resume the remaining steps.
       if (promotion.isMarked || pipeline.isFrozen) pipeline.abandon(error);
     }
   }
 }
 
-/** True when the source has ended the replication under a promotion that accepts the loss of the source. */
+/** Returns true if a source failure stopped replication during a promotion with --accept-loss. */
 function isInterruptedBySource(promotion: CutOver, { failure }: Pipeline): boolean {
   const isWanted = promotion.request.acceptLoss && !promotion.calledOff.aborted;
   return isWanted && failure !== undefined && endsSource(failure.code);
 }
 
-/** True for an error after which the source is not followed any more. One that is only reported leads to another seat. */
+/**
+ * Returns true for a source error that stops replication. An error that is only reported leads to a
+ * new learner instead.
+ */
 function endsSource(code: ErrorCode): boolean {
   return isOfSource(code) && ERROR_CODES[code].effect !== 'reported';
 }
 
 function writerOf({ writer, halted }: HaStatus): string {
-  if (writer !== undefined) return `${writer.name} at ${writer.url} writes`;
+  if (writer !== undefined) return `the active instance is ${writer.name} at ${writer.url}`;
   return halted === undefined
-    ? 'nobody writes'
-    : `nobody writes, since the source has another history (${halted}): --accept-loss promotes what is here`;
+    ? 'no instance is active'
+    : `no instance is active, because the source's history has diverged (${halted}): --accept-loss promotes the destination as it is`;
 }

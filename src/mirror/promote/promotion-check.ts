@@ -6,14 +6,15 @@ import { Check, type CheckOptions, checkOptionsOf } from '../check/check.ts';
 import type { CheckReport } from '../check/report.ts';
 import type { Source } from '../source/source.ts';
 
-/** Differences that are named in the log. */
+/** Number of differences named in the log. */
 const LIMIT = 10;
 
 /**
- * Compares all of source and destination; returns the number of differences. Clients are stopped meanwhile, so unsettled
- * differences count too.
+ * Compares the whole source with the destination for `promote --check`, and returns the number of
+ * differences. Clients are stopped at this point, so differences that may be in flight count too.
  *
- * @param confirmedIndex what the replication has confirmed, if there is one: the checkpoint may follow a minute later
+ * @param confirmedIndex the index that a running pipeline has confirmed; the checkpoint can trail
+ *   it by a minute
  */
 export async function compareAll(
   context: Context,
@@ -37,7 +38,7 @@ export async function compareAll(
   const named = first.map(({ kind, subject }) => `${kind} ${JSON.stringify(subject)}`);
   logger.info(
     { keys, seconds, differences: total, unsettled, named },
-    'compared for the promotion',
+    'compared the source and the destination before the promotion',
   );
   return total + unsettled;
 }

@@ -21,12 +21,18 @@ import type { CutOverPipeline } from './promotion-pipeline.ts';
 import type { OnProgress } from './promotion-revisions.ts';
 import { QUIET_MS } from './settle-leases.ts';
 
-/** Share of a lease's TTL that may have gone by since its last keepalive, at the most. */
+/** Fraction of its TTL that a lease is assumed to have left, at least, since its last keepalive. */
 const FRESH_SHARE = 2 / 3;
 const FRESH_SECONDS = 10;
-/** The longest time without our keepalives before clients are let in; after it all leases are renewed again. */
+/**
+ * The longest pause in keepalives before the destination opens to clients. After a longer one, all
+ * leases are renewed again.
+ */
 const MAX_SILENT_MS = 10_000;
-/** Leases that get their last keepalive right before clients are let in, those with the shortest TTL: a second's work. */
+/**
+ * Number of leases, shortest TTL first, that get a final keepalive just before the destination
+ * opens. It takes about a second.
+ */
 const LAST_KEEPALIVES = 10_000;
 
 /** Decides whether a lease needs renewing, given its ID and its TTL at the source. */
@@ -48,9 +54,9 @@ interface CutOverLeasesOptions {
 }
 
 /**
- * Looks after leases from the promotion mark until clients are let in. They must not expire, and at the end our
- * keepalives must pause, so that refreshes by clients can be told from ours. Errors of all calls: permanent ones of the
- * client; the signal's reason.
+ * Manages leases from the promotion record until the destination opens to clients. They must not
+ * expire in that time. At the end, etcd-syncer's keepalives must pause, so that later keepalives
+ * are known to come from clients.
  */
 export class CutOverLeases {
   readonly #options: CutOverLeasesOptions & { readonly scope: LeaseScope };
@@ -65,7 +71,7 @@ export class CutOverLeases {
     const { confirmedReader: state } = replication.storage.state;
     const scope = new LeaseScope(filter, checkpoint);
     this.#options = { ...options, scope };
-    // A resumed promotion has no open writer that would have set the scope.
+    // A resumed promotion has not opened the writer, which would have set the scope.
     if (scope.isShared) leases.setScope(scope);
     this.#lifetimes = new OwnLifetimes({
       client: many,
@@ -78,30 +84,34 @@ export class CutOverLeases {
     });
   }
 
-  /** Leases that have their source TTL again: ID to TTL in seconds. */
+  /** The leases whose source TTL was restored: ID to TTL in seconds. */
   get own(): ReadonlyMap<bigint, number> {
     return this.#lifetimes.own;
   }
 
-  /** Deletes the notes that OwnLifetimes has left at the destination. Call it once clients are let in. */
+  /**
+   * Deletes the intents that LeaseTtlRestorer stored at the destination. Call it once the
+   * destination is open to clients.
+   */
   async clear(): Promise<void> {
     await this.#lifetimes.clear();
   }
 
-  /** Renews the leases that nobody has kept alive since a crash. Call it before anything that takes long. */
+  /** Renews the leases that have had no keepalive since a crash. Call it before any slow step. */
   async renewUnseen(): Promise<void> {
     const { replication, config, scope } = this.#options;
     const { leases } = replication.destination;
     await this.#lifetimes.finish();
     await this.#renew(id => leases.isUnseen(id));
-    // A process before this one has made them anew: they need the same care as those that we make.
+    // Pick up the leases that an earlier process restored. They need the same handling as those
+    // restored here.
     for (const [id, { ttl }] of scope.neededLeases(replication.storage.state.confirmedReader)) {
       const isOwn = ttl < config.leaseTtlFloor && leases.has(id) && leases.ttlOf(id, ttl) <= ttl;
       if (isOwn) this.#lifetimes.own.set(id, ttl);
     }
   }
 
-  /** Gives leases that live longer here than at the source their own TTLs, as many as fit into the time. */
+  /** Restores the source TTLs of raised leases, as many as the time limit allows. */
   async giveOwnLifetimes(limitSeconds: number, onProgress: OnProgress): Promise<void> {
     const { replication, scope, logger } = this.#options;
     const raised = raisedLeases(replication, scope).filter(([id]) => !this.own.has(id));
@@ -110,24 +120,31 @@ export class CutOverLeases {
     await this.#lifetimes.give(raised, startedMs + limitSeconds * 1_000, onProgress);
     const seconds = Math.round(performance.now() - startedMs) / 1_000;
     const leases = this.own.size;
-    logger.info({ leases, raised: raised.length, seconds }, 'leases have their own lifetimes');
+    logger.info({ leases, raised: raised.length, seconds }, 'restored the source TTLs of leases');
   }
 
-  /** Renews the leases that may have less time left than their TTL plus the grace, then stops all our keepalives. */
+  /**
+   * Renews the leases that may have less time left than their source TTL plus the grace period,
+   * then stops all keepalives.
+   */
   async fallSilent(): Promise<void> {
     const { replication, scope, graceSeconds } = this.#options;
     const { leases } = replication.destination;
     await this.#fallSilent((id, ttl) => {
-      // Leases with their own TTL get their last keepalive after the quiet time.
+      // Restored leases get their last keepalive after the quiet period.
       if (this.own.has(id)) return false;
-      // The renewal of a keyless lease shows the other pairs that clients may use it here: see SharedLeases.mayRevoke.
+      // Renewing a lease without keys tells other pairs that clients may be using it here: see
+      // SharedLeases.mayRevoke.
       if (!scope.needs(id, replication.storage.state.confirmedReader)) return true;
       const isFading = ttl + graceSeconds + FRESH_SECONDS > leases.ttlOf(id, ttl) * FRESH_SHARE;
       return isFading || leases.isUnseen(id);
     });
   }
 
-  /** Renews all leases again if the destination was unreachable for so long that they may expire before clients come. */
+  /**
+   * Renews all leases again if the destination was unreachable for so long that they could expire
+   * before clients arrive.
+   */
   async renewIfSilentForLong(): Promise<void> {
     if (performance.now() - this.#silentSinceMs <= MAX_SILENT_MS) return;
     await this.#fallSilent(() => true);
@@ -145,7 +162,8 @@ export class CutOverLeases {
       for (const [id] of raised) leases.forget(id);
       await pause(QUIET_MS, signal);
     }
-    // A lease with its own TTL expires by itself, whoever refreshed it last: start its time as late as possible.
+    // A restored lease expires by itself, regardless of who renewed it last, so restart its TTL as
+    // late as possible.
     const last = [...this.own].toSorted(([, a], [, b]) => a - b).slice(0, LAST_KEEPALIVES);
     for (const [id, ttl] of this.own) if (!leases.has(id)) leases.hold(id, ttl);
     const ids = last.map(([id]) => id);
@@ -153,14 +171,18 @@ export class CutOverLeases {
     leases.pause();
   }
 
-  /** Renews the leases that are due and brings back expired ones. Afterwards all leases are being kept alive. */
+  /**
+   * Renews the leases that are due, and recreates those that have expired. Afterwards, all leases
+   * are being kept alive.
+   */
   async #renew(isDue: IsDue): Promise<void> {
     const { replication, config, scope, logger, retry, signal } = this.#options;
     const { leases } = replication.destination;
     const { confirmedReader: state } = replication.storage.state;
     const due: bigint[] = [];
     for (const [id, { ttl }] of state.leases()) {
-      // Nobody has kept it alive here: the source died before we had caught up, or this goes on after a crash.
+      // This process has never renewed it. Either the source died before replication caught up, or
+      // this promotion resumed after a crash.
       const isUnknown = !leases.has(id);
       if (isUnknown) leases.adopt(id, ttl);
       if (isUnknown && scope.isFiltered && scope.needs(id, state)) leases.markInUse(id);
@@ -169,17 +191,20 @@ export class CutOverLeases {
     if (due.length > 0) await leases.renew(due, signal);
     const lost = due.filter(id => !leases.has(id) && scope.needs(id, state));
     if (lost.length === 0) return;
-    // They come back with a raised TTL.
+    // They are recreated with a raised TTL.
     for (const id of lost) this.#lifetimes.own.delete(id);
     const { filter } = replication.destination;
     const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
     await bringBackLeases(lost, { ...replication.destination, limits, state, logger, retry });
-    // Bringing them back may have taken minutes.
+    // Recreating them may have taken minutes.
     await leases.renew(due, signal);
   }
 }
 
-/** ID and own TTL of this pair's leases that live longer at the destination than at the source. */
+/**
+ * Returns the ID and source TTL of this pair's leases that have a longer TTL at the destination
+ * than at the source.
+ */
 export function raisedLeases(
   { storage, destination }: CutOverPipeline,
   scope: LeaseScope,
@@ -192,8 +217,8 @@ export function raisedLeases(
 }
 
 /**
- * Counts the leases that expire at the destination before --lease-grace is over. Leases that are granted anew don't
- * count: they are kept alive through the grace.
+ * Counts the leases that will expire at the destination before --lease-grace is over. Restored
+ * leases do not count, because they are kept alive through the grace period.
  */
 export function leasesCutShort(
   { storage, destination }: CutOverPipeline,
@@ -208,7 +233,10 @@ export function leasesCutShort(
   }).length;
 }
 
-/** Leases granted before their keys are put: a crash in between leaves no more than these without keys. */
+/**
+ * Leases granted per round before their keys are put. A crash in between leaves at most this many
+ * without their keys.
+ */
 const AT_ONCE = 256;
 const IN_FLIGHT = 64;
 
@@ -225,12 +253,14 @@ interface LostLeasesOptions {
 }
 
 /**
- * Brings back leases that ran out at the destination before clients were let in, with their keys as the state has them.
- * A key that is there stays as it is: it may be newer. A lease or key that is gone because a later entry ended it comes back,
- * too, since nothing here tells the two apart: it lasts until the lease is settled, or for as long as its owner refreshes it.
+ * Recreates leases that expired at the destination before it opened to clients, with their keys
+ * from the local state. An existing key is left alone, since it may be newer.
  *
- * After the mark only: replication that went on would not know of such keys. Errors: permanent ones of the client; the
- * signal's reason.
+ * A lease or key that a later entry removed is recreated too, because the two cases look the same
+ * here. It lasts until the lease is settled, or for as long as its owner renews it.
+ *
+ * Call this only after the promotion record is written. Replication would not know about the
+ * recreated keys.
  */
 export async function bringBackLeases(
   lost: readonly bigint[],
@@ -251,7 +281,7 @@ export async function bringBackLeases(
   }
   logger.warn(
     { code: 'DEST_LEASE_LOST', leases: lost.length, keys },
-    'leases had run out at the destination: granted them again, with their keys as they are known here',
+    'leases had expired at the destination: granted them again, with their keys from the local state',
   );
 }
 
@@ -259,7 +289,8 @@ async function isDone(client: Pick<EtcdClient, 'txn'>, request: Uint8Array): Pro
   try {
     return (await client.txn(request)).succeeded === true;
   } catch (error) {
-    // The lease is so short that it has expired again; it is checked once more before clients are let in.
+    // The lease is so short that it has expired again. It is checked once more before the
+    // destination opens.
     if (isEtcdError(error, 'requested lease not found')) return false;
     throw error;
   }

@@ -3,40 +3,53 @@ import type { KeptState } from '../../storage/data-dir/storage.ts';
 import type { Destination } from '../pipeline/destination.ts';
 import type { End, GivenUp } from '../source/stream.ts';
 
-/** The replication to promote: a running one, or the data that a stopped one has left on disk. */
+/**
+ * The replication that a promotion ends: a running pipeline, or the data that a stopped one left on
+ * disk.
+ */
 export interface CutOverPipeline {
   readonly storage: Pick<KeptState, 'state'>;
   readonly destination: Destination;
-  /** Last index read from the wire. */
+  /** Last index received from the source. */
   readonly received: number;
-  /** Last index known committed. */
+  /** Last received index that is known to be committed. */
   readonly committed: number;
-  /** Last index that the source is known to have committed, whether or not it has come. */
+  /** Last index that the source is known to have committed, whether or not it has been received. */
   readonly sourceCommitted: number;
   /** True once the destination has everything that was confirmed before the start, including leases. */
   readonly isReady: boolean;
-  /** True when the destination has all that was received: anything missing must still come from the source. */
+  /**
+   * True if the destination has everything that was received. Anything missing has yet to arrive
+   * from the source.
+   */
   readonly isDrained: boolean;
-  /** Number of entries so far in which clients changed keys; the end of a lease does not count. */
+  /** Number of entries so far in which clients changed keys. Lease expiry does not count. */
   readonly writes: number;
-  /** Returns one key from each of the newest `count` writes; three keys at most. */
+  /** Returns one key from each of the newest `count` writes, up to three keys. */
   writtenKeys(count: number): readonly ByteString[];
-  /** Milliseconds since anything was heard of the source; undefined = not known. */
+  /** Milliseconds since the source's last message, if known. */
   readonly silentMs: number | undefined;
-  /** Milliseconds since all that the source had committed was known to be here; undefined = not known. */
+  /**
+   * Milliseconds since the local data last had everything that the source had committed, if known.
+   */
   readonly sinceLevelMs: number | undefined;
-  /** Entries a second that the source has committed of late; undefined = not known. */
+  /** The source's recent commit rate in entries per second, if known. */
   readonly sourceRate: number | undefined;
-  /** A snapshot is being received, or brought to the destination. */
+  /** True while a snapshot is being received, or written to the destination. */
   readonly isSnapshotComing: boolean;
-  /** An index that was committed when this was called; undefined when the source told none in time. */
+  /** Returns the source's commit index as of this call, or undefined on timeout. */
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
-  /** Takes no further entry, for good; resolves when all that were taken are confirmed. */
+  /** Stops applying entries for good. Resolves when all applied entries are confirmed. */
   freeze(): Promise<void>;
-  /** The destination is promoted: the end of the seat is no failure any more. */
+  /**
+   * Signals that the destination is promoted, so the removal of the learner is no longer an error.
+   */
   promoted(): void;
-  /** See SourceStream.giveUp. */
+  /** See SourceStream.retire. */
   giveUp(end: End, signal: AbortSignal): Promise<GivenUp>;
-  /** Entries received behind `index` with which clients wrote to the source; undefined = not known. */
+  /**
+   * Counts the received entries after `index` that are client writes. Returns undefined if that is
+   * unknown.
+   */
   writesAfter(index: number): Promise<number | undefined>;
 }

@@ -9,7 +9,9 @@ import { type FreshRevisionsOptions, refreshRevisions, staleKeys } from './fresh
 import type { CutOverPipeline } from './promotion-pipeline.ts';
 import { isLittle } from './revisions.ts';
 
-/** Number of keys that can be rewritten in the time that one revision takes: they share requests. */
+/**
+ * Number of keys that can be rewritten in the time of one single write, because they are batched.
+ */
 const KEYS_PER_REVISION = 10;
 
 /** Called with the amount done so far, and the total. */
@@ -18,7 +20,6 @@ export type OnProgress = (done: number, total: number) => void;
 interface CutOverRevisionsOptions {
   readonly replication: CutOverPipeline;
   readonly config: DestinationConfig;
-  /** Key of the checkpoint. */
   readonly checkpointKey: ByteString;
   readonly mayCompact: boolean;
   readonly onProgress: OnProgress;
@@ -28,8 +29,8 @@ interface CutOverRevisionsOptions {
 }
 
 /**
- * Prepares the destination's revisions for clients that hold revisions of the source, so that none is given out twice.
- * Errors of all calls: permanent ones of the client, DEST_CHECKPOINT_LOST; the signal's reason.
+ * Prepares the destination for clients that hold revisions of the source, so that no revision is
+ * reused for different data. Methods throw DEST_CHECKPOINT_LOST if the checkpoint disappears.
  */
 export class CutOverRevisions {
   readonly #options: CutOverRevisionsOptions;
@@ -41,22 +42,24 @@ export class CutOverRevisions {
     this.#bump = new RevisionBump({ ...options, client });
   }
 
-  /** Measures the destination's write rates with at most this many requests. Writes nothing. */
+  /** Measures the destination's write rates with at most this many requests. Changes nothing. */
   async measure(requests: number): Promise<Rates> {
     const revisions = await this.#bump.measure(requests);
     return { revisions, keys: KEYS_PER_REVISION * revisions };
   }
 
   /**
-   * Estimates the work needed so that the destination uses no revision up to `target`. Writes nothing.
+   * Estimates the work needed to move the destination past revision `target`. Changes nothing.
    *
-   * @param limitSeconds if rewriting all keys would take longer, they are only counted, not examined one by one
+   * @param limitSeconds if rewriting all keys would take longer than this, they are only counted,
+   *   not examined individually
    */
   async look(target: number, limitSeconds: number): Promise<RevisionWork> {
     const { created, revision } = await this.#readCheckpoint();
     const revisions = Math.max(0, target + 1 - revision);
     const isPastKept = revisions === 0 && (await this.#hasRevision(target + 1));
-    // Keys older than the checkpoint key were equal to the source's, and all others have later revisions.
+    // Keys older than the checkpoint key were equal to the source's, and all other keys have later
+    // revisions.
     if (created > target) return { revisions, keys: 0, isPastKept, rates: undefined };
     const keys = await this.#countKeys();
     const rates = isLittle({ revisions, keys }) ? undefined : await this.measure(revisions + keys);
@@ -67,7 +70,7 @@ export class CutOverRevisions {
     return { revisions, keys: stale, isPastKept, rates };
   }
 
-  /** Returns true when this many further revisions can be written within `seconds`. */
+  /** Returns true if this many more revisions can be written within `seconds`. */
   async isWithin(revisions: number, seconds: number): Promise<boolean> {
     if (isLittle({ revisions, keys: 0 })) return true;
     return revisions <= seconds * (await this.measure(revisions)).revisions;
@@ -78,7 +81,7 @@ export class CutOverRevisions {
     await this.#bump.raise(target);
   }
 
-  /** Rewrites the stale keys whose revisions are not above `target`, and compacts the history before that. */
+  /** Rewrites the stale keys with revisions up to `target`, and compacts the earlier history. */
   async refreshKeys(target: number): Promise<void> {
     const { onProgress } = this.#options;
     const { created } = await this.#readCheckpoint();
@@ -96,7 +99,8 @@ export class CutOverRevisions {
     const { replication, config, retry, signal } = this.#options;
     const { client, filter, writer } = replication.destination;
     const { confirmed, confirmedReader: state } = replication.storage.state;
-    // A state that is older than the destination does not know when its keys were written last.
+    // A local state that is behind the destination does not know the latest source revisions of its
+    // keys.
     const isLevel = confirmed.index >= (writer.checkpoint?.index ?? Number.POSITIVE_INFINITY);
     return {
       client,
@@ -110,7 +114,7 @@ export class CutOverRevisions {
     };
   }
 
-  /** The revision that made the checkpoint, and the one that the destination is at. */
+  /** Returns the create revision of the checkpoint key, and the destination's current revision. */
   async #readCheckpoint(): Promise<{ readonly created: number; readonly revision: number }> {
     const { replication, checkpointKey, retry } = this.#options;
     const { client } = replication.destination;
@@ -119,7 +123,7 @@ export class CutOverRevisions {
     return { created: toNumber(kvs?.[0]?.create_revision), revision: toNumber(header?.revision) };
   }
 
-  /** Returns true when a client can still read at this revision, and watch from it. */
+  /** Returns true if a client can still read at this revision, or watch from it. */
   async #hasRevision(revision: number): Promise<boolean> {
     const { replication, checkpointKey, retry } = this.#options;
     const { client } = replication.destination;
@@ -128,7 +132,7 @@ export class CutOverRevisions {
       revision,
       count_only: true,
     };
-    return await retry('look for an old revision', async () => {
+    return await retry('check whether an old revision is compacted', async () => {
       try {
         await client.range(request);
         return true;
@@ -139,7 +143,7 @@ export class CutOverRevisions {
     });
   }
 
-  /** Counts all keys below our prefixes, including those of other writers. */
+  /** Counts all keys under the destination prefixes, including those of other writers. */
   async #countKeys(): Promise<number> {
     const { replication, retry } = this.#options;
     const { client, filter } = replication.destination;

@@ -34,13 +34,19 @@ import { settlePromoted } from './settle-promoted.ts';
 import { grantWitness } from './witness.ts';
 
 /*
- * The cut-over, from the question whether it can be done to the last lease. Read this file, then
- * readiness.ts. What it has done is noted at the destination, so that another process can go on.
+ * Promotion in mirror mode. Read this file, then readiness.ts.
+ *
+ * A promotion checks that it is safe, stops replication, and writes the promotion record into the
+ * checkpoint, which is the point of no return. It then prepares revisions and leases, opens the
+ * destination to clients, and finally revokes the leases that no client has renewed.
  */
 
-/** A dry run waits no longer for what is on its way. */
+/** How long a dry run waits for entries in flight. */
 const DRY_DRAIN_MS = 10_000;
-/** Lifetime of the witness lease beyond the time in which leases are settled; it covers an outage of this process. */
+/**
+ * Extra lifetime of the witness lease, beyond the time needed to settle leases. It covers an outage
+ * of this process.
+ */
 const WITNESS_RESERVE_SECONDS = 3_600;
 
 type CutOverContext = Pick<RunContext, 'config' | 'logger' | 'errors'>;
@@ -48,21 +54,21 @@ type CutOverContext = Pick<RunContext, 'config' | 'logger' | 'errors'>;
 export interface CutOverOptions {
   readonly request: PromotionRequest;
   readonly clusterId: bigint;
-  /** The reason why no seat could be taken although the source is alive. */
+  /** The reason why no learner could be added, although the source is up. */
   readonly seatless?: Remark | undefined;
-  /** See Standing. */
+  /** See PromotionFacts. */
   readonly diverged?: string | undefined;
-  /** See OutlookOptions. */
+  /** See PromotionReadinessOptions. */
   readonly isLate?: boolean;
-  /** True when the destination is marked already: this cut-over finishes the work of an earlier one. */
+  /** True if the promotion record already exists, and this promotion finishes an earlier one. */
   readonly isLeftOver?: boolean;
-  /** Compares source and destination; returns how many differences there are. Errors: those of Check. */
+  /** Compares the source with the destination, and returns the number of differences. */
   readonly compare: (signal: AbortSignal) => Promise<number>;
 }
 
 /**
- * One cut-over, from the question whether it can be done to the last lease. Its progress is stored at the destination, so
- * that another process can go on after a crash (`resume`).
+ * One promotion, from the readiness checks to the settling of the last lease. Its progress is
+ * stored at the destination, so another process can `resume` it after a crash.
  */
 export class CutOver {
   readonly request: PromotionRequest;
@@ -76,9 +82,12 @@ export class CutOver {
   #stepMs = 0;
   #progress: StepProgress | undefined;
   #mark: Checkpoint | undefined;
-  /** The mark is on its way: once it is there, there is no way back. */
+  /** Set once the promotion record is being written. Once committed, it cannot be undone. */
   #isMarking = false;
-  /** When this process let clients in; undefined = another one did. */
+  /**
+   * When this process opened the destination to clients. Undefined if it has not, or if another
+   * process did.
+   */
   #openedMs: number | undefined;
   #seat: string | undefined;
   #seconds: number | undefined;
@@ -100,23 +109,23 @@ export class CutOver {
     this.#outlook.note({ hasRevisions: hasRevisions(context.config.source) });
   }
 
-  /** The phase that the process shows during the cut-over; undefined = the phase of replication. */
+  /** The phase to report for the process. If undefined, the phase of replication applies. */
   get phase(): Phase | undefined {
     if (this.#step === 'refused' || this.request.dryRun) return undefined;
     return this.#mark?.promoted?.openMs === undefined ? 'promoting' : 'promoted';
   }
 
-  /** Replication has ended for good. */
+  /** True once the promotion record exists, and replication has ended for good. */
   get isMarked(): boolean {
     return this.#mark !== undefined;
   }
 
-  /** Clients may come. */
+  /** True once clients may use the destination. */
   get isOpen(): boolean {
     return this.#mark?.promoted?.openMs !== undefined;
   }
 
-  /** True when the cut-over is done or was refused. */
+  /** True if the promotion is done, or was refused. */
   get hasEnded(): boolean {
     return this.#step === 'done' || this.#step === 'refused';
   }
@@ -127,7 +136,7 @@ export class CutOver {
     const standing = this.#outlook.standing;
     const promoted = this.#mark?.promoted;
     const judged = this.#outlook.judge();
-    // Once the destination is marked, hindrances no longer matter.
+    // Blockers no longer matter once the promotion record exists.
     const verdict = promoted === undefined ? judged : { ...judged, ready: true, hindrances: [] };
     const error = this.#error;
     return {
@@ -157,48 +166,54 @@ export class CutOver {
     };
   }
 
-  /** Aborted when the cut-over is called off: the caller of `run` has to stop it then. */
+  /**
+   * Aborted when the promotion is cancelled. The caller must include it in the signal that it
+   * passes to `run`.
+   */
   get calledOff(): AbortSignal {
     return this.#calledOff.signal;
   }
 
-  /** Calls the cut-over off. Returns false when it has ended, or when the mark is being written and may exist already. */
+  /**
+   * Cancels the promotion. Returns false if it has ended, or if the promotion record may already
+   * exist.
+   */
   callOff(): boolean {
     const isTooLate = this.#options.isLeftOver === true || this.#isMarking || this.isMarked;
     if (isTooLate || this.hasEnded) return false;
     const error = new SyncerError(
       'PROMOTE_CALLED_OFF',
-      'called off before the destination was marked',
+      'cancelled before the promotion record was written',
     );
     this.#calledOff.abort(error);
     this.failed(error);
     return true;
   }
 
-  /** Records the error that refused or interrupted the cut-over. */
+  /** Records the error that refused or interrupted the promotion. */
   failed(error: SyncerError): void {
-    const text = `stopped while the destination was marked, which may be done (${error.message}): run the same command again`;
+    const text = `interrupted while writing the promotion record, which may or may not exist now (${error.message}): run the same command again`;
     const isUnknown = this.#isMarking && !this.isMarked;
     this.#error = isUnknown ? new SyncerError('INTERRUPTED', text) : error;
     if (!this.isMarked) this.#step = 'refused';
   }
 
   /**
-   * Returns the destination's promotion mark; undefined = none. A dry run does not wait for an unreachable destination.
-   * Errors: permanent ones of the client, the signal's reason; in a dry run also DEST_UNREACHABLE.
+   * Returns the checkpoint if it has a promotion record. Retries while the destination is
+   * unreachable, except in a dry run, which throws DEST_UNREACHABLE.
    */
   async findMark(client: EtcdClient, signal: AbortSignal): Promise<PromotedCheckpoint | undefined> {
     const { config } = this.#context;
     const { clusterId } = this.#options;
     const mark = new PromotedMark(client, config.checkpointPrefix, clusterId);
     const find = () => askEachEndpoint(config.destEndpoints, () => mark.find());
-    return this.request.dryRun ? await find() : await this.#retry('read its mark', find, signal);
+    return this.request.dryRun ? await find() : await this.#retry('read the promotion record', find, signal);
   }
 
   /**
-   * Runs all steps up to the point where clients may come; a dry run only looks.
-   * Errors: PROMOTE_..., those of the check and the writer, the signal's reason. Replication goes on after one
-   * unless `isMarked`.
+   * Runs all steps until the destination is open to clients. A dry run only assesses. Throws a
+   * PROMOTE_* error if there is a blocker. Replication continues after an error, unless the
+   * promotion record was written.
    */
   async run(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     await this.#assess(replication, signal);
@@ -211,7 +226,7 @@ export class CutOver {
     await this.#letClientsIn(replication, signal);
   }
 
-  /** Goes on with a promotion whose mark is at the destination; a dry run only looks. Errors: those of `run`. */
+  /** Resumes a promotion whose record is at the destination. A dry run only reports its status. */
   async resume(
     replication: CutOverPipeline,
     found: Checkpoint,
@@ -226,7 +241,7 @@ export class CutOver {
       endedAt: found.index,
       confirmed: found.index,
       revision: found.revision,
-      // The request from before the mark decides this; later requests don't.
+      // The original request decided this, and a later request cannot change it.
       isRaised: found.promoted?.bumpTo !== undefined,
       held: replication.destination.auth?.held ?? [],
     });
@@ -239,7 +254,7 @@ export class CutOver {
     if (confirmed.index < found.index) {
       this.#context.logger.warn(
         { state: confirmed.index, checkpoint: found.index },
-        'the state here is older than the destination: leases that it does not know run out by themselves',
+        'the local state is behind the destination: leases that it does not know are left to expire',
       );
     }
     if (this.isOpen) return;
@@ -249,12 +264,15 @@ export class CutOver {
     await this.#letClientsIn(replication, signal);
   }
 
-  /** Gives leases their true lifetimes. Errors: permanent ones of the client; the signal's reason. */
+  /**
+   * The last step, after the destination has opened: revokes the leases that no client renews
+   * within their source TTL.
+   */
   async settle(state: State, client: EtcdClient, signal: AbortSignal): Promise<void> {
     const { config } = this.#context;
     const { clusterId } = this.#options;
     const promoted = this.#mark?.promoted;
-    if (promoted?.openMs === undefined) throw new SyncerError('INTERNAL', 'clients are not in yet');
+    if (promoted?.openMs === undefined) throw new SyncerError('INTERNAL', 'the destination is not open to clients yet');
     if (!promoted.areLeasesSettled) {
       this.#enter('settling leases');
       const scope = this.#leaseScope(this.#mark);
@@ -279,8 +297,9 @@ export class CutOver {
   }
 
   /**
-   * Finds out whether the cut-over can be done: asks the source, waits for the destination, compares if asked to, and
-   * measures how long it takes to raise the revision.
+   * Determines whether the promotion can proceed. Queries the source, drains entries to the
+   * destination, compares the two if requested, and measures how long raising the revision would
+   * take.
    */
   async #assess(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { request } = this;
@@ -305,7 +324,7 @@ export class CutOver {
     this.#enter('measuring');
     const revisions = this.#revisions(replication, signal);
     const { leasesRaised } = this.#outlook.standing;
-    // Clients don't wait for what is not done anyway.
+    // Skip the estimate if the revision will not be raised anyway, because clients are waiting.
     const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#context.config.source);
     if (request.bumpMargin !== undefined || mayRaise) {
       this.#outlook.note({ work: await this.#lookAtRevisions(revisions) });
@@ -314,7 +333,10 @@ export class CutOver {
     this.#outlook.note({ rates: await revisions.measure(leasesRaised) });
   }
 
-  /** Estimates the work on revisions. Missing read permission is an error only when the revision has to be raised. */
+  /**
+   * Estimates the work on revisions. A missing read permission is an error only if the revision
+   * must be raised.
+   */
   async #lookAtRevisions(revisions: CutOverRevisions): Promise<RevisionWork | undefined> {
     const { bumpMargin, bumpLimit } = this.request;
     const target = revisionTarget(this.#outlook.standing, this.request);
@@ -323,14 +345,14 @@ export class CutOver {
     } catch (error) {
       const { code, message } = toSyncerError(error);
       if (bumpMargin !== undefined || code !== 'DEST_PERMISSION') throw error;
-      this.#context.logger.warn({ code, reason: message }, 'the revision is left as it is');
+      this.#context.logger.warn({ code, reason: message }, "leaving the destination's revision unchanged");
       return undefined;
     }
   }
 
   /**
-   * The point of no return: from the mark on nobody replicates. Errors: those of `run`; no more entries are taken after
-   * an error either.
+   * Freezes the pipeline and writes the promotion record, after which no process replicates to this
+   * destination again. The pipeline stays frozen even if this throws.
    */
   async #endReplication(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { request } = this;
@@ -338,7 +360,8 @@ export class CutOver {
     const { writer } = replication.destination;
     await orAborted(replication.freeze(), signal);
     this.#outlook.look(replication);
-    // A lease may have been lost at the last moment, or the like: a start anew mends it.
+    // Something may have failed at the last moment, such as a lost lease. Restarting replication
+    // repairs that.
     this.#outlook.requireReady();
     const { confirmed, confirmedReader } = replication.storage.state;
     const there = writer.checkpoint;
@@ -354,7 +377,7 @@ export class CutOver {
     const isRaised = isWorkDone(standing, request);
     const promoted = {
       atMs: Date.now(),
-      // Not known before the seat is given up: until then the source may be written to.
+      // Unknown until the learner is removed, since the source may still receive writes.
       isComplete: false,
       highestRevision: highest,
       bumpTo: isRaised ? revisionTarget(standing, request) : undefined,
@@ -380,7 +403,8 @@ export class CutOver {
   }
 
   /**
-   * Brings users and roles to the source's final state. A change that fails is reported, and does not block the cut-over.
+   * Retries the held auth changes, to bring users and roles to the source's final state. A change
+   * that fails is reported, and does not block the promotion.
    */
   async #settleHeld(
     replication: CutOverPipeline,
@@ -397,19 +421,22 @@ export class CutOver {
     } catch (error) {
       signal.throwIfAborted();
       const { code, message } = toSyncerError(error);
-      this.#context.logger.warn({ code, reason: message }, 'held changes were not tried again');
+      this.#context.logger.warn({ code, reason: message }, 'could not retry the held auth changes');
     }
     this.#outlook.look(replication);
   }
 
-  /** Runs the steps between the mark and letting clients in. May be repeated. */
+  /**
+   * Runs the steps from the promotion record until the destination is open to clients. Idempotent.
+   */
   async #letClientsIn(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { config, logger } = this.#context;
     const { clusterId } = this.#options;
     const { client } = replication.destination;
     const { confirmed: index, revision } = this.#outlook.standing;
     const giving = replication.giveUp({ index, revision }, signal);
-    // If the source has another history, its writes after our last entry can't be counted.
+    // If the source's history has diverged, its writes after the last replicated entry cannot be
+    // counted.
     const isOther = this.#outlook.standing.diverged !== undefined;
     const seat = giving.then(given => (isOther ? { ...given, missed: undefined } : given));
     const mark = new PromotedMark(client, config.checkpointPrefix, clusterId);
@@ -433,8 +460,8 @@ export class CutOver {
     this.#outlook.note({ leasesRaised: raised.length });
     const ttl = config.leaseTtlFloor + WITNESS_RESERVE_SECONDS;
     const isComplete = missed === 0;
-    // Each attempt takes the time anew: with that of a failed attempt, leases would be judged from a moment when no
-    // client could come yet.
+    // Each attempt records a new opening time. With the time of a failed attempt, leases would be
+    // judged from a moment at which clients could not connect yet.
     const letIn = async (): Promise<PromotedCheckpoint> => {
       await leases.renewIfSilentForLong();
       const witness = await grantWitness(client, ttl);
@@ -443,13 +470,13 @@ export class CutOver {
       this.#openedMs = openedMs;
       return marked;
     };
-    this.#mark = await this.#retry('let clients in', letIn, signal);
+    this.#mark = await this.#retry('open the destination to clients', letIn, signal);
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
-    logger.warn({ seconds: this.#seconds, complete: isComplete }, 'clients may come');
+    logger.warn({ seconds: this.#seconds, complete: isComplete }, 'the destination is ready: switch clients to it now');
     await leases.clear();
   }
 
-  /** Does the work on revisions and leases that must be finished before clients come. */
+  /** Does the work on revisions and leases that must finish before clients arrive. */
   async #prepare(
     replication: CutOverPipeline,
     leases: CutOverLeases,
@@ -463,15 +490,16 @@ export class CutOver {
       const revisions = this.#revisions(replication, signal);
       await revisions.raise(bumpTo);
       const { missed = 0 } = await seat;
-      // Clients hold the revisions of those writes, too.
+      // Clients also hold the revisions of the writes that were missed.
       const isRaised = await revisions.isWithin(missed, ASKED_BUMP_LIMIT_SECONDS);
       this.#outlook.note({ isRaised });
-      if (missed > 0) this.#context.logger.warn({ missed, isRaised }, 'the source was written to');
+      if (missed > 0) this.#context.logger.warn({ missed, isRaised }, 'the source received writes after replication ended');
       if (missed > 0 && isRaised) await revisions.raise(bumpTo + missed);
       this.#enter('writing keys once more');
       await revisions.refreshKeys(bumpTo + missed);
     }
-    // A source that does not answer is waited for, and leases would run out meanwhile.
+    // Wait for this first. An unresponsive source can take long, and restored leases would expire
+    // in the meantime.
     await seat;
     this.#enter('giving leases their own lifetimes');
     const leaseLimit = this.#mark?.promoted?.leaseLimit ?? this.request.leaseLimit;

@@ -14,14 +14,17 @@ import { PromotedMark } from './promoted-mark.ts';
 import type { CutOverPipeline } from './promotion-pipeline.ts';
 import { judge } from './verdict.ts';
 
-/** How long the source may take to say where it stands. */
+/** Timeout for reading the source's commit index. */
 const ASK_MS = 5_000;
-/** How long the source is watched for writes by clients. */
+/** How long the source is observed for client writes. */
 const LOOK_MS = 1_000;
-/** The source is asked again before the mark when its last answer is older than this. */
+/**
+ * If the source's last response is older than this, it is queried again before the promotion record
+ * is written.
+ */
 const FRESH_MS = 10_000;
 const POLL_MS = 20;
-/** A source that was not heard for so long sends nothing more. */
+/** A source that has been silent for this long is assumed to send nothing more. */
 const SILENT_MS = 5_000;
 
 const NOWHERE: Standing = {
@@ -52,21 +55,30 @@ interface OutlookContext {
 
 interface OutlookOptions {
   readonly request: PromotionRequest;
-  /** True when the promotion had to wait before asking the source, whose state when loss was accepted is thus unknown. */
+  /**
+   * True if the promotion had to wait before it queried the source. The source's state when
+   * --accept-loss was given is then unknown.
+   */
   readonly isLate?: boolean;
   readonly clusterId: bigint;
-  /** Repeats a request while the destination is away. */
+  /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>, signal: AbortSignal) => Promise<T>;
 }
 
-/** Finds out where both sides of a cut-over stand, by asking and waiting. It writes nothing. */
+/**
+ * Collects the facts about both clusters that decide whether a promotion can proceed. It queries
+ * and waits, but writes nothing.
+ */
 export class Outlook {
   readonly #context: OutlookContext;
   readonly #options: OutlookOptions;
   #standing: Standing = NOWHERE;
-  /** Time of the last question to the source, and the index after which all entries are newer than that question. */
+  /**
+   * When the source was last queried, and the index after which all entries are newer than that
+   * query.
+   */
   #asked = { atMs: 0, index: 0 };
-  /** True when the source answered at the time of the request; undefined = it was not asked yet. */
+  /** Whether the source responded to the first query. Undefined until it is queried. */
   #hasAnswered: boolean | undefined;
 
   constructor(context: OutlookContext, options: OutlookOptions) {
@@ -80,8 +92,9 @@ export class Outlook {
   }
 
   /**
-   * Decides whether the cut-over can be done. --accept-loss was given for a source that was dead or being written to. A
-   * source that has come back since may have clients nobody knew of, so it is judged as without --accept-loss.
+   * Decides whether the promotion can proceed. --accept-loss applies to the source as the operator
+   * saw it: down, or still receiving writes. A source that has come back since may have clients
+   * that the operator did not know of, so the flag is then ignored.
    */
   judge(): Verdict {
     const { request } = this.#options;
@@ -90,7 +103,7 @@ export class Outlook {
     return judge(this.#standing, { ...request, acceptLoss });
   }
 
-  /** Errors: PROMOTE_... when something is in the way. */
+  /** Throws if there are blockers, with the code of the first one. */
   requireReady(): void {
     const { hindrances } = this.judge();
     const [first] = hindrances;
@@ -99,12 +112,12 @@ export class Outlook {
     throw new SyncerError(first.code ?? 'INTERNAL', text);
   }
 
-  /** Records facts that were found out elsewhere. */
+  /** Records facts that were established elsewhere. */
   note(change: Partial<Standing>): void {
     this.#standing = { ...this.#standing, ...change };
   }
 
-  /** Records the current positions of the replication. */
+  /** Records the pipeline's current positions. */
   look(replication: CutOverPipeline, change: Partial<Standing> = {}): void {
     const { state } = replication.storage;
     const { checkpoint } = replication.destination.writer;
@@ -123,9 +136,9 @@ export class Outlook {
     });
   }
 
-  /** Asks the source for an index that is committed by now; undefined when it tells none in time. */
+  /** Reads the source's current commit index. Returns undefined on timeout. */
   async ask(replication: CutOverPipeline, signal: AbortSignal): Promise<number | undefined> {
-    // The indexes of a source with another history can't be compared with ours.
+    // The indexes of a diverged source are not comparable with the local ones.
     const isOther = this.#standing.diverged !== undefined;
     const barrier = isOther ? undefined : await this.#readIndex(replication, signal);
     this.#asked = { atMs: performance.now(), index: barrier ?? replication.committed };
@@ -135,7 +148,7 @@ export class Outlook {
     return barrier;
   }
 
-  /** With --accept-loss, a source that refuses us counts as one that does not answer. */
+  /** With --accept-loss, a source that rejects the request counts as unresponsive. */
   async #readIndex(replication: CutOverPipeline, signal: AbortSignal): Promise<number | undefined> {
     const { logger } = this.#context;
     const { request } = this.#options;
@@ -144,16 +157,16 @@ export class Outlook {
     } catch (error) {
       const { code, message } = toSyncerError(error);
       if (!request.acceptLoss || !isSourceFailure(code)) throw error;
-      logger.warn({ code, reason: message }, 'promoting without an answer from the source');
+      logger.warn({ code, reason: message }, 'promoting without a response from the source');
       return undefined;
     }
   }
 
   /**
-   * Waits until the destination has what the source had when it was asked, and looks whether anybody writes there. Errors:
-   * the signal's reason.
+   * Waits until the destination has everything that the source had when it was queried, then checks
+   * whether clients are still writing to the source.
    *
-   * @param barrier the index that `ask` returned
+   * @param barrier the index that `query` returned
    */
   async drain(
     replication: CutOverPipeline,
@@ -172,7 +185,7 @@ export class Outlook {
       limitMs,
       signal,
     );
-    // A source that died after answering may not have sent all entries up to that index.
+    // A source that died after responding may not have sent all entries up to that index.
     const isSourceAnswering = target !== undefined && isSent;
     const lateWrites = replication.writes - before;
     const lateKeys = lateWrites === 0 ? [] : replication.writtenKeys(lateWrites);
@@ -180,27 +193,29 @@ export class Outlook {
   }
 
   /**
-   * Asks the source once more when that was long ago: the destination may have been waited for, for hours. Errors: the
-   * signal's reason.
+   * Queries the source again if its last response is stale. Waiting for the destination can take
+   * hours.
    */
   async lookAgain(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { atMs, index } = this.#asked;
     if (performance.now() - atMs < FRESH_MS) return;
     const barrier = await this.ask(replication, signal);
     if (barrier === undefined) return;
-    // Committed entries may still be on their way here.
+    // Committed entries may still be in flight.
     const untilMs = performance.now() + MISSING_MS;
     while (replication.committed < barrier && performance.now() < untilMs) {
       await pause(POLL_MS, signal);
     }
-    // Entries that can't be counted any more were many: a snapshot takes their place, perhaps just now.
+    // If the entries can no longer be counted, there were enough of them to be replaced by a
+    // snapshot, so assume a write.
     const lateWrites = (await replication.writesAfter(index).catch(() => undefined)) ?? 1;
     this.look(replication, { lateWrites, lateKeys: [] });
   }
 
   /**
-   * Waits until the destination has everything up to `target`, or all that came of a source that is silent or sends
-   * nothing more, and looks all the while. False when the source fell silent with a part of it. Errors: the signal's reason.
+   * Waits until the destination has everything up to `target`, or everything received from a source
+   * that has stopped sending. Keeps the facts up to date while it waits. Returns false if the
+   * source went silent before it had sent everything.
    */
   async #drainTo(
     replication: CutOverPipeline,
@@ -212,7 +227,8 @@ export class Outlook {
     if (replication.destination.writer.checkpoint === undefined) return true;
     const { state } = replication.storage;
     const untilMs = performance.now() + limitMs;
-    // After a crash the destination may be ahead of the local state, which then never reaches the target.
+    // After a crash, the destination may be ahead of the local state, which then never reaches the
+    // target.
     const there = (): number =>
       Math.max(state.confirmed.index, replication.destination.writer.checkpoint?.index ?? 0);
     const hasCome = (): boolean => there() >= target && replication.isReady;
@@ -229,8 +245,8 @@ export class Outlook {
   }
 
   /**
-   * Reads the checkpoint directly, since the writer may not have claimed it. Errors: DEST_CHECKPOINT_LOST,
-   * DEST_NOT_EMPTY, permanent ones of the client, the signal's reason.
+   * Reads the checkpoint directly, since the writer may not have claimed it. Throws
+   * DEST_CHECKPOINT_LOST or DEST_NOT_EMPTY if the destination is not a copy of this source.
    */
   async readCheckpoint(replication: CutOverPipeline, signal: AbortSignal): Promise<void> {
     const { client } = replication.destination;
@@ -248,7 +264,7 @@ export class Outlook {
         'the destination has no checkpoint of this source',
       );
     }
-    // A dry run has to report the errors that would refuse a real promotion.
+    // A dry run must report the errors that would block a real promotion.
     await neededSeeding(checkpoint, client, replication.destination.filter, 'refuse');
     const { revision, isWhole } = this.#standing;
     const confirmed = Math.max(this.#standing.confirmed, checkpoint.index);
@@ -256,34 +272,38 @@ export class Outlook {
     this.note({
       confirmed,
       revision: Math.max(revision, checkpoint.revision),
-      // A destination that was claimed but has received nothing yet is as good as empty.
+      // A destination that was claimed but has received nothing counts as empty.
       isWhole: isWhole && !isHalf && confirmed > 0,
     });
   }
 
-  /** Asks before the mark whether our user may compact, which later steps need. Errors: those of readRevision. */
+  /**
+   * Checks whether the destination user may compact. Later steps need that, so it must be known
+   * before the promotion record is written.
+   */
   async readRights(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const ask = (): Promise<boolean> => mayCompact(client);
-    this.note({ mayCompact: await this.#options.retry('ask for our rights', ask, signal) });
+    this.note({ mayCompact: await this.#options.retry('check the permission to compact', ask, signal) });
   }
 
-  /** Errors: permanent ones of the client, the signal's reason. */
   async readRevision(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const { config } = this.#context;
     const { retry } = this.#options;
     const prefix = utf8ToByteString(config.checkpointPrefix);
     const ask = (): ReturnType<typeof readHeader> => readHeader(client, prefix);
-    const { revision } = await retry('ask the destination', ask, signal);
+    const { revision } = await retry("read the destination's revision", ask, signal);
     this.note({ destinationRevision: revision });
   }
 }
 
-/** Entries that did not come for so long do not come by themselves. */
+/**
+ * Entries that have not arrived within this time are not expected to arrive without intervention.
+ */
 const MISSING_MS = 10_000;
 
 type Arriving = Pick<CutOverPipeline, 'committed' | 'isSnapshotComing' | 'isDrained'>;
 
-/** Detects that entries which the source has committed have stopped arriving. Pure. */
+/** Detects that entries which the source has committed have stopped arriving. */
 export class Arrivals {
   #committed: number;
   #sinceMs: number;
@@ -296,7 +316,8 @@ export class Arrivals {
   /** @param target an index that the source has committed */
   haveStopped(replication: Arriving, target: number, nowMs: number): boolean {
     const { committed, isSnapshotComing, isDrained } = replication;
-    // While the destination lacks entries that are here, the log may be full: more arrive once it has them.
+    // While the destination is behind, the local log may be full. More entries arrive once it
+    // drains.
     if (committed > this.#committed || committed >= target || isSnapshotComing || !isDrained) {
       this.#committed = committed;
       this.#sinceMs = nowMs;

@@ -8,28 +8,31 @@ import { leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
 import type { LeaseCounts } from '../../server/promotion/types.ts';
 import { LeaseKeeper } from '../writer/lease-keeper.ts';
 
-/** Requests a second; few enough to leave the destination most of its time for its clients. */
+/** Requests per second. Low enough to leave most of the destination's capacity to its clients. */
 const RATE = 1_000;
 const IN_FLIGHT = 64;
-/** Leases that are looked at between two pauses. */
+/** Leases checked between two pauses. */
 const AT_ONCE = 500;
 const WAIT_MS = 500;
-/** Delay before a due lease is looked at: a refresh from its last moment may still be on its way. */
+/** Delay before a due lease is checked, since a last-moment keepalive may still be in flight. */
 const SLACK_MS = 1_000;
 const ATTEMPTS = 5;
 
 export interface SettleOptions {
   readonly client: Pick<EtcdClient, 'leaseTimeToLive' | 'leaseRevoke'>;
-  /** The source's leases that this pair needs: ID and TTL. */
+  /** The source's leases that this pair needs, with their source TTLs. */
   readonly leases: Iterable<readonly [bigint, { readonly ttl: number }]>;
-  /** Leases that have their own TTL again: they expire by themselves, and need not be revoked. */
+  /** Leases whose source TTL was restored. They expire by themselves, and need not be revoked. */
   readonly own: ReadonlyMap<bigint, number>;
-  /** At a shared destination: tells whether all of a lease's keys are this pair's. Other leases are not revoked. */
+  /**
+   * Set for a shared destination: returns true if all of a lease's keys belong to this pair. Other
+   * leases are not revoked.
+   */
   readonly ownsKeys?: ((keys: readonly ByteString[]) => boolean) | undefined;
   /** --lease-ttl-floor: the minimum to which TTLs are raised. It may have been higher when a lease was granted. */
   readonly floorSeconds: number;
   readonly graceSeconds: number;
-  /** When clients were let in, on the clock of `now`. */
+  /** When the destination opened to clients, on the clock of `now`. */
   readonly openMs: number;
   readonly now: () => number;
   /** Retries a request while the destination is down. */
@@ -45,11 +48,10 @@ interface Watched {
 }
 
 /**
- * Gives leases their true lifetimes: each has its whole TTL from when clients were let in, as after a change of
- * etcd's leader. One that nobody refreshed by then is revoked, and its keys go with it. One that was refreshed
- * stays as it is, under its ID. Leases whose TTL is their own end by themselves. Can be run again at any time.
- *
- * Errors: permanent ones of the client; the signal's reason.
+ * Makes leases expire as they would have at the source. Each lease gets its full source TTL from
+ * the moment the destination opened, as after an etcd leader election. A lease that no client has
+ * renewed by then is revoked, with its keys. A renewed lease is left as it is, and a restored one
+ * expires by itself. Can be run again at any time.
  */
 export async function settleLeases(options: SettleOptions): Promise<LeaseCounts> {
   const { leases, floorSeconds, graceSeconds, openMs } = options;
@@ -61,17 +63,19 @@ export async function settleLeases(options: SettleOptions): Promise<LeaseCounts>
   }
   const counts = { watched: 0, alive: 0, revoked: 0, gone: 0, unknown: 0 };
   const settling = new Settling(options, counts);
-  // Notes who leads the destination now: a leader elected later begins all TTLs anew, which looks like a refresh.
+  // Record the destination's raft term now. A later election resets all TTLs, which looks like a
+  // keepalive.
   const first = raised[0] ?? long[0];
   if (first !== undefined) await settling.look(first);
   const settleAll = (watched: readonly Watched[]) =>
     settleInTime(watched, settling, counts, options);
-  // Side by side: a lock whose owner has died is not to wait until all the others were looked at.
+  // Run both concurrently, so that a lock whose owner has died need not wait until all long leases
+  // are checked.
   await Promise.all([settleAll(raised), raisedOf(long, settling, options).then(settleAll)]);
   return counts;
 }
 
-/** Settles each lease at its time. */
+/** Settles each lease when it is due. */
 async function settleInTime(
   watched: readonly Watched[],
   settling: Settling,
@@ -97,8 +101,8 @@ async function settleInTime(
 }
 
 /**
- * Returns the leases that an earlier, higher floor has raised. The others have their own TTL, which may be days, and are
- * not waited for.
+ * Returns the leases that were raised by an earlier, higher --lease-ttl-floor. The others have
+ * their source TTL, which may be days, and are not waited for.
  */
 async function raisedOf(
   long: readonly Watched[],
@@ -114,7 +118,7 @@ async function raisedOf(
   return raised;
 }
 
-/** Does `work` for each, and takes as long as RATE asks. */
+/** Runs `work` for each lease, then sleeps as long as RATE requires. */
 async function paced(
   leases: readonly Watched[],
   { now, signal }: SettleOptions,
@@ -141,7 +145,8 @@ class Settling {
     for (let attempt = 1; ; attempt += 1) {
       const verdict = await this.look(lease);
       if (verdict === 'unsure' && attempt < ATTEMPTS) continue;
-      // Keepalives of another pair look like a client's, so no verdict but "gone" holds for a lease with foreign keys.
+      // Another pair's keepalives look like a client's, so for a lease with foreign keys only its
+      // absence is conclusive.
       if (verdict !== 'gone' && verdict !== 'ended' && (await this.#hasForeignKeys(lease.id))) {
         this.#counts.unknown += 1;
         return;
@@ -155,10 +160,13 @@ class Settling {
     }
   }
 
-  /** Judges one lease. The first call records the raft term, which all later answers have to match. */
+  /**
+   * Classifies one lease. The first call records the raft term, which all later responses must
+   * match.
+   */
   async look({ id, ttl }: Watched): Promise<ReturnType<typeof judgeLease> | 'ended'> {
     const { client, now, openMs, own, retry } = this.#options;
-    const { answer, sentMs } = await retry('look at a lease', async () => {
+    const { answer, sentMs } = await retry("read a lease's remaining TTL", async () => {
       const asked = now();
       return { answer: await client.leaseTimeToLive(id, false), sentMs: asked };
     });
@@ -173,14 +181,14 @@ class Settling {
     const verdict = own.has(id) ? (isOver ? 'ended' : 'alive') : judgeLease(seen, ttl, openMs);
     const term = toId(answer.header?.raft_term);
     this.#term ??= term;
-    // A new leader begins all TTLs anew (lessor.Promote), which looks like a refresh.
+    // A new leader resets all TTLs (lessor.Promote), which looks like a keepalive.
     return verdict === 'alive' && term !== this.#term ? 'unsure' : verdict;
   }
 
   async #hasForeignKeys(id: bigint): Promise<boolean> {
     const { client, own, ownsKeys, retry } = this.#options;
     if (ownsKeys === undefined || own.has(id)) return false;
-    const keys = await retry('ask for the keys of a lease', () => leaseKeys(client, id));
+    const keys = await retry('list the keys of a lease', () => leaseKeys(client, id));
     return keys === undefined || !ownsKeys(keys);
   }
 
@@ -192,32 +200,32 @@ class Settling {
   }
 }
 
-/** How long we keep no lease alive before clients are let in. */
+/** How long etcd-syncer sends no keepalives before the destination opens to clients. */
 export const QUIET_MS = 2_000;
-/** The server cuts what a lease has left to whole seconds. */
+/** The server truncates a lease's remaining TTL to whole seconds. */
 const ROUNDING_MS = 1_000;
 
-/** A lease as the destination told it. */
+/** A LeaseTimeToLive response, with its timing. */
 interface LeaseSeen {
-  /** When the answer was there, on the clock of `openMs`. */
+  /** When the response arrived, on the clock of `openMs`. */
   readonly atMs: number;
-  /** Between question and answer. */
+  /** The round-trip time. */
   readonly tookMs: number;
-  /** Seconds; 0 or less when it is gone. */
+  /** In seconds. 0 or less if the lease is gone. */
   readonly remaining: number;
   readonly granted: number;
 }
 
 /**
- * Judges a lease whose time is over, counted from when clients were let in:
+ * Classifies a lease whose source TTL has elapsed since the destination opened:
  *
- *   gone       it ended by itself, or a client made it anew with a TTL of its own
- *   alive      somebody has refreshed it since
- *   unsure     the answer took too long to tell: ask again
- *   abandoned  nobody has
+ * - gone: it has expired, or a client has granted it again with its own TTL.
+ * - alive: a client has renewed it since.
+ * - unsure: the response was too slow to tell, so ask again.
+ * - abandoned: no client has renewed it.
  *
- * A refresh begins the whole TTL anew, so what is left tells when the last one was, to a second. Our own last one
- * was at least QUIET_MS before `openMs`. Pure.
+ * A keepalive resets the TTL, so the remaining time dates the last keepalive to within a second.
+ * etcd-syncer's own last keepalive was at least QUIET_MS before `openMs`.
  */
 export function judgeLease(
   { atMs, tookMs, remaining, granted }: LeaseSeen,
@@ -231,10 +239,10 @@ export function judgeLease(
 }
 
 /**
- * Keeps leases alive for as long as --lease-grace gives their owners to find the destination: each has its whole TTL after
- * that. If the process ends earlier, they keep two thirds of their TTL. Errors: the signal's reason.
+ * Keeps leases alive for the --lease-grace that their owners have to find the destination. Each
+ * then has its full TTL left. If the process exits earlier, each has at least two thirds of it.
  *
- * @param leases ID, and the TTL in seconds that the destination granted
+ * @param leases ID to TTL in seconds, as granted by the destination
  */
 export async function keepThroughGrace(
   leases: ReadonlyMap<bigint, number>,

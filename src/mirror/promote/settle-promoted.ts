@@ -13,9 +13,12 @@ interface SettlePromotedOptions
   > {
   readonly client: EtcdClient;
   readonly mark: PromotedMark;
-  /** What the mark says. */
+  /** The promotion record. */
   readonly promoted: Promoted;
-  /** When this process let clients in, by `performance.now`; undefined = another one did. */
+  /**
+   * When this process opened the destination to clients, by `performance.now`. Undefined if another
+   * process did.
+   */
   readonly openedMs: number | undefined;
   /** Returns the source's leases that this pair needs. */
   readonly leases: () => SettleOptions['leases'];
@@ -23,8 +26,8 @@ interface SettlePromotedOptions
 }
 
 /**
- * The last step of a cut-over, after clients were let in: settles the leases, and notes that in the mark, which it
- * returns. Errors: permanent ones of the client; the signal's reason.
+ * The last step of a promotion, after the destination has opened: settles the leases, and stores
+ * that fact in the promotion record. Returns the updated checkpoint.
  */
 export async function settlePromoted(options: SettlePromotedOptions): Promise<PromotedCheckpoint> {
   const { client, mark, promoted, own, retry, onProgress, logger, signal } = options;
@@ -32,7 +35,7 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Pr
   const openMs = options.openedMs ?? (await openedBefore(options));
   if (openMs === undefined) {
     logger.warn(
-      'nothing tells when clients were let in: leases without an owner run out by themselves',
+      'cannot determine when the destination opened to clients: abandoned leases are left to expire',
     );
   }
   const settling = settleLeases({
@@ -48,7 +51,7 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Pr
   ]);
   onProgress(counts);
   logger.info({ ...counts }, 'settled the leases');
-  const settled = await retry('note that leases are settled', () =>
+  const settled = await retry('record that the leases are settled', () =>
     mark.change({ areLeasesSettled: true, witness: undefined }),
   );
   if (witness !== undefined) await retry('revoke a lease', () => revokeLease(client, witness));
@@ -56,14 +59,14 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Pr
 }
 
 /**
- * Finds out from the witness lease when another process, perhaps on another host, let clients in. The wall clock is not
- * used: it could make live leases seem abandoned.
+ * Uses the witness lease to determine when another process, perhaps on another host, opened the
+ * destination. Wall clocks are not used, because skew could make live leases look abandoned.
  */
 async function openedBefore(options: SettlePromotedOptions): Promise<number | undefined> {
   const { client, promoted, retry, signal } = options;
   const { witness } = promoted;
   if (witness === undefined) return undefined;
-  return await retry('ask when clients were let in', () => grantedMs(client, witness, now, signal));
+  return await retry('determine when the destination opened to clients', () => grantedMs(client, witness, now, signal));
 }
 
 function now(): number {

@@ -4,20 +4,20 @@ import { quote } from '../../etcd/wire/describe.ts';
 import type { PromotionRequest, Remark, Standing, Verdict } from '../../server/promotion/types.ts';
 import { revisionRemarks, unapplied } from './revisions.ts';
 
-/** A lease takes three requests: it is looked at, revoked, and granted anew. */
+/** Restoring a lease's TTL takes three requests: a lookup, a revoke and a grant. */
 const REQUESTS_OF_A_LEASE = 3;
-/** Characters of a key that a message shows. */
+/** Number of characters of a key that a message shows. */
 const KEY_CHARACTERS = 80;
 
 /**
- * Entries that the source said to have committed, and that did not come while they were waited for. What the
- * destination has may have come by another replica.
+ * Counts the entries that the source reported as committed, but that did not arrive in time. The
+ * destination may have received some of them through another instance.
  */
 function missing({ sourceCommitted, committed, confirmed }: Standing): number {
   return stepsBetween(Math.max(committed, confirmed), sourceCommitted);
 }
 
-/** Decides whether the destination can be cut over to, and lists hindrances and warnings. Pure. */
+/** Decides whether the destination can be promoted, and lists the blockers and warnings. */
 export function judge(standing: Standing, request: PromotionRequest): Verdict {
   const hindrances = hindrancesOf(standing, request);
   return {
@@ -41,30 +41,30 @@ function hindrancesOf(standing: Standing, request: PromotionRequest): Remark[] {
   if (!isWhole) {
     found.push({
       code: 'PROMOTE_INCONSISTENT',
-      text: 'the destination stands at no single revision of the source: nothing of it has come yet, or a snapshot or a large entry only in part',
+      text: 'the destination does not match any single revision of the source: it has received no data yet, or only part of a snapshot or a large entry',
     });
   }
   if (standing.diverged !== undefined && !request.acceptLoss) {
-    const text = `${standing.diverged}: the source has another history than the destination. --accept-loss promotes what it had before`;
+    const text = `${standing.diverged}: the source's history has diverged from the destination's. --accept-loss promotes the data from before the divergence`;
     found.push({ code: 'SOURCE_HISTORY_DIVERGED', text });
   } else if (!isSourceAnswering && !request.acceptLoss) {
     found.push(
       standing.seatless ?? {
         code: 'PROMOTE_SOURCE_SILENT',
-        text: 'the source does not say where it stands; if it is dead, run this with --accept-loss',
+        text: 'the source did not report its position; if it is down for good, use --accept-loss',
       },
     );
   }
   if (isSourceAnswering && missing(standing) > 0 && !request.acceptLoss) {
     found.push({
       code: 'PROMOTE_BEHIND',
-      text: `${formatEntries(missing(standing))} that the source has committed did not come: the last errors in \`etcd-syncer status\` say why`,
+      text: `${formatEntries(missing(standing))} that the source has committed did not arrive: see the recent errors in \`etcd-syncer status\` for the cause`,
     });
   }
   if (lateWrites > 0 && !request.acceptLoss) {
     found.push({
       code: 'PROMOTE_SOURCE_WRITTEN',
-      text: `the source was written to while it was looked at (${describeWrites(standing)}): stop its clients first`,
+      text: `the source is still receiving writes (${describeWrites(standing)}): stop its clients first`,
     });
   }
   if (differences !== undefined && differences > 0) {
@@ -76,19 +76,19 @@ function hindrancesOf(standing: Standing, request: PromotionRequest): Remark[] {
   if (standing.mayCompact === false && request.bumpMargin !== undefined) {
     found.push({
       code: 'DEST_PERMISSION',
-      text: 'our user may not compact the destination, which --bump-revision needs: grant it the role root there',
+      text: 'the destination user may not compact, which --bump-revision needs: grant it the root role',
     });
   }
   const { revisions = 0, rates } = standing.work ?? {};
   const seconds = Math.ceil(revisions / (rates?.revisions ?? revisions));
   if (request.bumpMargin !== undefined && seconds > request.bumpLimit) {
-    const text = `raising the revision would take some ${seconds} s, --bump-limit is ${request.bumpLimit} s`;
+    const text = `raising the revision would take about ${seconds} s, but --bump-limit is ${request.bumpLimit} s`;
     found.push({ code: 'PROMOTE_BUMP_TOO_FAR', text });
   }
   return found;
 }
 
-/** Names late writes by the beginnings of their keys, which mostly tell who has written. */
+/** Describes late writes by the start of their keys, which usually identifies the client. */
 function describeWrites({ lateWrites, lateKeys = [] }: Standing): string {
   const count = lateWrites === 1 ? '1 write' : `${formatCount(lateWrites)} writes`;
   const keys = lateKeys.map(key => quote(key.slice(0, KEY_CHARACTERS)));
@@ -98,7 +98,7 @@ function describeWrites({ lateWrites, lateKeys = [] }: Standing): string {
 
 function startWarnings({ isSourceAnswering, isWriting }: Standing): Remark[] {
   if (isWriting || !isSourceAnswering) return [];
-  return [{ text: 'nobody replicates at the moment: the seat is taken, and caught up, first' }];
+  return [{ text: 'replication is not running: the promotion will first connect to the source and catch up' }];
 }
 
 function lossWarnings(standing: Standing, { acceptLoss }: PromotionRequest): Remark[] {
@@ -106,27 +106,27 @@ function lossWarnings(standing: Standing, { acceptLoss }: PromotionRequest): Rem
   if (!acceptLoss) return [];
   const found: Remark[] = [];
   if (standing.diverged !== undefined) {
-    const text = `the source has another history by now (${standing.diverged}): the destination is what it was before that, at its revision ${standing.revision}, and has nothing that was written to it since`;
+    const text = `the source's history has diverged (${standing.diverged}): the destination has the earlier history up to source revision ${standing.revision}, and none of the writes since`;
     found.push({ code: 'SOURCE_HISTORY_DIVERGED', text });
   } else if (!isSourceAnswering) {
     const since =
       sinceLevelMs === undefined
-        ? '; nothing tells when all that it had was here'
-        : `; all that it had was known to be here ${Math.round(sinceLevelMs / 1_000)} s ago`;
-    found.push({ text: `what the source acknowledged and never sent here is lost${since}` });
+        ? '; it is not known when replication was last caught up'
+        : `; replication was last known to be caught up ${Math.round(sinceLevelMs / 1_000)} s ago`;
+    found.push({ text: `any writes that the source acknowledged but never sent are lost${since}` });
   }
   if (missing(standing) > 0) {
     found.push({
-      text: `${formatEntries(missing(standing))} that the source has committed never came: that is lost`,
+      text: `${formatEntries(missing(standing))} that the source has committed never arrived: those writes are lost`,
     });
   }
   if (lateWrites > 0) {
-    found.push({ text: 'the source is still written to: what comes from now on is lost' });
+    found.push({ text: 'the source is still receiving writes: any from now on are lost' });
   }
   const count = unapplied(standing);
   if (count > 0) {
     found.push({
-      text: `entries ${(endedAt ?? committed) + 1} to ${received} were received and are not applied: nothing tells that the source acknowledged them, or they came after the end`,
+      text: `entries ${(endedAt ?? committed) + 1} to ${received} were received but not applied: they are not known to be committed, or arrived after replication ended`,
     });
   }
   return found;
@@ -134,7 +134,7 @@ function lossWarnings(standing: Standing, { acceptLoss }: PromotionRequest): Rem
 
 function missedWarnings({ missed = 0 }: Standing): Remark[] {
   if (missed === 0) return [];
-  const text = `the source took ${missed} more writes before the seat was given up: they are not here (leases that ended there may count, too)`;
+  const text = `the source accepted ${missed} more writes after replication ended, which the destination does not have (the count may include expired leases)`;
   return [{ text }];
 }
 
@@ -142,31 +142,34 @@ function heldWarnings({ held }: Standing): Remark[] {
   return held.map(({ code, what }) => ({ code, text: what }));
 }
 
-/** Warns of leases with raised TTLs: before replication ends, what will be done; afterwards, what was not done. */
+/**
+ * Warns about leases with raised TTLs. Before replication ends it describes what will be done, and
+ * afterwards what was not done.
+ */
 function raisedWarnings(
   { leasesRaised: count, endedAt, rates }: Standing,
   request: PromotionRequest,
 ): Remark[] {
   if (count === 0) return [];
-  const raised = `${formatCount(count)} leases live longer at the destination than at the source (--lease-ttl-floor)`;
+  const raised = `${formatCount(count)} leases have a longer TTL at the destination than at the source (--lease-ttl-floor)`;
   const late =
-    'the death of an owner is noticed that much later: have clients take new leases, or restart them';
+    "an owner's failure is detected that much later, so have clients take new leases, or restart them";
   if (endedAt !== undefined) return [{ text: `${raised}: ${late}` }];
   const { leaseLimit } = request;
-  if (leaseLimit === 0) return [{ text: `${raised}, and --lease-limit=0 leaves them so: ${late}` }];
-  const back = `${raised}: they get their own TTLs back before clients come`;
+  if (leaseLimit === 0) return [{ text: `${raised}, and --lease-limit=0 leaves them unchanged: ${late}` }];
+  const back = `${raised}: their source TTLs will be restored before clients can switch`;
   if (rates === undefined) {
-    return [{ text: `${back}, as many as can be done in ${leaseLimit} s (--lease-limit)` }];
+    return [{ text: `${back}, for as many as fit into ${leaseLimit} s (--lease-limit)` }];
   }
   const seconds = Math.ceil((REQUESTS_OF_A_LEASE * count) / rates.revisions);
-  if (seconds <= leaseLimit) return [{ text: `${back}, in some ${seconds} s` }];
+  if (seconds <= leaseLimit) return [{ text: `${back}, which takes about ${seconds} s` }];
   const fitting = formatCount(Math.floor((leaseLimit * rates.revisions) / REQUESTS_OF_A_LEASE));
-  const text = `${back}, some ${fitting} of them within --lease-limit (${leaseLimit} s). For all it takes some ${seconds} s. Of the others ${late}`;
+  const text = `${back}, but only about ${fitting} fit into --lease-limit (${leaseLimit} s). Restoring all would take about ${seconds} s. For the rest, ${late}`;
   return [{ text }];
 }
 
 function graceWarnings({ leasesCutShort: count }: Standing): Remark[] {
   if (count === 0) return [];
-  const text = `${count} leases end before --lease-grace is over: without a refresh they live there for the --lease-ttl-floor of when they were granted, or their own TTL if it is longer`;
+  const text = `${count} leases will expire before --lease-grace is over: without a keepalive, they last for the --lease-ttl-floor that they were granted with, or for their source TTL if that is longer`;
   return [{ text }];
 }

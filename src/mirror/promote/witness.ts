@@ -7,18 +7,20 @@ const POLL_MS = 50;
 type Client = Pick<EtcdClient, 'leaseGrant' | 'leaseTimeToLive'>;
 
 /**
- * Grants a lease that nobody refreshes when clients are let in: what it has left tells how long ago that was, also after a
- * restart or on another host, where a clock may say anything. Returns its ID. Errors: those of the client.
+ * Grants the witness lease when the destination opens to clients, and returns its ID. It is never
+ * renewed, so its remaining TTL measures the time since then. That works after a restart or on
+ * another host, without trusting any wall clock.
  *
- * @param ttl seconds for which the lease can be asked
+ * @param ttl for how many seconds the witness stays available
  */
 export async function grantWitness(client: Client, ttl: number): Promise<bigint> {
   return (await client.leaseGrant(0n, ttl)).id;
 }
 
 /**
- * When a witness was granted, on the clock of `now` and never later than it was; undefined when it has ended. A server cuts
- * what a lease has left to whole seconds, so this waits for one to pass. Errors: those of the client; the signal's reason.
+ * Returns when the witness was granted, on the clock of `now`, or undefined if it has expired. The
+ * result is never later than the true time. The server truncates the remaining TTL to whole
+ * seconds, so this polls until the value ticks over.
  */
 export async function grantedMs(
   client: Client,

@@ -12,20 +12,20 @@ const DEADLINE_MS = 2_000;
 /** The size of a member's database, and its quota. */
 export interface DatabaseSize {
   readonly memberId: bigint;
-  /** Size of the database's file, and so of a snapshot. */
+  /** Size of the database file, which is also the size of a snapshot. */
   readonly bytes: number;
   /** The size without free pages, which the next writes can reuse. */
   readonly usedBytes: number;
-  /** Infinity = there is no quota; undefined = the member does not tell. */
+  /** Infinity if there is no quota. Undefined if the member does not report it. */
   readonly quotaBytes: number | undefined;
-  /** How many raft entries it has committed. */
+  /** Number of raft entries that the member has committed. */
   readonly entries: number;
 }
 
 export interface ClientStreams {
   readonly keepalives: number;
   readonly watches: number;
-  /** True when a voting member did not answer, so that there may be more. */
+  /** True if a voting member did not respond, so the counts may be too low. */
   readonly isPartial: boolean;
 }
 
@@ -37,18 +37,18 @@ interface Login {
 }
 
 /**
- * Asks members of the source how large their databases are, by Status. Where that has no quota (before 3.6), or is refused (some
- * releases want the role root for it), by /metrics of the client URL.
+ * Reads the database sizes of source members with the Status RPC. Falls back to /metrics at the
+ * client URL if the response has no quota (before 3.6), or if the RPC is denied (some releases
+ * require the root role).
  */
 export class DatabaseSizes {
   readonly #tls: TlsSource;
   readonly #login: Login;
   readonly #endpoints: ReadonlySet<string>;
   readonly #clients = new Map<string, EtcdClient>();
-  /** Quotas by URL; cached, since a quota changes only with a restart of the member. */
+  /** Quotas by URL. They can be cached, since a quota changes only when the member restarts. */
   readonly #quotas = new Map<string, number>();
 
-  /** Errors: those of loadLogin and TlsSource. */
   static async open(context: Context): Promise<DatabaseSizes> {
     const { config, environment, logger } = context;
     const { sourceEndpoints } = config;
@@ -64,9 +64,10 @@ export class DatabaseSizes {
   }
 
   /**
-   * Reads the sizes of these members, through --source-endpoints and the members' own client URLs, which never get our
-   * password. Members that don't answer are left out, as are answers of other servers: a member's URL may lead elsewhere
-   * from here.
+   * Reads the sizes of these members, through --source-endpoints and the members' advertised client
+   * URLs. The password is sent only to --source-endpoints. Members that do not respond are omitted.
+   * Responses are matched by member ID, because an advertised URL may lead to another server from
+   * this host.
    */
   async read(members: readonly SizedMember[]): Promise<readonly DatabaseSize[]> {
     const named = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
@@ -75,7 +76,10 @@ export class DatabaseSizes {
     return members.flatMap(({ id }) => sizes.find(size => size?.memberId === id) ?? []);
   }
 
-  /** A member's revision and commit index from its /metrics; undefined = that endpoint does not serve them. */
+  /**
+   * Reads a member's revision and commit index from /metrics. Returns undefined if the endpoint
+   * does not serve them.
+   */
   async raftPosition(
     endpoint: string,
   ): Promise<{ readonly revision: number; readonly index: number } | undefined> {
@@ -85,7 +89,7 @@ export class DatabaseSizes {
     return revision && index ? { revision, index } : undefined;
   }
 
-  /** The streams that clients have open at these members, from /metrics. */
+  /** Counts the streams that clients have open at these members, from /metrics. */
   async clientStreams(members: readonly Member[]): Promise<ClientStreams> {
     const named = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
     const urls = [...new Set([...this.#endpoints, ...named])];
@@ -151,7 +155,7 @@ export class DatabaseSizes {
   }
 }
 
-/** undefined = the page is not etcd's. */
+/** Extracts the database size from a /metrics page. Returns undefined if the page is not etcd's. */
 export function sizeIn(metrics: MemberMetrics): DatabaseSize | undefined {
   const { memberId } = metrics;
   const bytes = metrics.value('etcd_mvcc_db_total_size_in_bytes');
@@ -165,7 +169,7 @@ export function sizeIn(metrics: MemberMetrics): DatabaseSize | undefined {
   };
 }
 
-/** @param told the quota as reported: 0 = the member does not say, negative = there is no quota */
+/** @param reported 0 if the member does not report a quota, negative if there is none */
 function quotaOf(told: number): number | undefined {
   if (told === 0) return undefined;
   return told < 0 ? Number.POSITIVE_INFINITY : told;

@@ -5,8 +5,8 @@ import type { MeetSource } from './source.ts';
 const MAX_DELAY_MS = 2_000;
 
 /**
- * Returns the source's cluster ID: from the data directory, else from the source, retrying until it answers. Errors:
- * DATA_DIR, those of `meet` that a retry can't fix, the signal's reason.
+ * Returns the source's cluster ID from the data directory. If none is stored, queries the source,
+ * and retries until it responds or fails permanently.
  */
 export async function findClusterId(
   context: RunContext,
@@ -19,7 +19,7 @@ export async function findClusterId(
   const { clusterId } = await retry(() => meet(context), {
     logger,
     signal,
-    what: 'meet the source',
+    what: 'identify the source',
     maxDelayMs: MAX_DELAY_MS,
     onRetry: error => errors.note(error),
   });

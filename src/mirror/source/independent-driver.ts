@@ -9,22 +9,27 @@ import { checkpointKey } from '../writer/checkpoint.ts';
 import type { Election, SourceDriver, SourceSession, Term } from './driver.ts';
 import { KeptSource, type OpenConnection } from './kept-source.ts';
 
-/** The interval at which these sources are asked for their position, or report it by themselves. */
+/**
+ * The interval at which these sources are polled for their position, or report it by themselves.
+ */
 const HEARTBEAT_MS = 5_000;
 
-/** Released routes, which only the raft source has a use for. */
+/** These routes are part of the released API, but only the raft source serves them. */
 const FEED_ROUTES = ['/ha/log', '/ha/state'].map(
   (path): Route => ({
     method: 'GET',
     path,
     access: 'operator',
     handle: () => {
-      throw new SyncerError('STANDBY_EARLY', 'each instance reads this kind of source by itself');
+      throw new SyncerError('STANDBY_EARLY', 'each instance reads this kind of source directly');
     },
   }),
 );
 
-/** The driver of a source that any number of clients can read. Under --ha each instance has its own connection. */
+/**
+ * The driver for a source that any number of clients can read. Under --ha, each instance has its
+ * own connection.
+ */
 export class IndependentDriver implements SourceDriver<KeptSource> {
   readonly routes = FEED_ROUTES;
   readonly followers = undefined;
@@ -50,7 +55,7 @@ export class IndependentDriver implements SourceDriver<KeptSource> {
       close: source => source.close(),
       meetSource: async () => {
         if (follower?.hearsSource === true) return;
-        throw new SyncerError('SOURCE_UNREACHABLE', 'this instance does not hear the source');
+        throw new SyncerError('SOURCE_UNREACHABLE', 'this instance is not connected to the source');
       },
     };
   }
@@ -68,7 +73,7 @@ export class IndependentDriver implements SourceDriver<KeptSource> {
         const source = await this.#open(start.clusterId, take());
         const opened = { storage: source.kept, openStream: source.open };
         const close = async (): Promise<void> => {
-          // The next instance need not wait until everything is closed here.
+          // Resign first, so that the next instance need not wait for this one to close.
           if (signal.aborted) await term?.resign();
           await source.close();
         };
@@ -78,7 +83,10 @@ export class IndependentDriver implements SourceDriver<KeptSource> {
     };
   }
 
-  /** A source that failed while this instance was passive is opened again, which reports the reason. */
+  /**
+   * Reuses the source from the passive period, unless it has failed. Reopening a failed source
+   * surfaces the error.
+   */
   async #open(clusterId: bigint, inherited?: KeptSource): Promise<KeptSource> {
     if (inherited?.hasFailed === false) return inherited;
     await inherited?.close();

@@ -6,7 +6,7 @@ import type { SourceConsumer, SourceStream } from './stream.ts';
 
 const RECORD_MS = 1_100;
 
-/** The files and clients of a source. */
+/** A source's open files and clients. */
 export interface Connection {
   readonly open: (consumer: SourceConsumer) => SourceStream;
   readonly close: () => void;
@@ -19,8 +19,8 @@ export type OpenConnection = (
 ) => Promise<Connection>;
 
 /**
- * An open source, with its data on our disk. It can serve two consumers in turn: first a replica that stands by, then the
- * pipeline that writes, without anything being sent twice.
+ * An open source together with its local data. It can serve two consumers in turn without receiving
+ * anything twice: first the follower of a passive instance, then the pipeline after a takeover.
  */
 export class KeptSource {
   readonly kind: SourceKind;
@@ -35,7 +35,7 @@ export class KeptSource {
     this.kind = kind;
     this.kept = kept;
     this.#opened = opened;
-    // A promotion after this process has ended estimates from these files how much may be missing.
+    // An offline promotion uses these files to estimate how much data may be missing.
     const { sourceHeard, sourceLevel } = dataDir;
     this.#recording = setInterval(() => {
       if (this.#stream === undefined) return;
@@ -48,7 +48,7 @@ export class KeptSource {
     }, RECORD_MS).unref();
   }
 
-  /** Errors: those of openKeptState and of its kind; nothing is left open then. */
+  /** Leaves nothing open if it throws. */
   static async open(
     context: RunContext,
     connect: OpenConnection,
@@ -64,17 +64,20 @@ export class KeptSource {
     }
   }
 
-  /** True when the source was started for a standby: the pipeline that takes it over only needs its positions. */
+  /**
+   * True if a follower has already started the stream, so the pipeline that takes it over only
+   * needs its positions.
+   */
   get isFollowed(): boolean {
     return this.#isFollowed;
   }
 
-  /** True when no more steps will come. */
+  /** True if no more entries will arrive. */
   get hasFailed(): boolean {
     return this.#relay?.hasFailed === true;
   }
 
-  /** Returns the stream, whose events go to `context` from now on instead of the previous context. */
+  /** Returns the stream, and sends its events to the given consumer from now on. */
   readonly open = (context: SourceConsumer): SourceStream => {
     if (this.#relay === undefined) this.#relay = new SourceRelay(context);
     else this.#relay.handTo(context);
@@ -82,7 +85,7 @@ export class KeptSource {
     return this.#stream;
   };
 
-  /** Starts the source for a replica that stands by. Errors: those of SourceStream.start, after which it has failed. */
+  /** Starts the stream for a passive instance. If that throws, the source counts as failed. */
   async follow(context: SourceConsumer, signal: AbortSignal): Promise<SourceStream> {
     const stream = this.open(context);
     try {
@@ -95,14 +98,13 @@ export class KeptSource {
     return stream;
   }
 
-  /** Stops following the source for good. Errors: those of SourceStream.stop. */
+  /** Stops following the source for good. */
   async unfollow(): Promise<void> {
     this.#relay?.fail();
     this.#relay?.end();
     await this.#stream?.stop();
   }
 
-  /** Errors: those of SourceStream.stop and closeKeptState. */
   async close(): Promise<void> {
     clearInterval(this.#recording);
     try {
@@ -114,7 +116,10 @@ export class KeptSource {
   }
 }
 
-/** Forwards a source's calls to the current context, since a source knows only one context for its whole life. */
+/**
+ * Forwards a stream's calls to the current consumer, because a stream is bound to one consumer for
+ * its whole life.
+ */
 class SourceRelay implements SourceConsumer {
   readonly #ended = new AbortController();
   #context: SourceConsumer;

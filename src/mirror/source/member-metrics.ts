@@ -2,7 +2,7 @@ import { openStream } from '../../base/http/client.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 
 const DEADLINE_MS = 2_000;
-/** Largest answer of /metrics, which takes some 160 KB. */
+/** Size limit for /metrics, which is typically about 160 KB. */
 const MAX_METRICS_BYTES = 4 * 1024 * 1024;
 
 /** The /metrics page of an etcd member. */
@@ -13,18 +13,18 @@ export class MemberMetrics {
     this.#text = text;
   }
 
-  /** Reads the page at a client URL. Rejects when the URL does not serve it. */
+  /** Fetches the page from a client URL. Rejects if the URL does not serve it. */
   static async fetch(url: string, tls: TlsSource): Promise<MemberMetrics> {
     const response = await openStream(url, { path: '/metrics', tls, timeoutMs: DEADLINE_MS });
     let text = '';
     for await (const chunk of response) {
       text += String(chunk);
-      if (text.length > MAX_METRICS_BYTES) throw new Error(`${url}/metrics does not end`);
+      if (text.length > MAX_METRICS_BYTES) throw new Error(`the response from ${url}/metrics is too large`);
     }
     return new MemberMetrics(text);
   }
 
-  /** undefined = the page is not etcd's. */
+  /** Undefined if the page is not etcd's. */
   get memberId(): bigint | undefined {
     const id = /^etcd_server_id\{server_id="([0-9a-f]{1,16})"\} 1$/m.exec(this.#text)?.[1];
     return id === undefined ? undefined : BigInt(`0x${id}`);
@@ -36,7 +36,7 @@ export class MemberMetrics {
     return Number.isFinite(value) ? value : undefined;
   }
 
-  /** The calls of a gRPC method that have started and not ended. */
+  /** Counts the calls of a gRPC method that have started and not finished. */
   openStreams(method: string): number {
     const total = (name: string): number => {
       const series = new RegExp(`^${name}\\{.*grpc_method="${method}".*\\} (\\S+)$`, 'gm');

@@ -1,24 +1,28 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ProgressTracker } from './progress-tracker.ts';
 
-/** How often the leader is asked. Entries committed at one question count as missing if they have not come by the next. */
+/**
+ * Interval for polling the leader. Entries that were committed at one poll count as missing if they
+ * have not arrived by the next.
+ */
 const ASK_MS = 5_000;
-/** Decay factor of the peak rate per answer, so that it halves in an hour. */
+/** Decay of the peak rate per poll, chosen so that it halves in an hour. */
 const KEPT_SHARE = 0.999;
 
 export interface AskedStandOptions {
-  /** An index that was committed when it was called; undefined when none was told in time. */
+  /** Returns the source's commit index as of this call, or undefined on timeout. */
   readonly ask: (timeoutMs: number, signal: AbortSignal) => Promise<number | undefined>;
-  /** Last index known committed and held here. */
+  /** Returns the last local index that is known to be committed. */
   readonly commit: () => number;
-  /** Called after each answer. */
+  /** Called after each response. */
   readonly onAnswer: () => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * How far the leader has committed, by its own word. Its heartbeats name only what we have acknowledged, so they say
- * nothing of entries that it no longer holds, and that its snapshot would have to bring (raft sendHeartbeat).
+ * Tracks the leader's commit index by polling it. Heartbeats are not enough: their commit index is
+ * capped at what the learner has acknowledged (raft sendHeartbeat), so they do not reveal entries
+ * that the leader has discarded, and that only a snapshot can deliver.
  */
 export class AskedStand extends ProgressTracker {
   readonly #options: AskedStandOptions;
@@ -28,13 +32,16 @@ export class AskedStand extends ProgressTracker {
     this.#options = options;
   }
 
-  /** `sinceLevelMs` in seconds, in steps of ten: it does not change while nothing is missing. */
+  /**
+   * `msSinceCaughtUp` in seconds, rounded up to a multiple of ten, so that it stays constant while
+   * nothing is missing.
+   */
   get levelSeconds(): number | undefined {
     const { sinceLevelMs } = this;
     return sinceLevelMs === undefined ? undefined : 10 * Math.ceil(sinceLevelMs / 10_000);
   }
 
-  /** Asks until the signal is aborted. */
+  /** Polls until the signal is aborted. */
   async run(): Promise<void> {
     const { ask, signal } = this.#options;
     while (!signal.aborted) {
@@ -46,7 +53,7 @@ export class AskedStand extends ProgressTracker {
     }
   }
 
-  /** Notes the leader's answer `index` to a question asked at `askedMs`, by performance.now(). */
+  /** Records the leader's response `index` to a poll sent at `sentMs`, by performance.now(). */
   answered(index: number, askedMs: number): void {
     this.measureRate(index, askedMs);
     this.record(Math.max(this.index, index), askedMs);

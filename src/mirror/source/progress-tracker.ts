@@ -1,6 +1,9 @@
 import type { SourceStand } from './stream.ts';
 
-/** Tracks the position that a source reports against the position held here. Subclasses obtain the reports. */
+/**
+ * Tracks the position that a source reports against the local position. Subclasses obtain the
+ * reports.
+ */
 export abstract class ProgressTracker implements SourceStand {
   readonly #localIndex: () => number;
   readonly #rateDecay: number;
@@ -11,7 +14,7 @@ export abstract class ProgressTracker implements SourceStand {
   #rate = 0;
 
   /**
-   * @param localIndex the last index that is held here
+   * @param localIndex returns the last index that is stored locally
    * @param rateDecay the factor by which the peak rate decays with each report
    */
   protected constructor(localIndex: () => number, rateDecay: number) {
@@ -43,7 +46,7 @@ export abstract class ProgressTracker implements SourceStand {
     this.#rate = Math.max(rate, this.#rateDecay * this.#rate);
   }
 
-  /** Records that the source was at `index` at the time `atMs`, by performance.now(). */
+  /** Records that the source was at `index` at time `atMs`, by performance.now(). */
   protected record(index: number, atMs: number): void {
     this.#checkCaughtUp();
     this.#isMissing = this.#localIndex() < this.#index;
@@ -51,7 +54,7 @@ export abstract class ProgressTracker implements SourceStand {
     this.#reportedMs = atMs;
   }
 
-  /** Records, between two reports, that entries up to `index` exist and are missing here. */
+  /** Records, between two reports, that entries up to `index` exist and have not arrived. */
   protected recordMissing(index: number): void {
     this.#index = Math.max(this.#index, index);
     this.#isMissing = true;

@@ -17,14 +17,13 @@ import type { DatabaseSizes } from './database-sizes.ts';
 import { judgeTransfer, type TransferSample } from './transfer-limit.ts';
 
 const LOOK_MS = 1_000;
-/** Parts come 32 KB at a time; up to so many bytes of them go to the disk together. */
+/** Chunks arrive 32 KB at a time, and are buffered up to this size for the disk. */
 const WRITE_BYTES = 4 * 1024 * 1024;
 
 export interface SaveOptions {
-  /** A client of the source. */
   readonly client: EtcdClient;
   readonly sizes: Pick<DatabaseSizes, 'read'>;
-  /** The folder for snapshots; unfinished files there are removed at the next start. */
+  /** The snapshot directory. The next start removes unfinished files from it. */
   readonly dir: string;
   /** Called with the bytes received so far, and the total. */
   readonly onProgress: (bytes: number, ofBytes: number) => void;
@@ -32,10 +31,11 @@ export interface SaveOptions {
 }
 
 /**
- * Saves what a member of the source holds, as `etcdctl snapshot save` does, and returns the file. It is broken off before the
- * member's database comes near its quota, for while it is sent no page that is freed there is used again.
+ * Downloads a snapshot from a source member, as `etcdctl snapshot save` does, and returns its path.
  *
- * Errors: SOURCE_SPACE, SNAPSHOT_WRITE, those of the client, the signal's reason.
+ * A member cannot reuse freed pages while it sends a snapshot, so its database grows with every
+ * write. The transfer is aborted with SOURCE_SPACE before the database nears its quota. Throws
+ * SNAPSHOT_WRITE if the file cannot be written.
  */
 export async function saveSnapshot(options: SaveOptions): Promise<string> {
   const { client, dir, signal } = options;
@@ -47,7 +47,7 @@ export async function saveSnapshot(options: SaveOptions): Promise<string> {
   const memberId = toId(header?.member_id);
   const watching = watchRoom(options, memberId, received, either)
     .then(reason => noRoom.abort(reason))
-    // Ended by the signal.
+    // It rejects only when the signal is aborted.
     .catch(() => undefined);
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
@@ -55,7 +55,7 @@ export async function saveSnapshot(options: SaveOptions): Promise<string> {
     if (lack !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${lack}`);
     const out = createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BYTES });
     await pipeline(partsOf(options, received, either), out);
-    // A stream that is cancelled may end as if it were whole.
+    // A cancelled stream may end as if it were complete.
     either.throwIfAborted();
     return file;
   } catch (error) {
@@ -70,7 +70,7 @@ export async function saveSnapshot(options: SaveOptions): Promise<string> {
   }
 }
 
-/** The bytes of the database as they come, its hash behind them. */
+/** Yields the bytes of the database as they arrive, followed by its hash. */
 async function* partsOf(
   { client, onProgress }: SaveOptions,
   received: { bytes: number },
@@ -95,7 +95,10 @@ async function* partsOf(
   }
 }
 
-/** Watches the member's quota, and resolves with the reason to end the transfer. Rejects when the signal is aborted. */
+/**
+ * Monitors the member's quota, and resolves with the error that aborts the transfer. Rejects when
+ * the signal is aborted.
+ */
 async function watchRoom(
   { sizes }: SaveOptions,
   memberId: bigint,
@@ -109,7 +112,7 @@ async function watchRoom(
     if (size !== undefined) samples.push({ atMs, receivedBytes: received.bytes, size });
     const reason = judgeTransfer(samples, atMs);
     if (reason !== undefined) {
-      const text = `broke off the snapshot of member ${memberId.toString(16)}: ${reason}`;
+      const text = `aborted the snapshot of member ${memberId.toString(16)}: ${reason}`;
       return new SyncerError('SOURCE_SPACE', text);
     }
     await pause(LOOK_MS, signal);

@@ -11,12 +11,13 @@ import type { SourceDriver } from './driver.ts';
 import type { End, GivenUp, Steps } from './stream.ts';
 
 /*
- * The interface between mirror mode and a source. Each folder under src/sources exports one Source. Its driver (driver.ts)
- * opens a SourceStream (stream.ts), which reports how far it has got and is then asked for the entries up to there. A full snapshot is
- * handed over as a file among the pending snapshots.
+ * The interface between mirror mode and a source. Each folder under src/sources exports one Source.
+ * Its driver (driver.ts) opens a SourceStream (stream.ts), which announces its commit index, and
+ * from which the pipeline then reads entries up to that index. A full snapshot is passed as a file
+ * in the pending snapshots.
  */
 
-/** A value of --source. */
+/** The implementation of one value of --source. */
 export interface Source {
   readonly identify: MeetSource;
   readonly preflight: LookAtSource;
@@ -25,9 +26,12 @@ export interface Source {
   readonly openOffline: OpenLeftOver;
   /** Compares a source that is not etcd with the destination. */
   readonly check?: (config: Config, options: Omit<CheckOptions, 'source'>) => Promise<CheckReport>;
-  /** Fills in the parts of the configuration that have to be asked of the source. */
+  /** Fills in the parts of the configuration that must be read from the source. */
   readonly complete?: (context: Context) => Promise<Config>;
-  /** Returns false when the data directory is unusable for this source. It is then emptied, and the destination compared. */
+  /**
+   * Returns false if the data directory is unusable for this source. It is then emptied, and the
+   * destination is compared in full.
+   */
   readonly canResume?: (config: Config) => Promise<boolean>;
 }
 
@@ -38,52 +42,67 @@ export interface DriverOptions {
 
 export interface LeftOverOptions extends Context {
   readonly clusterId: bigint;
-  /** Client of the destination. */
+  /** A destination client. */
   readonly client: EtcdClient;
 }
 
-/** The data that a source no longer followed has left in the data directory, for a cut-over without the source. */
+/**
+ * The data that a source has left in the data directory, opened for a promotion without that
+ * source.
+ */
 export interface LeftOver {
   readonly kept: KeptState;
   readonly steps: Steps;
-  /** Last index that has come. */
+  /** Last index received. */
   readonly received: number;
-  /** Last index known committed and held here. */
+  /** Last local index that is known to be committed. */
   readonly committed: number;
-  /** Last index that the source is known to have committed, whether or not it has come. */
+  /** Last index that the source is known to have committed, whether or not it was received. */
   readonly sourceCommitted: number;
-  /** Called with the destination's checkpoint: all entries up to it were committed. */
+  /**
+   * Called with the destination's checkpoint, which proves that all entries up to it were
+   * committed.
+   */
   met(checkpoint: Checkpoint): void;
-  /** Works like SourceStream.retire: the source may be alive, although this process does not follow it. */
+  /**
+   * Same as SourceStream.retire. The source may be up, although this process does not follow it.
+   */
   giveUp(end: End, signal: AbortSignal): Promise<GivenUp>;
   close(): Promise<void>;
 }
 
-/** Opens the left-over data. Errors: those of its files. */
 export type OpenLeftOver = (options: LeftOverOptions) => Promise<LeftOver>;
 
 export interface LookAtSourceOptions extends Context {
   readonly signal: AbortSignal;
-  /** Open our ports to see who dials; false when `run` itself listens on them. */
+  /**
+   * If true, listen on the configured ports to test inbound connections. False when `run` already
+   * listens on them.
+   */
   readonly withInbound: boolean;
 }
 
-/** Returns true when a server of the source answers at the configured addresses. Errors: those of passwords and TLS files. */
+/**
+ * Returns true if a server of the source responds at the configured addresses. Throws if a password
+ * or TLS file is unusable.
+ */
 export type IsAnswering = (options: Omit<LookAtSourceOptions, 'withInbound'>) => Promise<boolean>;
 
 /**
- * Checks all that following the source depends on, and changes nothing there. Returns the source's identity, if it
- * answers.
+ * Checks everything that replicating from the source depends on, without changing it. Returns the
+ * source's identity, if it responds.
  */
 export type LookAtSource = (
   options: LookAtSourceOptions,
 ) => AsyncGenerator<Finding, SourceIdentity | undefined>;
 
-/** Identifies the source that answers at the configured addresses. Errors: those of a connection, CONFIG_INVALID. */
+/**
+ * Identifies the source at the configured addresses. Throws a connection error, or CONFIG_INVALID.
+ */
 export type MeetSource = (context: Context) => Promise<MetSource>;
 
 export interface MetSource {
   readonly clusterId: bigint;
-  /** Empty when the source does not name its members to us. */
+  /** Empty if the source does not list its members. */
   readonly memberIds: readonly bigint[];
 }

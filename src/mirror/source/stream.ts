@@ -5,100 +5,110 @@ import type { Position, SourceKind, Step } from '../../base/model/position.ts';
 import type { SourceSections, SourceStatus } from '../../server/status/source-status.ts';
 import type { Checkpoint, HeldItem } from '../writer/types.ts';
 
-/** The committed steps of a source, as the apply loop takes them. */
+/** The committed entries of a source, as the apply loop reads them. */
 export interface Steps<S extends Step = Step> {
   /**
-   * The steps from index `from` up to `to`, in order, or the first ones of them; at least one. Errors:
-   * STATE_BEHIND_CHECKPOINT when some are gone for good.
+   * Returns the entries from index `from` up to `to`, in order. It may return fewer, but at least
+   * one. Throws STATE_BEHIND_CHECKPOINT if some are gone for good.
    */
   read(from: number, to: number): Promise<readonly S[]>;
   /**
-   * Works out what a step did, from the state before it, which must not move until then. Nearly all steps are decided
-   * synchronously: a promise for each would cost more than most steps do.
+   * Determines an entry's effects from the state before it, which must not change until this
+   * completes. Nearly all entries are decided synchronously, because a promise would cost more than
+   * most entries do.
    */
   decide(step: S): Applied | Promise<Applied>;
   /**
-   * Returns changes at the source that no step carries, relative to the current state; they count as part of the last
-   * step. undefined = none. Called between steps, and after `onStand`.
+   * Returns the source's changes that no entry carries, if any, relative to the current state. They
+   * count as part of the last entry. Called between entries, and after `onSourceProgress`.
    */
   beside?(): Applied | undefined;
-  /** Called for a step that changes only what is never replicated. */
+  /** Called for an entry that changes only data that is never replicated. */
   skipped?(): void;
 }
 
-/** The position that the source itself reports, which may be beyond what has arrived. */
+/** The position that the source itself reports, which may be ahead of what has arrived. */
 export interface SourceStand {
-  /** Last index that it has said to have committed; 0 = it has said nothing yet. */
+  /** Last index that the source has reported as committed, or 0 before its first report. */
   readonly index: number;
-  /** True when steps that were committed at the previous question have still not come. */
+  /** True if entries that were committed at the previous report have still not arrived. */
   readonly isMissing: boolean;
-  /** Milliseconds since all that it had committed was known to be here; undefined = never. */
+  /**
+   * Milliseconds since the local data last had everything that the source had committed. Undefined
+   * if it never has.
+   */
   readonly sinceLevelMs: number | undefined;
-  /** The recent peak of steps a second that the source commits. */
+  /** The source's recent peak commit rate, in entries per second. */
   readonly rate: number;
 }
 
 /** The events that a source emits while it is followed. */
 export interface SourceEvents {
-  /** Steps up to this index may be read. */
+  /** Entries up to this index can be read. */
   readonly onCommitted: (index: number) => void;
   /** `progress` has changed. */
   readonly onStand: () => void;
-  /** A picture of the whole waits among the pending snapshots. */
+  /** A full snapshot was added to the pending snapshots. */
   readonly onPicture: () => void;
-  /** Nothing more will come. */
+  /** The source has failed, and no more entries will arrive. */
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** The source's view of its consumer: the events, and questions about the destination. */
+/** The source's view of its consumer: the event handlers, and the state of the destination. */
 export interface SourceConsumer extends SourceEvents {
-  /** Ends questions to the source. */
+  /** Cancels requests to the source. */
   readonly signal: AbortSignal;
-  /** The destination's checkpoint; undefined until it is claimed. */
+  /** The destination's checkpoint. Undefined until it is claimed. */
   readonly checkpoint: () => Checkpoint | undefined;
-  /** Another replica writes: the source is followed to take over, and asked for nothing that only a writer needs. */
+  /**
+   * True while this instance is passive. The source is followed only for a takeover, and should
+   * skip requests that only a writer needs.
+   */
   readonly isStandingBy: () => boolean;
-  /** The destination has all that was committed before we came. */
+  /** True once the destination has everything that was committed before this process connected. */
   readonly isCaughtUp: () => boolean;
-  /** Changes of users and roles that were not carried over. */
+  /** The changes to users and roles that could not be replicated. */
   readonly held: () => readonly HeldItem[];
 }
 
-/** The steps that wait here for the destination. */
+/** The entries that are stored locally, waiting for the destination. */
 export interface Backlog {
   readonly durableIndex: number;
   readonly sizeBytes: number;
-  /** Bytes of the steps behind an index. */
+  /** Returns the size of the entries after an index. */
   bytesAfter(index: number): number;
 }
 
-/** The progress of a picture (a full copy of the source's data) that is being read. */
+/** The progress of a snapshot that is being read from the source. */
 export interface PictureProgress {
-  /** Keys are read, or the bytes of a database are saved. */
+  /** `reading` counts keys, and `saving` counts the bytes of a database file. */
   readonly step: 'reading' | 'saving';
-  /** The index that the picture will have. */
+  /** The index that the snapshot will have. */
   readonly index: number;
   readonly done: number;
-  /** 0 = not known yet. */
+  /** 0 if not known yet. */
   readonly total: number;
   readonly seconds: number;
 }
 
-/** Where replication has ended, by the source's counting. */
+/** The source position at which replication ended. */
 export interface End {
   readonly index: number;
   readonly revision: number;
 }
 
-/** The outcome of giving up our place at a source for good. */
+/** The outcome of releasing, for good, whatever the source keeps for etcd-syncer. */
 export interface GivenUp {
-  /** For people, with what is left to do. */
+  /** A message for the operator, including anything that is left to do. */
   readonly text: string;
-  /** Writes that the source took after the end and before we were gone; undefined = not known. */
+  /**
+   * Number of writes that the source accepted between the end of replication and the release, if
+   * known.
+   */
   readonly missed: number | undefined;
 }
 
-/** What the checkpoint records of a source. */
+/** What the checkpoint records about a source. */
 export interface StreamIdentity {
   readonly kind: SourceKind;
   readonly clusterId: bigint;
@@ -109,13 +119,16 @@ export interface StreamIdentity {
 }
 
 export interface SourceContact {
-  /** Since the last message of the source; undefined = there was none yet. */
+  /** Milliseconds since the source's last message. Undefined before the first one. */
   readonly silentMs: number | undefined;
-  /** The interval at which an idle source sends something, if its configuration decides that; undefined = 5 s or less. */
+  /**
+   * The interval at which an idle source sends a message, if its configuration sets that. Undefined
+   * means 5 s or less.
+   */
   readonly heartbeatMs?: number | undefined;
 }
 
-/** A full snapshot that is being received. Each source knows one of the two measures. */
+/** A full snapshot that is being received. Each source provides one of the two fields. */
 export interface IncomingSnapshot {
   readonly progress?: PictureProgress | undefined;
   readonly bytes?: number;
@@ -123,7 +136,7 @@ export interface IncomingSnapshot {
 
 /** Figures for the status and the metrics. */
 export interface SourceStats {
-  /** The last index that has arrived. */
+  /** Last index received. */
   readonly received: number;
   readonly receivedBytes: number;
   readonly backlog: Backlog;
@@ -139,7 +152,7 @@ export interface SourceStats {
 export interface SourceStream {
   readonly identity: StreamIdentity;
   readonly steps: Steps;
-  /** The last index that may be read. */
+  /** Last index that can be read. */
   readonly committed: number;
   readonly progress: SourceStand;
   readonly contact: SourceContact;
@@ -147,21 +160,28 @@ export interface SourceStream {
   stats(): SourceStats;
 
   start(signal: AbortSignal): Promise<void>;
-  /** Disconnects, after the consumer's signal was aborted. A second call does nothing. */
+  /** Disconnects, after the consumer's signal was aborted. Idempotent. */
   stop(): Promise<void>;
-  /** True when the entry at this position can still be read. */
+  /** Returns true if the entry at this position can still be read. */
   holds(position: Position): boolean;
-  /** Rejects with SOURCE_HISTORY_DIVERGED when the checkpoint is of another history. Later evidence goes to `onFailed`. */
+  /**
+   * Rejects with SOURCE_HISTORY_DIVERGED if the checkpoint belongs to another history. Later
+   * evidence of that goes to `onFailed`.
+   */
   verify(checkpoint: Checkpoint): Promise<void>;
   /**
-   * Called when the destination has confirmed more: entries up to the state's `durable` may be dropped. That position
-   * follows a moment later, without a call, so a source that waits for room has to check again by itself.
+   * Called when the destination has confirmed more entries. Those up to the state's `durable`
+   * position may be dropped. That position advances shortly afterwards without another call, so a
+   * source that is waiting for space must poll it.
    */
   confirmed(): Promise<void>;
-  /** Returns an index that was committed when this was called; undefined when the source did not answer in time. */
+  /** Returns the source's commit index as of this call, or undefined on timeout. */
   barrier(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
-  /** Counts the clients' writes after `index`; undefined = not known. */
+  /** Counts the client writes after `index`. Returns undefined if that is unknown. */
   writesAfter(index: number): Promise<number | undefined>;
-  /** After a promotion, releases whatever the source keeps for etcd-syncer, if it can be reached. */
+  /**
+   * After a promotion, releases whatever the source keeps for etcd-syncer, such as its learner, if
+   * the source is reachable.
+   */
   retire(end: End, signal: AbortSignal): Promise<GivenUp>;
 }

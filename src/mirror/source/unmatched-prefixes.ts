@@ -9,12 +9,14 @@ import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 const CHECK = 'prefixes';
 const CODE = 'PREFIX_UNMATCHED';
 
-/** Tells whether the source has a key under a prefix; undefined = it cannot be asked. */
+/**
+ * Returns true if the source has a key under a prefix, or undefined if that cannot be determined.
+ */
 export type HasKeys = (prefix: ByteString) => boolean | undefined;
 
 /**
- * Describes each --prefix and --exclude-prefix that selects nothing. These are warnings, since the keys may be created
- * later. Pure.
+ * Describes each --prefix and --exclude-prefix that matches nothing. These are only warnings, since
+ * the keys may be created later.
  */
 export function unmatchedPrefixes(config: FilterConfig, hasKeys: HasKeys): string[] {
   const filter = keyFilterOf(config);
@@ -29,7 +31,7 @@ export function unmatchedPrefixes(config: FilterConfig, hasKeys: HasKeys): strin
     const advice = wildcardAdvice('prefix', prefix) ?? 'Check its spelling';
     return `--prefix=${prefix} matches no ${what} of the source, so nothing is replicated for it yet. ${advice}`;
   });
-  // An exclusion of keys that do not exist yet is normal, so only its form is checked.
+  // Excluding keys that do not exist yet is normal, so only the form of an exclusion is checked.
   const ofExclusions = config.excludePrefix.flatMap(prefix => {
     if (!filter.overlapsPrefixes(utf8ToByteString(prefix))) {
       return `--exclude-prefix=${prefix} excludes nothing: it is outside every --prefix. Give it in full, not relative to --prefix`;
@@ -48,9 +50,9 @@ function wildcardAdvice(flag: string, prefix: string): string | undefined {
 }
 
 /**
- * The preflight check.
+ * The preflight check for prefixes that match nothing.
  *
- * @param hasKeys asks the source; or the reason why it cannot be asked
+ * @param hasKeys a function that queries the source, or the reason why it cannot be queried
  */
 export async function checkPrefixes(
   config: FilterConfig,
@@ -65,7 +67,7 @@ export async function checkPrefixes(
       else answers.set(prefix, await hasKeys(prefix));
     } catch (cause) {
       const { code, message } = toSyncerError(cause);
-      // A learner or an observer replicates without the right to read as a client.
+      // A learner or an observer can replicate without permission to read as a client.
       if (!isForbiddenAtSource(code)) throw cause;
       whyUnknown = message;
     }
@@ -73,12 +75,15 @@ export async function checkPrefixes(
   const texts = unmatchedPrefixes(config, prefix => answers.get(prefix));
   if (texts.length > 0) return texts.map(text => warning(CHECK, CODE, text));
   if (whyUnknown !== undefined) {
-    return [unknown(CHECK, `whether each --prefix matches anything: ${whyUnknown}`)];
+    return [unknown(CHECK, `cannot check whether each --prefix matches anything: ${whyUnknown}`)];
   }
-  return prefixes.length === 0 ? [] : [ok(CHECK, 'each --prefix matches data of the source')];
+  return prefixes.length === 0 ? [] : [ok(CHECK, 'each --prefix matches data at the source')];
 }
 
-/** The same check for `run`, against the local copy of the source. Call it when that copy has caught up. */
+/**
+ * The same check for `run`, against the local copy of the source. Call it once that copy has caught
+ * up.
+ */
 export function logUnmatchedPrefixes(
   config: FilterConfig,
   state: Pick<StateReader, 'scanKeys'>,
@@ -89,7 +94,8 @@ export function logUnmatchedPrefixes(
     return first !== undefined;
   };
   const hasKeys = (prefix: ByteString): boolean =>
-    // In ZooKeeper a node has descendants only if it exists itself, and /dubbo2 is not under /dubbo.
+    // In ZooKeeper, a node has descendants only if it exists itself, and /dubbo2 is not under
+    // /dubbo.
     config.source === 'zookeeper' && !prefix.endsWith('/')
       ? hasRange(prefix, `${prefix}\0`)
       : hasRange(prefix, prefixEnd(prefix));

@@ -6,12 +6,13 @@ import { tlsFilesOf } from '../../config/load.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
 
 const PATH = '/v2/keys/';
-/** Enough of the answer to see the first key, whatever its value; the rest is not read. */
+/** Enough of the response to see the first key, whatever its value. The rest is not read. */
 const MAX_BYTES = 4_096;
 
 /**
- * Keys of the v2 API at the source: its members of 3.4 and 3.5 keep them beside the others, with --enable-v2, and they are
- * not replicated. They are reported once as an error, and then shown in the status.
+ * Tracks whether the source has keys in the v2 API. With --enable-v2, etcd 3.4 and 3.5 keep them in
+ * a separate store, which is not replicated. They are reported once as an error, and then shown in
+ * the status.
  */
 export class V2Keys {
   readonly #report: (error: SyncerError) => void;
@@ -26,18 +27,18 @@ export class V2Keys {
     return this.#areThere;
   }
 
-  /** How many entries that change such keys were passed over. */
+  /** Number of skipped entries that changed v2 keys. */
   get writes(): number {
     return this.#writes;
   }
 
-  /** Notes that an entry which changes v2 keys was passed over. */
+  /** Records that an entry which changes v2 keys was skipped. */
   passedOver(): void {
     this.#writes += 1;
     this.found();
   }
 
-  /** Notes that the source has v2 keys. */
+  /** Records that the source has v2 keys. */
   found(): void {
     if (!this.#areThere) this.#report(v2KeysLeftOut());
     this.#areThere = true;
@@ -45,13 +46,13 @@ export class V2Keys {
 }
 
 export function v2KeysLeftOut(): SyncerError {
-  const text = 'the source has keys of the v2 API, which are not replicated';
+  const text = 'the source has keys in the v2 API, which are not replicated';
   return new SyncerError('V2_KEYS_LEFT_OUT', text);
 }
 
 /**
- * Asks the source's client URLs for keys of the v2 API. undefined: none of them serves it, or lets us read: keys may be left
- * from before. Errors: CONFIG_FILE, those of TlsSource; the signal's reason.
+ * Queries the source's client URLs for v2 keys. Returns undefined if none of them serves the v2 API
+ * or permits the read. The source may then still have v2 keys from earlier.
  */
 export async function hasV2Keys(
   config: SourceConfig,
@@ -64,7 +65,7 @@ export async function hasV2Keys(
       const url = endpoint.includes('://') ? endpoint : `http://${endpoint}`;
       const front = await readFront(url, tls, signal).catch(() => undefined);
       signal.throwIfAborted();
-      // A directory without keys has no such field.
+      // An empty directory has no such field.
       if (front !== undefined) return front.includes('"nodes":[');
     }
     return undefined;
@@ -73,7 +74,7 @@ export async function hasV2Keys(
   }
 }
 
-/** Errors: those of openStream. */
+/** Reads the first bytes of the v2 root directory listing. */
 async function readFront(url: string, tls: TlsSource, signal: AbortSignal): Promise<string> {
   const response = await openStream(url, { path: PATH, tls, signal });
   let text = '';

@@ -7,7 +7,10 @@ import type { DestinationParts } from './parts.ts';
 import { type Batch, hasEffects, type OversizeEntry } from './planner/batch.ts';
 import type { Checkpoint } from './types.ts';
 
-/** Without effects to write, the checkpoint still moves after this many entries or this much time. */
+/**
+ * Even without effects to write, the checkpoint is advanced after this many entries or this much
+ * time.
+ */
 const REFRESH_ENTRIES = 1_000;
 const REFRESH_MS = 60_000;
 
@@ -18,9 +21,9 @@ interface BatchSenderOptions {
 }
 
 /**
- * Brings one batch to the destination with all that has to be done before and after it, in order: leases are granted,
- * users and roles changed, keys written with the checkpoint, leases revoked. Nothing else may be under way. Errors of
- * all methods: those of GuardedCommits.commit.
+ * Sends one batch together with the requests that cannot be part of its transaction. The order is:
+ * grant leases, change users and roles, write the keys with the checkpoint, revoke leases. No other
+ * write may be in flight.
  */
 export class BatchSender {
   readonly #parts: DestinationParts;
@@ -35,7 +38,7 @@ export class BatchSender {
     this.#options = options;
   }
 
-  /** True while an entry that had to be split is only partly at the destination. */
+  /** True while a split entry is only partly written. */
   get isSplitting(): boolean {
     return this.#isSplitting;
   }
@@ -45,7 +48,7 @@ export class BatchSender {
     return this.#splitEntries;
   }
 
-  /** The checkpoint that goes with a batch. */
+  /** Returns the checkpoint to write with a batch. */
   checkpointOf(batch: Batch): Checkpoint {
     const { clusterId, writerName } = this.#parts;
     const { index, term } = batch.position;
@@ -74,19 +77,22 @@ export class BatchSender {
         await commits.commit(this.checkpointOf(batch), batch.ops);
       });
     } else this.#unwritten = batch;
-    await commits.retry('revoke leases that a process before us left', () =>
+    await commits.retry('revoke leases left by an earlier process', () =>
       leases.revokeUnclaimed(batch.brief),
     );
   }
 
-  /** Milliseconds until `refresh` is due, with nothing to send meanwhile. */
+  /** Milliseconds until `refresh` is due if nothing else is sent. */
   get refreshInMs(): number {
     const { checkpoint, ageMs } = this.#options.commits;
     const isOurs = checkpoint !== undefined && checkpoint.promoted === undefined;
     return isOurs ? Math.max(0, REFRESH_MS - ageMs) : Number.POSITIVE_INFINITY;
   }
 
-  /** Writes the checkpoint with nothing to send: a destination that is away would go unnoticed. */
+  /**
+   * Writes the checkpoint on its own. Otherwise an outage of the destination would go unnoticed
+   * while the source is idle.
+   */
   async refresh(): Promise<void> {
     const last = this.#unwritten;
     const { index, seeding } = this.#checkpoint;
@@ -96,14 +102,15 @@ export class BatchSender {
   }
 
   /**
-   * One entry that the destination can't take in one transaction: as one range delete where that is equal, else in
-   * parts.
+   * Sends an entry that does not fit into one transaction: as a single range delete if that is
+   * equivalent, otherwise in parts.
    */
   async sendOversize(oversize: OversizeEntry): Promise<void> {
     const { logger } = this.#parts;
     const { commits } = this.#options;
     const { entry, batch } = oversize;
-    // The entry may have a hundred thousand keys: planning them and examining them each take a turn of the event loop.
+    // The entry may have 100,000 keys, so yield to the event loop between planning and examining
+    // them.
     await yieldTurn();
     const keepsForeign = this.#checkpoint.keepsForeign === true;
     const parts = await commits.retry('compare keys', () =>
@@ -117,7 +124,7 @@ export class BatchSender {
       }
       const { index } = entry.position;
       const details = { index, parts: parts.length, operations: batch.ops.size };
-      const text = 'one source transaction is sent in parts';
+      const text = 'a source transaction exceeds the limits of the destination and is being written in parts';
       logger.error({ code: 'DEST_ENTRY_SPLIT', ...details }, text);
       this.#splitEntries += 1;
       this.#isSplitting = true;
@@ -153,7 +160,8 @@ export class BatchSender {
     const { auth } = this.#parts;
     const { commits } = this.#options;
     if (auth === undefined || batch.auth.length === 0) return;
-    // After a crash, a process that gets a snapshot in place of this entry has to compare users and roles.
+    // Flag the change first. After a crash, a process that receives a snapshot instead of this
+    // entry must compare users and roles.
     await commits.commit({ ...this.#checkpoint, isChangingAuth: true }, new Map());
     for (const { mutation, after } of batch.auth) {
       await commits.retry('change users and roles', () => auth.apply(mutation, after));
@@ -161,8 +169,9 @@ export class BatchSender {
   }
 
   /**
-   * Commits the parts with the checkpoint staying before the entry, so a restart sends them all again. They are also
-   * sent again when a lease was lost on the way, because its keys were restored as they were before the entry.
+   * Commits the parts while the checkpoint stays before the entry, so a restart resends all of
+   * them. They are also resent if a lease was recovered in the meantime, because the recovery
+   * restored its keys to their values before the entry.
    */
   async #commitParts(parts: readonly Batch['ops'][]): Promise<void> {
     const { commits, recovery } = this.#options;

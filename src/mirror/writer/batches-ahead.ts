@@ -11,16 +11,16 @@ interface Batch {
 }
 
 /**
- * Sends batches of fixed content without waiting for each one's answer. A batch that was refused because it had
- * overtaken another is sent again unchanged, before any later batch.
+ * Sends batches of fixed content without waiting for each response. A batch that is refused because
+ * it overtook another is resent unchanged, before any later batch.
  */
 export class BatchesAhead {
   readonly #commits: GuardedCommits;
   readonly #signal: AbortSignal;
   readonly #paced: PacedCommits;
-  /** One promise for each sent batch, in order; it resolves and is removed when the batch's result is recorded. */
+  /** One promise per batch, in order. Each resolves and is removed when its result is recorded. */
   readonly #underWay: Promise<void>[] = [];
-  /** Batches that were refused and have to be sent again, in order. */
+  /** Refused batches that must be resent, in order. */
   #refused: Batch[] = [];
 
   constructor(commits: GuardedCommits, signal: AbortSignal) {
@@ -29,26 +29,30 @@ export class BatchesAhead {
     this.#signal = signal;
   }
 
-  /** Resolves when the batch is sent. Errors: those of GuardedCommits.commit, for an earlier batch; the signal's reason. */
+  /** Resolves when the batch has been sent. May reject with the failure of an earlier batch. */
   async send(batch: Batch): Promise<void> {
     while (!(await this.#mayBeSent()));
     const noted = this.#paced.send(batch.checkpoint, batch.ops, result => {
       this.#underWay.shift();
       if (result === 'refused') this.#refused.push(batch);
     });
-    // A failure reaches the next caller that waits, `settle` at the latest; until then it must not count as unhandled.
+    // The next caller that waits receives the failure, `drain` at the latest. Until then it must
+    // not count as an unhandled rejection.
     noted.catch(() => undefined);
     this.#underWay.push(noted);
   }
 
-  /** Resolves when all sent batches are at the destination. Errors: those of `send`. */
+  /** Resolves when all batches sent so far are committed. */
   async settle(): Promise<void> {
     await Promise.all(this.#underWay);
     for (const { checkpoint, ops } of this.#refused) await this.#commits.commit(checkpoint, ops);
     this.#refused = [];
   }
 
-  /** Returns true when a batch may be sent now; false after waiting for something, and the caller must then ask again. */
+  /**
+   * Returns true if a batch may be sent now. Otherwise waits and returns false, and the caller must
+   * try again.
+   */
   async #mayBeSent(): Promise<boolean> {
     if (!this.#paced.maySendOnTop || this.#refused.length > 0) {
       await this.settle();

@@ -14,42 +14,55 @@ import { writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import type { Checkpoint, Promoted } from './types.ts';
 
 const FORMAT_VERSION = 1;
-/** Format of a promoted checkpoint, so that releases that know nothing of promotion refuse it. */
+/** Format of a promoted checkpoint. Releases that do not support promotion refuse it. */
 const PROMOTED_FORMAT_VERSION = 2;
 /**
- * Format for a source that has had several histories: releases that know of only one would go on with the log of
- * another. A promoted checkpoint has the promoted format instead, from which no release goes on.
+ * Format for a source with more than one history. Releases that assume a single history would
+ * otherwise continue with the wrong log. A promoted checkpoint uses the promoted format instead,
+ * from which no release continues.
  */
 const HISTORIES_FORMAT_VERSION = 3;
 /**
- * Format for a source that is not followed by its raft log: releases that know only raft would take its positions for
- * log entries. A promoted checkpoint has the promoted format instead.
+ * Format for a source other than the raft log. Releases that support only raft would otherwise
+ * mistake its positions for log indexes. A promoted checkpoint uses the promoted format instead.
  */
 const KINDS_FORMAT_VERSION = 4;
-/** Most upstream clusters that a checkpoint names; limited because the checkpoint goes with every transaction. */
+/**
+ * Limits the upstream clusters listed in a checkpoint, because every transaction carries the
+ * checkpoint.
+ */
 const MAX_UPSTREAM = 16;
 
-/** A checkpoint as it is at the destination. `version` is that of the key: 0 when there is none. */
+/**
+ * The result of reading the checkpoint key. `version` is the key's version, or 0 if it does not
+ * exist.
+ */
 export interface FoundCheckpoint {
   readonly checkpoint: Checkpoint | undefined;
   readonly version: number;
   /** Destination revision of the transaction that wrote it. */
   readonly revision: number;
-  /** ID of the cluster that answered. */
+  /** ID of the cluster that responded. */
   readonly answeredBy: bigint;
 }
 
-/** One key per source cluster, so that several syncers can write into one destination. */
+/** There is one key per source cluster, so that several pairs can write to one destination. */
 export function checkpointKey(prefix: ByteString, clusterId: bigint): ByteString {
   return (prefix + utf8ToByteString(clusterId.toString(16))) as ByteString;
 }
 
-/** Returns a short hash of a filter: each transaction carries the checkpoint, and prefixes may be many. */
+/**
+ * Returns a short hash of a filter. The prefixes themselves could be too long to send with every
+ * transaction.
+ */
 export function filterMark({ text }: Pick<KeyFilter, 'text'>): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
-/** Encodes a checkpoint as JSON without undefined fields. IDs are hex strings: a JSON number can't hold 64 bits. */
+/**
+ * Encodes a checkpoint as JSON, omitting undefined fields. IDs are hex strings, because a JSON
+ * number cannot hold 64 bits. The learner's ID is stored as `seat`.
+ */
 export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
   const { known, seeding, promoted, upstream = [] } = checkpoint;
   const fields = {
@@ -107,7 +120,10 @@ function encodePromoted(promoted: Promoted): object {
 const FLAG = lenient(z.literal(true));
 const WITH_ID = z.object({ id: HEX_ID });
 
-/** An entry without a valid ID counts as absent, as in checkpoints of older releases. One with an ID needs its index. */
+/**
+ * `known` counts as absent if it has no valid ID, as in checkpoints of older releases. With an ID,
+ * the index is required.
+ */
 const KNOWN = z.preprocess(
   known => (WITH_ID.safeParse(known).success ? known : undefined),
   z.object({ index: NATURAL, id: HEX_ID }).optional(),
@@ -176,11 +192,12 @@ const STORED = z.discriminatedUnion('format', [
   COMMON_FIELDS.extend({
     format: z.literal([FORMAT_VERSION, HISTORIES_FORMAT_VERSION, KINDS_FORMAT_VERSION]),
   }),
-  // The promoted format without its `promoted` field is an error: replication must not continue from it.
+  // `promoted` is required in this format, so that replication cannot continue from a checkpoint
+  // that lacks it.
   COMMON_FIELDS.extend({ format: z.literal(PROMOTED_FORMAT_VERSION), promoted: PROMOTED }),
 ]);
 
-/** Errors: DEST_CHECKPOINT_FORMAT. */
+/** Throws DEST_CHECKPOINT_FORMAT if the value is malformed or has an unknown format. */
 export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
   const fields = parseStored(bytes);
   return {
@@ -211,20 +228,20 @@ function parseStored(bytes: Uint8Array): z.output<typeof STORED> {
   try {
     json = JSON.parse(Buffer.from(bytes).toString('utf8'));
   } catch (cause) {
-    throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the checkpoint is not JSON', {}, { cause });
+    throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the checkpoint is not valid JSON', {}, { cause });
   }
   const result = STORED.safeParse(json);
   if (result.success) return result.data;
   const field = result.error.issues[0]?.path.join('.') || 'format';
-  let problem = `has no usable ${field}`;
-  // A later release may have written these two, so the message names their values.
-  if (field === 'format') problem = `has format ${String(json?.format)}`;
+  let problem = `has a missing or invalid ${field}`;
+  // A newer release may have written these two fields, so the message includes their values.
+  if (field === 'format') problem = `has an unsupported format: ${String(json?.format)}`;
   if (field === 'source')
-    problem = `is of a source of another kind: ${JSON.stringify(json?.source)}`;
+    problem = `is for an unsupported kind of source: ${JSON.stringify(json?.source)}`;
   throw new SyncerError('DEST_CHECKPOINT_FORMAT', `the checkpoint ${problem}`);
 }
 
-/** Reads the checkpoint, linearizably. Errors: those of the client, DEST_CHECKPOINT_FORMAT. */
+/** Reads the checkpoint linearizably. Throws DEST_CHECKPOINT_FORMAT if it cannot be decoded. */
 export async function readCheckpoint(
   client: Pick<EtcdClient, 'range'>,
   key: ByteString,
@@ -249,8 +266,8 @@ export interface ExistingCheckpoint {
 }
 
 /**
- * Reads all checkpoints under a prefix. Skips values that can't be decoded: those put there by hand to keep an
- * etcd-syncer from writing, and those of a later release. Errors: those of the client.
+ * Reads all checkpoints under a prefix. Skips values that cannot be decoded; see
+ * tryDecodeCheckpoint.
  */
 export async function readCheckpoints(
   client: Pick<EtcdClient, 'range'>,
@@ -259,7 +276,7 @@ export async function readCheckpoints(
   const { kvs } = await client.range(keysUnder(prefix));
   return (kvs ?? []).flatMap(({ key, value, version }) => {
     const checkpoint = decodeIfKnown(value ?? EMPTY_BYTES);
-    // Beside the checkpoints there are keys of replicas.
+    // The prefix also holds the keys of --ha instances.
     if (checkpoint === undefined) return [];
     const isOwn = toByteString(key ?? EMPTY_BYTES) === checkpointKey(prefix, checkpoint.clusterId);
     return isOwn ? [{ checkpoint, version: toNumber(version) }] : [];
@@ -267,8 +284,8 @@ export async function readCheckpoints(
 }
 
 /**
- * Decodes a checkpoint; undefined = the value was put by hand to keep an etcd-syncer from writing, is of a later
- * release, or is no checkpoint.
+ * Returns undefined if the value cannot be decoded. It may have been put manually to block an
+ * etcd-syncer, come from a newer release, or not be a checkpoint at all.
  */
 export function decodeIfKnown(value: Uint8Array): Checkpoint | undefined {
   try {
@@ -279,8 +296,8 @@ export function decodeIfKnown(value: Uint8Array): Checkpoint | undefined {
 }
 
 /**
- * Replaces checkpoints that were read before, all or none, which fences their writers. False = one of them has changed
- * since it was read. Errors: those of the client.
+ * Atomically replaces checkpoints that were read earlier, which fences their writers. Returns
+ * false, and changes nothing, if any of them has changed since it was read.
  */
 export async function replaceCheckpoints(
   client: Pick<EtcdClient, 'txn'>,

@@ -3,32 +3,33 @@ import type { Logger } from '../../base/logger.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 
-/** Most pairs of revisions that are remembered. */
 const MAX_PAIRS = 8_192;
 
-/** A revision of the source, and that of the destination at which it held nothing newer. */
+/** A source revision, and a destination revision that contains nothing newer than it. */
 interface Pair {
   readonly source: number;
   readonly destination: number;
 }
 
 /**
- * Compacts the destination when the source was compacted: at the destination revision of the last batch that
- * held nothing newer than the source's compacted revision. A lost compaction is harmless: the next covers it.
+ * Compacts the destination whenever the source is compacted. It uses the destination revision of
+ * the last batch that contained nothing newer than the source's compacted revision. A lost
+ * compaction is harmless, because the next one covers it.
  *
- * Sources compact at a revision of minutes or hours ago. Pairs of revisions are therefore remembered back to the last
- * compaction, however many batches ago that was, and thinned out to fit into MAX_PAIRS.
+ * Sources compact at a revision that is minutes or hours old. Pairs of revisions are therefore kept
+ * back to the last compaction, however many batches ago that was, and thinned out to stay within
+ * MAX_PAIRS.
  */
 export class CompactionMirror {
   readonly #client: Pick<EtcdClient, 'compact'>;
   readonly #logger: Logger;
   readonly #onTrouble: ((error: SyncerError) => void) | undefined;
   #pairs: Pair[] = [];
-  /** Revisions of the source from one pair to the next, at least. */
+  /** Minimum number of source revisions between two pairs. */
   #distance = 1;
   #hasSaid = false;
 
-  /** @param onTrouble told of each compaction that failed */
+  /** @param onError called for each failed compaction */
   constructor(
     client: Pick<EtcdClient, 'compact'>,
     logger: Logger,
@@ -39,7 +40,10 @@ export class CompactionMirror {
     this.#onTrouble = onTrouble;
   }
 
-  /** Records that the batch up to source revision `source` was written at revision `destination`; 0 = not known. */
+  /**
+   * Records that the batch ending at source revision `source` was written at revision
+   * `destination`, which is 0 if unknown.
+   */
   confirmed(source: number, destination: number): void {
     const last = this.#pairs.at(-1);
     if (destination === 0 || (last !== undefined && source - last.source < this.#distance)) return;
@@ -47,7 +51,10 @@ export class CompactionMirror {
     this.#pairs.push({ source, destination });
   }
 
-  /** The source was compacted at a revision that the destination has come to. Does not wait for the destination. */
+  /**
+   * Mirrors a compaction at a source revision that the destination has reached. Does not wait for
+   * the result.
+   */
   compact(sourceRevision: number): void {
     const pair = this.#pairs.findLast(({ source }) => source <= sourceRevision) ?? this.#atStart();
     if (pair === undefined) return;
@@ -55,7 +62,7 @@ export class CompactionMirror {
     this.#distance = Math.max(1, this.#distance / 2);
     this.#client.compact(pair.destination).catch((error: unknown) => {
       if (isEtcdError(error, 'has been compacted')) return;
-      const text = 'the destination could not be compacted';
+      const text = 'could not compact the destination';
       const reason = errorText(error);
       this.#logger.warn({ code: 'DEST_NOT_COMPACTED', reason }, text);
       this.#onTrouble?.(new SyncerError('DEST_NOT_COMPACTED', `${text}: ${reason}`));
@@ -63,21 +70,22 @@ export class CompactionMirror {
   }
 
   /**
-   * Returns the oldest pair, for a source revision from before our start. The destination then keeps less history than
-   * the source; but if we restart more often than the source's retention lasts, nothing would be compacted otherwise.
+   * Returns the oldest pair, as a fallback for a source revision from before this process started.
+   * The destination then keeps less history than the source. Without the fallback it would never be
+   * compacted if etcd-syncer restarted more often than the source's retention period.
    */
   #atStart(): Pair | undefined {
     const [first] = this.#pairs;
     if (!this.#hasSaid && first !== undefined) {
       this.#hasSaid = true;
       const text =
-        'the source was compacted at a revision of before our start: so is the destination, at our start';
+        'the source was compacted at a revision from before etcd-syncer started: compacting the destination at its revision at startup';
       this.#logger.info({ revision: first.destination }, text);
     }
     return first;
   }
 
-  /** Doubles the distance, and keeps the pairs that are so far apart. */
+  /** Doubles the minimum distance, and drops the pairs that are closer together. */
   #thinOut(): void {
     this.#distance *= 2;
     let kept = Number.NEGATIVE_INFINITY;

@@ -3,11 +3,11 @@ import { authBytes } from '../../base/model/auth.ts';
 import type { Position } from '../../base/model/position.ts';
 import type { EntryEffects } from './types.ts';
 
-/** Most entries that wait to be sent, a little over two batches: the rest wait in the log on disk and cost no memory. */
+/** A little over two batches. Further entries wait in the log on disk, where they use no memory. */
 const MAX_WAITING_ENTRIES = 4_500;
 const MAX_BYTES = 16 * 1024 * 1024;
 
-/** Entries that are not confirmed, in order: first those in batches under way, then those that wait to be sent. */
+/** The unconfirmed entries, in order: first those in flight, then those waiting to be sent. */
 export class EntryQueue {
   readonly #entries: EntryEffects[] = [];
   readonly #roomWaiters: (() => void)[] = [];
@@ -18,7 +18,7 @@ export class EntryQueue {
     return this.#entries;
   }
 
-  /** How many at the head are under way. */
+  /** Number of entries at the head of the queue that are in flight. */
   get sent(): number {
     return this.#sent;
   }
@@ -32,22 +32,24 @@ export class EntryQueue {
     this.#bytes += effectBytes(entry);
   }
 
-  /** Marks the next `count` entries as under way; each has to be confirmed later. */
+  /** Marks the next `count` entries as in flight. Each must be confirmed later. */
   markSent(count: number): void {
     this.#sent += count;
     this.#wakeRoomWaiters();
   }
 
-  /** None is under way any more: all that is not confirmed waits to be sent. */
+  /** Marks all unconfirmed entries as waiting again. No batch may be in flight. */
   sendAgain(): void {
     this.#sent = 0;
   }
 
-  /** Removes the first `count` entries as confirmed. Errors: INTERNAL when the last of them is not at `position`. */
+  /**
+   * Removes the first `count` entries, which are confirmed. The last of them must be at `position`.
+   */
   confirm(count: number, position: Position): void {
     const last = this.#entries[count - 1]?.position.index;
     if (last !== position.index) {
-      const text = `entry ${position.index} is confirmed where ${last} is next`;
+      const text = `entry ${position.index} was confirmed, but the queue expected entry ${last}`;
       throw new SyncerError('INTERNAL', text);
     }
     for (const entry of this.#entries.splice(0, count)) this.#bytes -= effectBytes(entry);
@@ -55,7 +57,10 @@ export class EntryQueue {
     this.#wakeRoomWaiters();
   }
 
-  /** Resolves when there is room for more. Rejects when the signal is aborted; call `stopped` after aborting it. */
+  /**
+   * Resolves when the queue has room. Rejects if the signal is aborted; call `onStopped` after
+   * aborting it.
+   */
   async room(signal: AbortSignal): Promise<void> {
     while (this.waiting >= MAX_WAITING_ENTRIES || this.#bytes >= MAX_BYTES) {
       signal.throwIfAborted();

@@ -25,12 +25,12 @@ import {
 } from './validate-checkpoint.ts';
 
 const MAX_RETRY_DELAY_MS = 2_000;
-/** Largest multiple of the usual deadline that a batch gets. */
+/** The longest deadline for a batch, as a multiple of the default. */
 const MAX_PATIENCE = 16;
-/** An answer within this time resets the deadline to the usual one. */
+/** A response within this time resets the deadline to the default. */
 const QUICK_MS = 2_000;
 
-/** Counters for metrics and status; they only grow. */
+/** Monotonic counters for metrics and status. */
 export interface CommitStats {
   batches: number;
   operations: number;
@@ -50,27 +50,36 @@ export interface CommitParts
 
 export interface CommitOptions {
   readonly signal: AbortSignal;
-  /** A transaction was refused because a lease of it is gone; resolves when it has been granted again. */
+  /**
+   * Called when a transaction was refused because one of its leases is missing. Resolves when the
+   * lease is granted again.
+   */
   readonly onLeaseMissing: (ops: ReadonlyMap<ByteString, TxnOp>) => Promise<void>;
-  /** Writes a value that is too large for a transaction of ours; undefined = that is an error. */
+  /**
+   * Writes a value that is too large for a guarded transaction. Without this callback, such a value
+   * is an error.
+   */
   readonly onTooLarge?: (checkpoint: Checkpoint, key: ByteString, op: PutOp) => Promise<void>;
   readonly onCommitted: (checkpoint: Checkpoint, destinationRevision: number) => void;
-  /** Called with the operations of each transaction that is known to be at the destination. */
+  /** Called with the operations of each transaction that is known to be committed. */
   readonly onWritten?: (ops: ReadonlyMap<ByteString, TxnOp>) => void;
-  /** Returns the key that proves at this moment that we lead; undefined = one replica, nobody else may lead. */
+  /** With --ha: returns the key that currently proves that this instance is the active one. */
   readonly fence?: (() => Fence) | undefined;
-  /** Told of every failure that is followed by another attempt. */
+  /** Called for every failure that will be retried. */
   readonly onRetry?: ((error: SyncerError) => void) | undefined;
-  /** Told when an attempt succeeds after one that failed. */
+  /** Called when an attempt succeeds after a failure. */
   readonly onRecovered?: (() => void) | undefined;
-  /** Waits between attempts; by the clock unless given. */
+  /** Replaces the real timer between attempts. */
   readonly sleep?: RetryOptions['sleep'];
 }
 
-/** Checkpoint fields that do not depend on the position: the claim sets them, and every later checkpoint has them. */
+/**
+ * Checkpoint fields that do not depend on the position. The claim sets them, and every later
+ * checkpoint repeats them.
+ */
 export type Scope = Pick<Checkpoint, 'filter' | 'skipsAuth' | 'keepsForeign' | 'upstream'>;
 
-/** Checkpoint fields that a claim carries over from the checkpoint that it finds. */
+/** Checkpoint fields that a claim inherits from the existing checkpoint. */
 type Lineage = Pick<Checkpoint, 'source' | 'history' | 'diverged' | 'seat'>;
 
 type PutOp = Extract<KeyOp, { readonly kind: 'put' }>;
@@ -81,21 +90,22 @@ type Answer =
   | { readonly kind: 'guard-failed'; readonly revision: number }
   | { readonly kind: 'error'; readonly error: unknown };
 
-/** A transaction that was sent before those in front of it were answered. */
+/** A transaction that was sent without waiting for the responses to earlier ones. */
 interface Ahead {
   readonly checkpoint: Checkpoint;
-  /** The checkpoint as it is written. */
+  /** The encoded checkpoint. */
   readonly value: Uint8Array;
   readonly ops: ReadonlyMap<ByteString, TxnOp>;
   /** Never rejects. */
   readonly answer: Promise<Answer>;
-  /** Another transaction was still unanswered when this one was sent. */
+  /** True if another transaction was in flight when this one was sent. */
   readonly isOnTop: boolean;
 }
 
 /**
- * The chain of transactions on the checkpoint key: each succeeds only on top of the last one, so a lost
- * answer, a late request or a second writer can change nothing twice.
+ * Commits transactions as a chain on the checkpoint key. Each transaction writes the checkpoint,
+ * and succeeds only if the key is as its predecessor left it. A lost response, a delayed request or
+ * a second writer therefore cannot apply anything twice.
  */
 export class GuardedCommits {
   readonly stats: CommitStats = {
@@ -111,13 +121,13 @@ export class GuardedCommits {
   #scope: Scope & Lineage = {};
   #checkpoint: Checkpoint | undefined;
   #checkpointAtMs = 0;
-  /** Destination revision of the last settled transaction; 0 = not known. */
+  /** Destination revision of the last finished transaction; 0 if unknown. */
   #predecessorRevision: number | 'refused' = 0;
-  /** Transactions sent ahead and not settled yet, oldest first. */
+  /** Pipelined transactions that have not finished, oldest first. */
   readonly #ahead: Ahead[] = [];
   #lastAhead: Promise<unknown> = Promise.resolve();
   #isRepeating = false;
-  /** How many times the usual deadline a batch has: more than one where the link is slow. */
+  /** A batch's deadline as a multiple of the default. It grows on a slow link. */
   #patience = 1;
 
   constructor(parts: CommitParts, options: CommitOptions) {
@@ -125,44 +135,47 @@ export class GuardedCommits {
     this.#options = options;
   }
 
-  /** The last checkpoint known to be at the destination. */
+  /** The last checkpoint that is known to be committed. */
   get checkpoint(): Checkpoint | undefined {
     return this.#checkpoint;
   }
 
-  /** The number of transactions that were sent ahead and are not settled. */
+  /** The number of pipelined transactions that have not finished. */
   get underWay(): number {
     return this.#ahead.length;
   }
 
-  /** A transaction sent ahead has failed. Until all of them are settled, sending more is useless. */
+  /**
+   * True from the failure of a pipelined transaction until all of them have finished. Sending more
+   * is pointless until then.
+   */
   get isRepeating(): boolean {
     return this.#isRepeating;
   }
 
-  /** Age of the last checkpoint. */
+  /** Time since the last checkpoint was committed. */
   get ageMs(): number {
     return performance.now() - this.#checkpointAtMs;
   }
 
   /**
-   * Reads the checkpoint, decides whether it is ours to go on with, and claims it, after which no late
-   * request of an older process can succeed. Unreachable is retried.
+   * Reads the checkpoint, validates it, and claims it for this process. After the claim, no delayed
+   * request from an earlier process can succeed. Retries while the destination is unreachable, and
+   * rejects if refuseSource, validateCheckpoint, the loop check or `prepare` does.
    *
-   * @param prepare called with the checkpoint found, before anything is written; returns the scope from now on, and
-   *   `seeding` when the destination has to be compared first
-   *
-   * Errors: those of refuseSource, judgeCheckpoint, `local` and `prepare`, permanent ones of the client.
+   * @param prepare called with the existing checkpoint before anything is written. Returns the new
+   *   scope, and `seeding` if the destination must be compared first.
    */
   async claim(
     local: LocalPosition,
     prepare: (found: Checkpoint | undefined) => Promise<Scope & Pick<Checkpoint, 'seeding'>>,
   ): Promise<Checkpoint> {
     const { refuseReversed = async () => undefined } = local;
-    return await this.retry('meet the destination', async () => {
+    return await this.retry('claim the checkpoint at the destination', async () => {
       const { client, checkpointKey, clusterId, writerName } = this.#parts;
       const found = await readCheckpoint(client, checkpointKey);
-      // Only who follows a source may give up another kind's position: a backup would take the destination back.
+      // Only a live source may convert the position of another kind of source. A backup file would
+      // roll the destination back.
       const there = local.source ? checkpointFor(found.checkpoint, local.source) : found.checkpoint;
       const isFirst = there === undefined;
       await refuseSource(client, found.answeredBy, local);
@@ -184,8 +197,9 @@ export class GuardedCommits {
         this.#encode(encodeCheckpoint(claimed), new Map(), this.#version),
       );
       if (!succeeded) {
-        // The claim of another process came first, or our own landed late: look again.
-        throw new SyncerError('DEST_UNREACHABLE', 'the checkpoint moved while it was claimed');
+        // Another process claimed it first, or an earlier attempt of this one was applied late. The
+        // retry reads it again.
+        throw new SyncerError('DEST_UNREACHABLE', 'the checkpoint changed while it was being claimed');
       }
       this.#committed(claimed, toNumber(header?.revision));
       if (isFirst) await this.#keepFirstClaim(refuseReversed);
@@ -194,12 +208,15 @@ export class GuardedCommits {
   }
 
   /**
-   * One guarded transaction, repeated until it is known to be there.
+   * Commits one guarded transaction, and retries until it is known to be committed. If the signal
+   * is aborted, the outcome is unknown.
    *
-   * Errors: DEST_FENCED; DEST_CHECKPOINT_OLDER and DEST_CHECKPOINT_LOST when the destination was put back; those of
-   * judgeHistory when somebody has decided meanwhile how the source is followed; DEST_PROMOTED when the last checkpoint
-   * ended replication; DEST_TOO_LARGE for a single operation over the destination's limit; permanent ones of the
-   * client; the signal's reason, after which the outcome is not known.
+   * Throws:
+   * - DEST_FENCED if another writer has changed the checkpoint
+   * - DEST_CHECKPOINT_OLDER or DEST_CHECKPOINT_LOST if the destination was rolled back
+   * - DEST_PROMOTED if the last checkpoint ended replication
+   * - DEST_TOO_LARGE if a single operation exceeds the destination's limit
+   * - the errors of validateHistory if the checkpoint's history has changed in the meantime
    */
   async commit(checkpoint: Checkpoint, ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
     try {
@@ -218,15 +235,17 @@ export class GuardedCommits {
   }
 
   /**
-   * Commits without waiting for earlier transactions, which must have been sent by this method, too. Each is applied on
-   * top of its predecessor or not at all: its guard compares the value of the predecessor's checkpoint and not only the
-   * version, which the claim of another writer would have as well.
+   * Commits without waiting for earlier transactions, which must also have been sent by this
+   * method. Each is applied directly after its predecessor or not at all. Its guard compares the
+   * value of the predecessor's checkpoint as well as the version, because another writer's claim
+   * would produce the same version.
    *
-   * Resolves with `refused` when the transaction has overtaken an earlier one, or an earlier one was refused; later
-   * ones are refused as well. A refusal is certain, so their entries may be batched anew. A transaction whose answer
-   * was lost is sent again unchanged, since the first copy may still arrive late.
+   * Resolves with `there` once the transaction is committed. Resolves with `refused` if it overtook
+   * an earlier one, or an earlier one was refused; all later ones are then refused too. A refusal
+   * is definite, so their entries may be regrouped into new batches. A transaction whose response
+   * was lost is resent unchanged, since the first copy may still arrive.
    *
-   * Errors: those of `commit`; when a transaction fails for good, all later ones fail with it.
+   * Throws like `commit`. If a transaction fails permanently, all later ones fail with it.
    */
   commitAhead(next: Checkpoint, ops: ReadonlyMap<ByteString, TxnOp>): Promise<'there' | 'refused'> {
     const before = this.#ahead.at(-1)?.value;
@@ -242,8 +261,9 @@ export class GuardedCommits {
   }
 
   /**
-   * Does work during which the destination lacks keys or their leases. Until it is done, the checkpoint says that
-   * everything has to be compared: after a crash nobody could tell what is missing. A failure leaves that mark.
+   * Runs work during which the destination lacks some keys or leases. Until the work succeeds, the
+   * checkpoint demands a full comparison, because nothing else would show what is missing after a
+   * crash. A failure leaves that mark in place.
    */
   async whileIncomplete<T>(work: () => Promise<T>): Promise<T> {
     const before = this.#checkpoint as Checkpoint;
@@ -254,8 +274,8 @@ export class GuardedCommits {
   }
 
   /**
-   * Takes back a claim that was a mistake: it would keep the etcd-syncer that goes the other way from starting again. Nothing
-   * may be under way, nor be committed after it.
+   * Deletes a checkpoint that was claimed by mistake, which would keep the etcd-syncer for the
+   * opposite direction from restarting. No transaction may be in flight, and none may follow.
    */
   async withdraw(): Promise<void> {
     const { client, checkpointKey, logger } = this.#parts;
@@ -264,27 +284,36 @@ export class GuardedCommits {
     writeDeleteOp(writer, checkpointKey, '' as ByteString);
     try {
       const { succeeded } = await client.txn(writer.finish());
-      if (!succeeded) logger.warn('the new checkpoint has moved, and stays');
+      if (!succeeded) logger.warn('did not delete the new checkpoint because it has changed since');
     } catch (error) {
-      logger.warn({ reason: errorText(error) }, 'could not delete the new checkpoint again');
+      logger.warn({ reason: errorText(error) }, 'could not delete the new checkpoint');
     }
   }
 
-  /** Has every checkpoint name these clusters (see upstreamOf). When they change, a checkpoint is due at once. */
+  /**
+   * Sets the upstream clusters (see upstreamOf) for all later checkpoints. A change makes a
+   * checkpoint due immediately.
+   */
   nameUpstream(upstream: readonly bigint[]): void {
     if (upstream.join() === this.#scope.upstream?.join()) return;
     this.#scope = { ...this.#scope, upstream };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Has every checkpoint name our seat, or none. When the seat changes, a checkpoint is due at once. */
+  /**
+   * Sets or clears the learner ID for all later checkpoints. A change makes a checkpoint due
+   * immediately.
+   */
   nameSeat(seat: bigint | undefined): void {
     if (seat === this.#scope.seat) return;
     this.#scope = { ...this.#scope, seat };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Repeats an attempt while the destination is down or full. Errors: permanent ones, the signal's reason. */
+  /**
+   * Retries an attempt while the destination is down or full. Rejects on a permanent error or an
+   * abort.
+   */
   retry<T>(what: string, attempt: () => Promise<T>): Promise<T> {
     const { logger } = this.#parts;
     const { signal, sleep, onRetry, onRecovered } = this.#options;
@@ -299,7 +328,7 @@ export class GuardedCommits {
       signal,
       ...(sleep === undefined ? {} : { sleep }),
       what,
-      // A batch goes out anew when the lease that it names was granted again.
+      // DEST_LEASE_LOST is retried because the missing lease has been granted again by then.
       isPermanent: ({ code }) => code !== 'DEST_LEASE_LOST' && !isRetried(code),
       maxDelayMs: MAX_RETRY_DELAY_MS,
       onRetry: error => {
@@ -311,8 +340,9 @@ export class GuardedCommits {
   }
 
   /**
-   * Checks the direction again after the first claim: of two etcd-syncers that start in opposite directions at one
-   * moment, at least one sees the other's claim. It withdraws its own, or every later start of either would be refused.
+   * Repeats the loop check after the first claim. If two etcd-syncers start in opposite directions
+   * at the same moment, at least one sees the other's claim. It withdraws its own, or every later
+   * start of either would be refused.
    */
   async #keepFirstClaim(refuseReversed: () => Promise<void>): Promise<void> {
     try {
@@ -334,7 +364,7 @@ export class GuardedCommits {
       return 'there';
     }
     this.#isRepeating = true;
-    // Nothing may be under way when we look at what is there and send again.
+    // Nothing may be in flight while the checkpoint is read and the transaction is resent.
     const answers = await Promise.all(this.#ahead.map(behind => behind.answer));
     const areRefused = answers.every(({ kind }) => kind === 'guard-failed');
     const isRefused = isOnTop && areRefused && this.#hasOvertaken(answered);
@@ -348,8 +378,9 @@ export class GuardedCommits {
   }
 
   /**
-   * Returns true when the server refused a transaction before its predecessor was applied: it has then certainly done
-   * nothing. A later refusal may be that of a proxy's second try after the first succeeded.
+   * Returns true if the server refused a transaction before its predecessor was applied, in which
+   * case it definitely had no effect. A later refusal could be the response to a proxy's retry of a
+   * request that succeeded.
    */
   #hasOvertaken(answer: Answer): boolean {
     if (answer.kind !== 'guard-failed') return false;
@@ -377,7 +408,7 @@ export class GuardedCommits {
     return response;
   }
 
-  /** @param wasSent the transaction was sent before, and may be at the destination already */
+  /** @param wasSent true if the transaction was sent before, and may already be committed */
   async #write(
     checkpoint: Checkpoint,
     ops: ReadonlyMap<ByteString, TxnOp>,
@@ -388,10 +419,11 @@ export class GuardedCommits {
     await this.retry('write a batch', async () => {
       if (isUncertain) {
         if (await this.#landed(checkpoint)) return;
-        // The destination answers but has not got the batch: the link may be too slow for so many bytes.
+        // The destination responds but did not receive the batch, so the link may be too slow for
+        // its size.
         this.#patience = Math.min(MAX_PATIENCE, 2 * this.#patience);
       }
-      // Encoded at every attempt: the recovery of a lease may have moved the guard's version in between.
+      // Encode on every attempt, because a lease recovery may have advanced the guard's version.
       const request = this.#encode(encodeCheckpoint(checkpoint), ops, this.#version);
       bytes = request.length;
       try {
@@ -403,7 +435,7 @@ export class GuardedCommits {
       } catch (error) {
         if (isEtcdError(error, 'requested lease not found')) {
           await this.#options.onLeaseMissing(ops);
-          const text = 'the batch names a lease that was lost';
+          const text = 'the batch uses a lease that no longer exists at the destination';
           throw new SyncerError('DEST_LEASE_LOST', text, {}, { cause: error });
         }
         isUncertain = true;
@@ -411,8 +443,9 @@ export class GuardedCommits {
       }
       this.stats.guardFailures += 1;
       if (!(await this.#landed(checkpoint))) {
-        // Our checkpoint is unchanged, so the leader's key must be gone. Retry: `Leadership` decides what follows.
-        throw new SyncerError('DEST_UNREACHABLE', 'the guard failed on an unchanged checkpoint');
+        // The checkpoint is unchanged, so the --ha leader key must be gone. Retry, and let
+        // `Leadership` decide what happens next.
+        throw new SyncerError('DEST_UNREACHABLE', 'the transaction guard failed although the checkpoint is unchanged');
       }
     });
     this.#options.signal.throwIfAborted();
@@ -427,8 +460,8 @@ export class GuardedCommits {
   }
 
   /**
-   * Returns true when our transaction is at the destination though its answer was lost; those that were sent after it
-   * may be there, too. Errors: those of countLanded and the client.
+   * Reads the checkpoint to find out whether a transaction was committed although its response was
+   * lost. Later transactions may have been committed too.
    */
   async #landed(checkpoint: Checkpoint): Promise<boolean> {
     const { client, checkpointKey, writerName } = this.#parts;
@@ -443,7 +476,8 @@ export class GuardedCommits {
       lineage: { history, isGone: diverged !== undefined },
     });
     if (steps === 0) return false;
-    // The revision that was read is that of the last transaction. Those of earlier ones are unknown.
+    // The revision that was read belongs to the last committed transaction. Those of earlier ones
+    // are unknown.
     this.#committed(checkpoint, steps === 1 ? found.revision : 0);
     return true;
   }
@@ -470,15 +504,18 @@ export class GuardedCommits {
   }
 }
 
-/** DEST_TOO_LARGE when a single put is over the destination's limit: a smaller batch would not help. */
+/**
+ * Returns DEST_TOO_LARGE if a single put exceeds the destination's limit, where a smaller batch
+ * would not help.
+ */
 function tooLarge(error: unknown, ops: ReadonlyMap<ByteString, TxnOp>): SyncerError | undefined {
   const [[key, op] = []] = ops;
   if (ops.size !== 1 || key === undefined || op?.kind !== 'put') return undefined;
   if (!(error instanceof SyncerError) || error.code !== 'DEST_LIMITS') return undefined;
-  const its = `the value of ${JSON.stringify(key)} takes ${op.value.length} bytes`;
-  // Where a proxy or a balancer refuses it, the client's message has the remedy.
+  const its = `the value of ${JSON.stringify(key)} is ${op.value.length} bytes`;
+  // If a proxy or load balancer refused it, the client's message already says what to do.
   const text = isEtcdError(error, 'etcdserver: request is too large')
-    ? `${its}, more than ${String(error.details.endpoint)} takes in one request: raise --max-request-bytes of the destination's members above the source's`
+    ? `${its}, more than ${String(error.details.endpoint)} accepts in one request: raise --max-request-bytes on the destination's members above the source's value`
     : `${its}: ${error.message}`;
   return new SyncerError('DEST_TOO_LARGE', text, error.details, { cause: error });
 }

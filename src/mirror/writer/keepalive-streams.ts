@@ -5,14 +5,17 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 
-/** A member answers the keepalives of a stream one after the other, and may have to ask the leader for each. */
+/**
+ * Several streams are needed because a member handles each stream's keepalives serially, and may
+ * have to forward each to the leader.
+ */
 const MOST_STREAMS = 8;
-/** Unanswered keepalives on one stream, at most: what the member has not read yet waits in our memory. */
+/** Per stream. Keepalives that the member has not read yet are buffered in this process. */
 const MOST_UNANSWERED = 250;
 /** Another stream is opened when each open one has this many unanswered keepalives. */
 const MANY_UNANSWERED = 20;
 const RECONNECT_MS = 500;
-/** A proxy needs a moment to notice that streams have ended. */
+/** Gives a proxy time to notice that the old streams have closed. */
 const RESTART_MS = 200;
 
 interface OpenStream {
@@ -20,31 +23,37 @@ interface OpenStream {
   readonly endpoint: string;
   readonly openedMs: number;
   readonly unanswered: Set<bigint>;
-  /** When it answered last, or began to owe an answer. */
+  /** Time of the last response, or of the last send while no response was outstanding. */
   waitingSinceMs: number;
 }
 
 interface KeepaliveStreamsOptions {
   readonly client: Pick<EtcdClient, 'keepAlive' | 'endpoint' | 'failOver' | 'dropTokenAfter'>;
   readonly logger: Logger;
-  /** Told the TTL in seconds of each answered lease; 0 or less = the destination does not know the lease. */
+  /**
+   * Called with the TTL in seconds from each response. 0 or less means that the destination does
+   * not have the lease.
+   */
   readonly onAnswer: (id: bigint, ttl: number) => void;
-  /** Told of each lease that ended streams left without an answer; `isStalled`: a stream was open but silent. */
+  /**
+   * Called for each lease that had no response when its stream was closed. `isStalled` is true if a
+   * stream was open but silent.
+   */
   readonly onUnanswered: (id: bigint, isStalled: boolean) => void;
 }
 
 /**
- * Carries keepalives to the destination, on as many streams as it takes.
+ * Sends keepalives to the destination over as many streams as needed.
  *
- * No stream carries a lease twice. `etcd grpc-proxy` renews a lease by itself while a stream that named it is open, and
- * answers only the first keepalive at once: a later one gets its answer with the proxy's own next one, up to a third of
- * the TTL later.
+ * No stream carries the same lease twice. `etcd grpc-proxy` renews a lease by itself for as long as
+ * a stream that named it is open, and responds immediately only to the first keepalive. A later one
+ * is answered with the proxy's own next renewal, up to a third of the TTL later.
  */
 export class KeepaliveStreams {
   readonly #options: KeepaliveStreamsOptions;
-  /** Streams that take keepalives. */
+  /** Streams that accept keepalives. */
   #open: readonly OpenStream[] = [];
-  /** Retired streams that wait for their last answers. */
+  /** Retired streams that are waiting for their last responses. */
   #spent: readonly OpenStream[] = [];
   #reconnectAtMs = 0;
   #connecting = false;
@@ -60,7 +69,7 @@ export class KeepaliveStreams {
     return this.#open.reduce((room, { unanswered }) => room + MOST_UNANSWERED - unanswered.size, 0);
   }
 
-  /** Call only when there is room. */
+  /** Call only while `room` is positive. */
   send(id: bigint): void {
     const stream = this.#open.reduce((a, b) => (b.unanswered.size < a.unanswered.size ? b : a));
     if (stream.unanswered.size === 0) stream.waitingSinceMs = performance.now();
@@ -69,17 +78,17 @@ export class KeepaliveStreams {
   }
 
   /**
-   * Gives up streams that answer nothing for `stallMs`, replaces those that are older than `lifetimeMs`, and opens one
-   * when it is needed. To be called on every tick.
+   * Closes streams that have been silent for `stallMs`, replaces those older than `lifetimeMs`, and
+   * opens another if needed. Call on every tick.
    *
-   * @param lifetimeMs less than the time between two keepalives of any lease
+   * @param lifetimeMs must be shorter than the keepalive interval of every lease
    */
   tend(stallMs: number, lifetimeMs: number): void {
     const now = performance.now();
     const stalled = [...this.#open, ...this.#spent].find(
       ({ unanswered, waitingSinceMs }) => unanswered.size > 0 && now - waitingSinceMs > stallMs,
     );
-    if (stalled !== undefined) this.#ended(stalled, `no answer within ${stallMs} ms`, true);
+    if (stalled !== undefined) this.#ended(stalled, `no response within ${stallMs} ms`, true);
     this.#retire(now - lifetimeMs);
     const { length } = this.#open;
     if (this.#connecting || length === MOST_STREAMS || now < this.#reconnectAtMs) return;
@@ -88,7 +97,10 @@ export class KeepaliveStreams {
     }
   }
 
-  /** Ends all streams and reports their unanswered leases to `onUnanswered`; `tend` opens the next ones. */
+  /**
+   * Closes all streams and reports their unanswered leases to `onUnanswered`. `maintain` opens new
+   * ones.
+   */
   restart(): void {
     if (this.#open.length + this.#spent.length === 0) return;
     this.#reconnectAtMs = performance.now() + RESTART_MS;
@@ -100,7 +112,10 @@ export class KeepaliveStreams {
     this.#cancelAll(false);
   }
 
-  /** Takes no more keepalives on streams that were opened before this, and ends those that owe no answer. */
+  /**
+   * Stops sending on streams that were opened before this time, and closes those with no response
+   * outstanding.
+   */
   #retire(openedBeforeMs: number): void {
     const isOld = ({ openedMs }: OpenStream): boolean => openedMs < openedBeforeMs;
     if (this.#spent.length === 0 && !this.#open.some(isOld)) return;
@@ -141,14 +156,16 @@ export class KeepaliveStreams {
 
   #failed(stream: OpenStream, error: ServiceError): void {
     if (!this.#isKnown(stream)) return;
-    // The connection is good, and others use it: the next stream has a new token.
+    // Only the auth token was rejected, so keep the shared connection. The next stream gets a new
+    // token.
     if (this.#options.client.dropTokenAfter(error)) this.#cancelAll(false);
     else this.#ended(stream, errorText(error));
   }
 
   /**
-   * Ends all streams when one breaks, since the cause breaks the others too: each would take its time to notice,
-   * holding the keepalives that the one before left unanswered. New streams go to another endpoint if there is one.
+   * Closes all streams when one breaks, since the same cause affects the others. Otherwise each
+   * would time out in turn while holding the keepalives that the previous one left unanswered. New
+   * streams use another endpoint if there is one.
    */
   #ended(stream: OpenStream, reason: string, isStalled = false): void {
     if (!this.#isKnown(stream)) return;
@@ -158,7 +175,7 @@ export class KeepaliveStreams {
     this.#cancelAll(isStalled);
   }
 
-  /** False for a stream that was given up already. */
+  /** False for a stream that has already been closed. */
   #isKnown(stream: OpenStream): boolean {
     return this.#open.includes(stream) || this.#spent.includes(stream);
   }

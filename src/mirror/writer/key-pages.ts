@@ -9,7 +9,7 @@ import type { KeyPage } from './planner/page-cursor.ts';
 
 const MAX_PAGE_KEYS = 2_000;
 
-/** A page that is asked for: the keys from `key` to `range_end`, `limit` of them at most. */
+/** A request for at most `limit` keys from `key` up to `range_end`. */
 interface PageRequest {
   readonly key: Buffer;
   readonly range_end: Buffer;
@@ -17,27 +17,22 @@ interface PageRequest {
   readonly keys_only: boolean;
 }
 
-/** Options of any paged read of a cluster's keys. */
 interface KeyPagesOptions {
-  /** Ascending, none within another; '' = all keys. */
+  /** Sorted, and none contained in another. '' selects all keys. */
   readonly prefixes: readonly ByteString[];
-  /** Pages begin behind this key; '' = with the first. */
+  /** Reading starts after this key; '' starts at the beginning. */
   readonly after: ByteString;
   readonly keysOnly: boolean;
   readonly pageBytes?: number | undefined;
-  /** Requests a page, without retries. It may ask for fewer keys than `limit`. */
+  /** Requests one page, without retries. It may request fewer keys than `limit`. */
   readonly range: (request: PageRequest) => Promise<pb.RangeResponse>;
-  /** Repeats an attempt while the server is away. */
+  /** Retries an attempt while the server is unavailable. */
   readonly retry: (attempt: () => Promise<pb.RangeResponse>) => Promise<pb.RangeResponse>;
-  /** Returns the name that a key has in its page; undefined = the key is left out. */
+  /** Returns the name under which a key appears in its page, or undefined to skip the key. */
   readonly nameOf: (key: ByteString, found: pb.IKeyValue) => ByteString | undefined;
 }
 
-/**
- * A cluster's keys, ascending, in pages of bounded size.
- *
- * Errors: those of `retry`.
- */
+/** Yields a cluster's keys in ascending order, in pages of bounded size. */
 export async function* keyPages(options: KeyPagesOptions): AsyncGenerator<KeyPage> {
   for (const prefix of options.prefixes) yield* pagesUnder(prefix, options);
 }
@@ -86,17 +81,16 @@ async function* pagesUnder(prefix: ByteString, options: KeyPagesOptions): AsyncG
 interface TargetPagesOptions {
   readonly client: Pick<EtcdClient, 'range'>;
   readonly filter: KeyFilter;
-  /** Pages begin behind this key; '' = with the first. */
+  /** Reading starts after this key; '' starts at the beginning. */
   readonly after: ByteString;
   readonly keysOnly: boolean;
-  /** Repeats a request while the destination is away. */
+  /** Retries a request while the destination is unavailable. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
 }
 
 /**
- * The destination's keys where ours land, ascending, in pages of bounded size. Other keys are left out.
- *
- * Errors: those of the client.
+ * Yields the destination's keys in the replicated ranges, in ascending order and in pages of
+ * bounded size.
  */
 export function targetPages(options: TargetPagesOptions): AsyncGenerator<KeyPage> {
   const { client, filter, after, keysOnly, retry } = options;

@@ -4,24 +4,25 @@ import type { GuardedCommits } from './guarded-commits.ts';
 import type { DestinationParts } from './parts.ts';
 import type { Checkpoint } from './types.ts';
 
-/** Time from giving up a request to the first check of its user or role. */
+/** Delay from an unanswered request to the first check of its user or role. */
 const FIRST_MS = 30_000;
-/** The longest time between two checks. */
+/** Checks end once the delay would exceed this. */
 const LAST_MS = 24 * 3_600_000;
 
 export interface LateAuthOptions {
   readonly commits: GuardedCommits;
-  /** Aborted when nothing is written any more. */
+  /** Aborted when the writer stops. */
   readonly signal: AbortSignal;
-  /** FIRST_MS unless given. */
+  /** Defaults to FIRST_DELAY_MS. */
   readonly lateAuthMs?: number | undefined;
   readonly onDue: () => void;
 }
 
 /**
- * Sets users and roles again when a request about them had no answer. A member that was paused or cut off may apply the
- * request when it is back, on top of later changes, and auth requests cannot be conditional. The wait doubles after
- * each check, so that a late change hardly stays for longer than it took to arrive.
+ * Rechecks a user or role after a request about it got no response. A member that was paused or
+ * partitioned may apply the request when it returns, overwriting later changes, and auth requests
+ * cannot be made conditional. The delay doubles after each check, so a late change stays in effect
+ * for at most about as long as it took to arrive.
  */
 export class LateAuth {
   readonly #parts: DestinationParts;
@@ -46,14 +47,18 @@ export class LateAuth {
     return [...new Set([...this.#due, ...this.#timers.keys()])];
   }
 
-  /** @param subject a user or role, in the form that `auth settle` takes */
+  /**
+   * Schedules the checks for a subject.
+   *
+   * @param subject a user or role, in the form that `auth settle` accepts
+   */
   note(subject: string): void {
     this.#lookAfter(subject, this.#options.lateAuthMs ?? FIRST_MS);
   }
 
   /**
-   * Sets the users and roles that are due to their state at the source; to be called while nothing else is written.
-   * Errors: those of GuardedCommits and the client, DATA_DIR.
+   * Brings the users and roles that are due to their state at the source. No other write may be in
+   * flight.
    */
   async settle(wanted: AuthState): Promise<void> {
     const { client, auth, logger } = this.#parts;
@@ -61,11 +66,12 @@ export class LateAuth {
     const subjects = new Set(this.#due);
     this.#due.clear();
     if (auth === undefined) return;
-    // Auth requests have no guard: this empty commit proves first that no other writer has taken over.
+    // Auth requests have no guard, so first prove with an empty commit that no other writer has
+    // taken over.
     await commits.commit(commits.checkpoint as Checkpoint, new Map());
     const retry = commits.retry.bind(commits);
     await settleSubjects(subjects, { client, auth, wanted, retry });
-    const text = 'set users and roles again: a request about them had no answer';
+    const text = 'resynchronized users and roles after an auth request got no response';
     logger.info({ subjects: [...subjects] }, text);
   }
 

@@ -6,12 +6,12 @@ import { leaseTimes } from '../../etcd/client/leases.ts';
 
 const QUESTIONS_IN_FLIGHT = 64;
 
-/** The times of a lease as the destination reports them, in seconds. */
+/** A lease's times as reported by the destination, in seconds. */
 export interface LeaseSeen {
   readonly granted: number;
-  /** 0 or less when it is gone. */
+  /** 0 or less if the lease no longer exists. */
   readonly left: number;
-  /** The TTL in the answer to its last keepalive; undefined = there was no answer. */
+  /** The TTL in the response to its last keepalive; undefined if there was no response. */
   readonly answered: number | undefined;
 }
 
@@ -21,7 +21,10 @@ interface LeaseDoubtsOptions {
   readonly onSeen: (id: bigint, seen: LeaseSeen) => void;
 }
 
-/** Queries the TTL of leases whose keepalive had no answer, or an answer that does not prove a renewal. */
+/**
+ * Queries the TTL of leases whose keepalive got no response, or a response that does not prove a
+ * renewal.
+ */
 export class LeaseDoubts {
   readonly #options: LeaseDoubtsOptions;
   #doubted = new Map<bigint, number | undefined>();
@@ -31,12 +34,15 @@ export class LeaseDoubts {
     this.#options = options;
   }
 
-  /** Notes a lease for the next round of `ask`. */
+  /** Queues a lease for the next `poll`. */
   add(id: bigint, answered?: number): void {
     this.#doubted.set(id, answered);
   }
 
-  /** Queries the noted leases; to be called on every tick. One round runs at a time, and a failed request ends it. */
+  /**
+   * Queries the queued leases. Call on every tick. Only one round runs at a time, and a failed
+   * request ends it.
+   */
   async ask(): Promise<void> {
     if (this.#doubted.size === 0 || this.#isAsking) return;
     const { client, logger, onSeen } = this.#options;
@@ -48,8 +54,8 @@ export class LeaseDoubts {
         onSeen(id, { ...(await leaseTimes(client, id)), answered });
       });
     } catch (error) {
-      // The next keepalives of these leases will show their state.
-      logger.debug({ reason: errorText(error) }, 'could not ask after leases');
+      // The next keepalives will reveal the state of these leases.
+      logger.debug({ reason: errorText(error) }, 'could not query the TTL of leases');
     } finally {
       this.#isAsking = false;
     }

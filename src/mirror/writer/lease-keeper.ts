@@ -14,26 +14,33 @@ import type { TxnOp } from './planner/key-op.ts';
 import { type LeaseAction, SharedLeases } from './shared-leases.ts';
 
 const TICK_MS = 100;
-/** Keepalives sent in one tick: 10,000 a second is what a server takes with ease. */
+/** Keepalives per tick. A server easily handles the resulting 10,000 per second. */
 const MAX_PER_TICK = 1_000;
 const REQUESTS_IN_FLIGHT = 64;
-/** A keepalive goes out after this share of the TTL, so that two may be lost. */
+/** Three keepalives per TTL, so that two may be lost. */
 const KEEPALIVE_SHARE = 3;
-/** A lease whose remaining time we do not know may be about to end: its first keepalive goes out within this time. */
+/** An adopted lease may be about to expire, so its first keepalive is sent within this time. */
 const FIRST_KEEPALIVE_MS = 1_000;
 /**
- * A stream that answers nothing for this long is given up; sooner when the shortest TTL requires it: a third of the TTL
- * passes before the keepalive and a third before another endpoint is tried, which leaves one third.
+ * A stream that is silent for this long is closed. The limit drops to a third of the shortest TTL:
+ * one third passes before the keepalive and one before failing over, which leaves one for the next
+ * endpoint.
  */
 const STALL_MS = 10_000;
 const LEAST_STALL_MS = 1_000;
-/** A stream is used for this share of the time between two keepalives of a lease: the rest is for its last answers. */
+/**
+ * A stream is used for this fraction of the keepalive interval. The rest is left for its last
+ * responses.
+ */
 const STREAM_SHARE = 1 / 2;
-/** `renew` starts over on new streams when no answer comes for this long, and doubles the wait each time. */
+/**
+ * `renew` starts over on new streams after this long without a response, and doubles the timeout
+ * each time.
+ */
 const RENEW_MS = 2_000;
-/** Least time between two reports that the destination does not renew leases. */
+/** Minimum interval between two reports that the destination does not renew leases. */
 const TELL_MS = 60_000;
-/** A server looks for leases that have ended every half second. */
+/** Allows time for the server to revoke an expired lease. It checks for them every 500 ms. */
 const ENDED_MS = 1_500;
 
 /** Counters for metrics and status. */
@@ -45,9 +52,10 @@ interface LeaseStats {
 }
 
 /**
- * The leases that we hold at the destination: granted under the source's IDs with at least the floor as
- * TTL, and kept alive as long as the source has them. A lease that the destination lost is reported to `onLost`.
- * At a shared destination (see `setScope`), SharedLeases has to permit each keepalive and each revoke.
+ * Maintains the source's leases at the destination. Each is granted under its source ID, with a TTL
+ * of at least --lease-ttl-floor, and kept alive for as long as the source has it. A lease that the
+ * destination has lost is reported to `onLost`. At a shared destination (see `setScope`),
+ * SharedLeases must permit each keepalive and revoke.
  */
 export class LeaseKeeper {
   readonly stats: LeaseStats = { keepalives: 0, granted: 0, revoked: 0, lost: 0 };
@@ -56,24 +64,27 @@ export class LeaseKeeper {
   readonly #logger: Logger;
   readonly #onLost: (id: bigint) => void;
   readonly #onTrouble: (error: SyncerError) => void;
-  /** TTL of each lease at the destination in seconds, as far as we know. */
+  /** The TTL of each lease at the destination in seconds, as far as it is known. */
   readonly #ttls = new Map<bigint, number>();
   readonly #wheel: KeepaliveWheel;
   readonly #streams: KeepaliveStreams;
   readonly #doubts: LeaseDoubts;
-  /** When we last reported that leases are not renewed. */
+  /** When DEST_LEASES_END was last reported. */
   #toldAtMs = Number.NEGATIVE_INFINITY;
   readonly #unclaimed = new Set<bigint>();
-  /** Adopted leases that no answer has shown to be renewed yet. */
+  /** Adopted leases for which no response has confirmed a renewal yet. */
   readonly #unseen = new Set<bigint>();
-  /** Adopted leases that have turned out shorter than at the source, though as long as the floor, as ours are. */
+  /**
+   * Adopted leases whose TTL is shorter than the source's but at least the floor, which suggests
+   * that etcd-syncer granted them.
+   */
   readonly #short = new Set<bigint>();
-  /** Leases that `renew` waits for. */
+  /** Leases that `renew` is waiting for. */
   #awaited = new Set<bigint>();
   #timer: NodeJS.Timeout | undefined;
   /** undefined when this pair has the destination to itself. */
   #shared: { readonly scope: LeaseScope; readonly leases: SharedLeases } | undefined;
-  /** The shortest TTL in seconds since there last were no leases. */
+  /** The shortest TTL in seconds since the set of leases was last empty. */
   #shortestTtl = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -109,7 +120,7 @@ export class LeaseKeeper {
     return this.#ttls.size;
   }
 
-  /** Must be called before the first lease is granted or adopted. Later calls change nothing. */
+  /** Must be called before the first lease is granted or adopted. Later calls have no effect. */
   setScope(scope: LeaseScope): void {
     if (!scope.isShared || this.#shared !== undefined) return;
     const leases = new SharedLeases({
@@ -121,19 +132,22 @@ export class LeaseKeeper {
     this.#shared = { scope, leases };
   }
 
-  /** Notes that replicated keys are bound to a lease. At a shared destination it is renewed unconditionally from now on. */
+  /**
+   * Records that replicated keys are bound to a lease. At a shared destination, it is renewed
+   * unconditionally from now on.
+   */
   markInUse(id: bigint): void {
     const shared = this.#shared?.leases;
     if (shared === undefined) return;
-    // The lease had ended at the destination, and another pair has granted it again.
+    // The lease had expired at the destination, and another pair has granted it again.
     if (!this.#ttls.has(id)) this.adopt(id, 0);
     if (shared.isInUse(id)) return;
-    // A lease that was left to others may be about to expire.
+    // A lease that was left for others to renew may be about to expire.
     if (shared.isOverdue(id)) this.#wheel.schedule(id, nowMs());
     shared.markInUse(id);
   }
 
-  /** Notes the leases that a committed transaction has bound replicated keys to. */
+  /** Records the leases to which a committed transaction has bound replicated keys. */
   noteWritten(ops: ReadonlyMap<ByteString, TxnOp>): void {
     if (this.#shared === undefined) return;
     const { scope } = this.#shared;
@@ -142,12 +156,15 @@ export class LeaseKeeper {
     }
   }
 
-  /** Sends keepalives from now on. */
+  /** Starts sending keepalives. */
   start(): void {
     this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
   }
 
-  /** Sends no keepalives until `start`, and ends the streams: a proxy renews leases by itself while they are open. */
+  /**
+   * Suspends keepalives until `start`. Also closes the streams, because a proxy renews leases by
+   * itself while they are open.
+   */
   pause(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
@@ -155,15 +172,15 @@ export class LeaseKeeper {
   }
 
   /**
-   * Sends each of the leases a keepalive at once, and resolves when it is known of all that they were renewed, are gone, or
-   * are not renewed by this destination (DEST_LEASES_END), or carry only foreign keys. Rejects with the signal's reason.
+   * Sends an immediate keepalive for each lease. Resolves when each is known to be renewed, to be
+   * gone, to carry only foreign keys, or not to be renewable at this destination (DEST_LEASES_END).
    */
   async renew(ids: readonly bigint[], signal: AbortSignal): Promise<void> {
     const due = new Set(ids.filter(id => this.#ttls.has(id)));
     this.#awaited = due;
     this.start();
     for (let patienceMs = RENEW_MS; due.size > 0; patienceMs *= 2) {
-      // A proxy answers much later on a stream that has carried the lease before.
+      // A proxy responds much later on a stream that has already carried the lease.
       this.#streams.restart();
       for (const id of due) this.#wheel.schedule(id, nowMs());
       let left = due.size;
@@ -184,7 +201,10 @@ export class LeaseKeeper {
     return this.#ttls.has(id);
   }
 
-  /** True for a lease that was taken over from an earlier process, and not renewed by us so far. */
+  /**
+   * True for a lease that was adopted from an earlier process, and that this process has not
+   * renewed yet.
+   */
   isUnseen(id: bigint): boolean {
     return this.#unseen.has(id);
   }
@@ -193,35 +213,44 @@ export class LeaseKeeper {
     return this.#short.size > 0;
   }
 
-  /** Returns, once, the leases that an earlier process has granted with a shorter TTL than the source now has. */
+  /**
+   * Returns and clears the leases that an earlier process granted with a shorter TTL than the
+   * source now has.
+   */
   takeShort(): readonly bigint[] {
     const ids = [...this.#short];
     this.#short.clear();
     return ids;
   }
 
-  /** The TTL in seconds that a lease has at the destination. It may be below the floor, if the floor was raised since. */
+  /**
+   * A lease's TTL at the destination, in seconds. It may be below the floor if the floor was raised
+   * after the grant.
+   */
   ttlOf(id: bigint, sourceTtl: number): number {
     return this.#ttls.get(id) ?? this.#wantedTtl(sourceTtl);
   }
 
-  /** Returns true when two TTLs of the source give the same TTL at the destination. */
+  /** Returns true if two source TTLs map to the same TTL at the destination. */
   isSameTtl(a: number, b: number): boolean {
     return this.#wantedTtl(a) === this.#wantedTtl(b);
   }
 
-  /** Returns true when the destination has the lease with the TTL wanted for `sourceTtl`. Errors: those of the client. */
+  /**
+   * Returns true if the destination has the lease with exactly the TTL that `sourceTtl` maps to.
+   */
   async isAsWanted(id: bigint, sourceTtl: number): Promise<boolean> {
     return (await this.#ttlThere(id)) === this.#wantedTtl(sourceTtl);
   }
 
-  /** Returns true when `ttl` at the destination is at least the TTL wanted for `sourceTtl`. */
+  /** Returns true if `ttl` at the destination is at least the TTL that `sourceTtl` maps to. */
   isLongEnough(ttl: number, sourceTtl: number): boolean {
     return ttl >= this.#wantedTtl(sourceTtl);
   }
 
   /**
-   * Takes over a lease that is at the destination already. Its true TTL comes with the answer to its first keepalive.
+   * Starts renewing a lease that already exists at the destination. The response to the first
+   * keepalive reveals its actual TTL.
    */
   adopt(id: bigint, sourceTtl: number): void {
     this.#unseen.add(id);
@@ -230,9 +259,9 @@ export class LeaseKeeper {
   }
 
   /**
-   * Keeps a lease alive that has just been granted with this TTL in seconds.
+   * Starts renewing a lease that has just been granted with this TTL in seconds.
    *
-   * @param share of the TTL, after which the first keepalive is due: 2 is half of it
+   * @param divisor the first keepalive is due after `ttl / divisor`
    */
   hold(id: bigint, ttl: number, share = KEEPALIVE_SHARE): void {
     this.#note(id, ttl);
@@ -240,9 +269,9 @@ export class LeaseKeeper {
   }
 
   /**
-   * Notes leases that were at the destination at the start though the state does not have them: those that
-   * a process granted which died before it wrote their batch, those of an older state, and foreign ones. None is kept
-   * alive.
+   * Records leases that the destination had at startup but the state does not. They may be foreign,
+   * belong to an older state, or have been granted by a process that crashed before writing their
+   * batch. None of them is kept alive.
    */
   noteUnclaimed(ids: Iterable<bigint>): void {
     for (const id of ids) {
@@ -251,16 +280,15 @@ export class LeaseKeeper {
     }
   }
 
-  /** Revokes those of the leases that were noted as unclaimed. Errors: those of the client. */
+  /** Revokes those of the given leases that were recorded as unclaimed. */
   async revokeUnclaimed(ids: Iterable<bigint>): Promise<void> {
     await this.revoke(new Set([...ids].filter(id => this.#unclaimed.has(id))));
   }
 
   /**
-   * Grants the leases that are not held yet. A lease that exists at the destination is adopted as it is, even when its
-   * TTL is too short: somebody may hold it there, and would lose it if it were made anew.
-   *
-   * Errors: those of the client.
+   * Grants the leases that are not tracked yet. A lease that already exists at the destination is
+   * adopted even if its TTL is too short, because recreating it would take it from any client that
+   * holds it there.
    */
   async grant(grants: ReadonlyMap<bigint, number>): Promise<void> {
     const missing = [...grants].filter(([id]) => !this.#ttls.has(id));
@@ -269,12 +297,12 @@ export class LeaseKeeper {
       if (await this.#grantNew(id, sourceTtl)) return;
       const wanted = this.#wantedTtl(sourceTtl);
       const ttl = await this.#ttlThere(id);
-      // It may have ended since.
+      // It may have expired in the meantime.
       if (ttl <= 0 && (await this.#grantNew(id, sourceTtl))) return;
       if (ttl < wanted) {
         this.#logger.warn(
           { lease: id.toString(16), ttl, wanted },
-          'a lease that was at the destination before lives shorter than --lease-ttl-floor asks',
+          'a lease that already existed at the destination has a shorter TTL than --lease-ttl-floor requires',
         );
       }
       this.adopt(id, sourceTtl);
@@ -282,9 +310,9 @@ export class LeaseKeeper {
   }
 
   /**
-   * Revokes leases whose keys are gone, and takes each out of the set when it is done: another attempt has only the rest
-   * to do. One that the destination does not know is gone as well. A lease that others may still use is only no longer
-   * renewed.
+   * Revokes leases whose keys have been deleted. Each is removed from `ids` when done, so that a
+   * retry handles only the rest. A lease that the destination does not have counts as revoked. A
+   * lease that others may still use is not revoked, only no longer renewed.
    */
   async revoke(ids: Set<bigint>): Promise<void> {
     await inParallel([...ids], REQUESTS_IN_FLIGHT, async id => {
@@ -299,18 +327,20 @@ export class LeaseKeeper {
   }
 
   /**
-   * Revokes those of the leases that hold no keys and were granted for at least the floor, as ours are: an earlier
-   * process granted them. A leader's lease, empty for a moment, is shorter. Without a floor ours cannot be recognized,
-   * and they expire soon enough. Takes each out of the set when it is done, as `revoke` does, and returns how many were
-   * revoked. Errors: those of the client.
+   * Revokes those of the given leases that an earlier process appears to have granted: they have no
+   * keys, and a TTL of at least the floor. A leader election lease may be empty for a moment too,
+   * but is shorter. Without a floor such leases cannot be recognized, and expire soon enough
+   * anyway.
+   *
+   * Removes each from `ids` when done, like `revoke`, and returns the number revoked.
    */
   async revokeAbandoned(ids: Set<bigint>): Promise<number> {
     if (this.#floorSeconds === 0) return 0;
     let gone = 0;
     await inParallel([...ids], REQUESTS_IN_FLIGHT, async id => {
       const isLong = (await this.#ttlThere(id)) >= this.#floorSeconds;
-      // The lease may have become ours meanwhile. If we revoked and forgot it, nobody would notice that its keys are
-      // gone.
+      // The lease may have come into use during the lookups. Revoking it then would delete its keys
+      // unnoticed.
       if (isLong && (await this.#isEmpty(id)) && !this.#ttls.has(id)) {
         await this.#revokeOne(id);
         gone += 1;
@@ -334,7 +364,7 @@ export class LeaseKeeper {
     this.#shortestTtl = Math.min(this.#shortestTtl, ttl);
   }
 
-  /** The TTL in seconds that a lease has at the destination. */
+  /** A lease's granted TTL at the destination, in seconds. */
   async #ttlThere(id: bigint): Promise<number> {
     return (await leaseTimes(this.#client, id)).granted;
   }
@@ -343,14 +373,14 @@ export class LeaseKeeper {
     return (await leaseKeys(this.#client, id))?.length === 0;
   }
 
-  /** False when there is a lease of this ID already. */
+  /** Returns false if a lease with this ID already exists. */
   async #grantNew(id: bigint, sourceTtl: number): Promise<boolean> {
     try {
       const answer = await this.#client.leaseGrant(id, this.#wantedTtl(sourceTtl));
       if (answer.error) {
         throw new SyncerError('DEST_REFUSED', `lease ${id.toString(16)}: ${answer.error}`);
       }
-      // The server raises what is below its own minimum.
+      // The server raises a TTL that is below its own minimum.
       const { ttl } = answer;
       this.#note(id, ttl);
       this.#wheel.schedule(id, nowMs() + Math.random() * intervalMs(ttl));
@@ -372,11 +402,12 @@ export class LeaseKeeper {
     try {
       await this.#revokeOne(id);
     } catch (error) {
-      // A key that our user may not write was bound since the lookup, so the lease has to stay.
+      // Since the lookup, a key that the login user may not write was bound to the lease, so the
+      // lease must stay.
       if (!isEtcdError(error, 'permission denied')) throw error;
       this.#logger.info(
         { lease: id.toString(16) },
-        'kept a lease that another writer has begun to use',
+        'kept a lease that another writer has started to use',
       );
     }
   }
@@ -413,8 +444,8 @@ export class LeaseKeeper {
     const known = this.#ttls.get(id);
     if (known === undefined) return;
     if (ttl <= 0) this.#lost(id);
-    // A member answers with the granted TTL, which we may not know; a proxy that can't renew answers with the time
-    // left.
+    // A member responds with the granted TTL, which may be lower than assumed. A proxy that cannot
+    // renew responds with the remaining time. A lookup tells the two apart.
     else if (ttl < known) this.#doubts.add(id, ttl);
     else this.#renewed(id, ttl);
   }
@@ -423,7 +454,8 @@ export class LeaseKeeper {
     if (!this.#ttls.has(id)) return;
     if (left <= 0) this.#lost(id);
     else if (answered === granted) this.#renewed(id, granted);
-    // Without an answer, less than half the TTL left counts as not renewed: two keepalives were due by then.
+    // Without a response, less than half the TTL remaining counts as not renewed, since a keepalive
+    // is overdue by then.
     else if (answered !== undefined || left < granted / 2) this.#notRenewed(id, left);
   }
 
@@ -433,7 +465,8 @@ export class LeaseKeeper {
     const expected = this.#ttls.get(id) ?? 0;
     this.#shared?.leases.renewed(id);
     if (ttl === expected) return;
-    // Another pair's promotion has recreated the lease. A key that was bound to it at that moment is gone.
+    // The TTL changed, so another pair's promotion has recreated the lease. Any key bound to it at
+    // that moment is gone.
     if (wasSeen && this.#shared?.leases.isInUse(id)) this.#onLost(id);
     if (ttl < expected && ttl >= this.#floorSeconds) this.#short.add(id);
     this.#note(id, ttl);
@@ -447,8 +480,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * Reports a lease that is not renewed: it will expire with its keys, and is restored once we notice. Tries another
-   * endpoint, which may do better.
+   * Reports a lease that the destination does not renew. It will expire with its keys, and is
+   * restored once that is detected. Fails over to another endpoint, which may be able to renew it.
    */
   #notRenewed(id: bigint, remaining: number): void {
     this.#awaited.delete(id);
@@ -458,14 +491,14 @@ export class LeaseKeeper {
     if (now - this.#toldAtMs < TELL_MS) return;
     this.#toldAtMs = now;
     const { endpoint, endpoints } = this.#client;
-    const text = `${endpoint} does not renew leases: those there end after their TTL, with their keys`;
+    const text = `${endpoint} does not renew leases: they expire at the destination after their TTL, and their keys are deleted`;
     this.#logger.error({ code: 'DEST_LEASES_END', lease: id.toString(16), remaining }, text);
     this.#onTrouble(new SyncerError('DEST_LEASES_END', text));
     if (endpoints.length > 1) this.#client.failOver(endpoint);
   }
 }
 
-/** The seconds that a lease of the source is given at the destination. */
+/** Maps a source lease's TTL to its TTL at the destination, in seconds. */
 export function destinationTtl(sourceTtl: number, floorSeconds: number): number {
   return Math.max(sourceTtl, floorSeconds, 1);
 }

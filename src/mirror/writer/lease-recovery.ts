@@ -11,7 +11,7 @@ import { type KeyOp, OpBuffer, splitOps, type TxnOp } from './planner/key-op.ts'
 import type { Checkpoint } from './types.ts';
 
 const LOOKUPS_IN_FLIGHT = 64;
-/** Leases named in a log line. */
+/** Maximum number of lease IDs in a log line. */
 const NAMED_LEASES = 5;
 
 /** The state at the destination's checkpoint. */
@@ -21,15 +21,16 @@ export type ConfirmedState = StateReader & {
 
 interface LeaseRecoveryOptions {
   readonly commits: GuardedCommits;
-  /** TTL in seconds of a lease whose grant is not confirmed yet. */
+  /** Returns the TTL in seconds of a lease whose grant is not confirmed yet. */
   readonly queuedTtl: (id: bigint) => number | undefined;
-  /** Resolves when the confirmed state has taken note of all that was confirmed. */
+  /** Resolves when the local state has caught up with everything that was confirmed. */
   readonly stateNoted: () => Promise<void>;
 }
 
 /**
- * Brings back leases that the destination lost, with their keys as they are at its checkpoint: granted
- * under their IDs, and their keys put again in guarded transactions that leave the position as it is.
+ * Restores leases that the destination has lost, along with their keys as of its checkpoint. The
+ * leases are granted under their old IDs, and the keys are put in guarded transactions that do not
+ * advance the position.
  */
 export class LeaseRecovery {
   readonly #parts: DestinationParts;
@@ -42,22 +43,24 @@ export class LeaseRecovery {
     this.#options = options;
   }
 
-  /** The state that the destination is to hold; undefined until its leases were compared. */
+  /**
+   * The state that the destination should hold; undefined until its leases have been reconciled.
+   */
   get state(): ConfirmedState | undefined {
     return this.#state;
   }
 
-  /** How often leases were granted again. */
+  /** The number of recoveries so far. */
   get count(): number {
     return this.#count;
   }
 
-  /** Sets the state from which lost leases and their keys are restored from now on. */
+  /** Sets the state from which lost leases and their keys are restored. */
   use(state: ConfirmedState): void {
     this.#state = state;
   }
 
-  /** Takes over those of the state's leases that the destination has. */
+  /** Adopts those of the state's leases that exist at the destination. */
   async adopt(state: ConfirmedState): Promise<void> {
     const scope = this.#scope;
     for (const id of await this.#leasesThere(() => leaseIdsOf(state))) {
@@ -67,10 +70,10 @@ export class LeaseRecovery {
   }
 
   /**
-   * Brings the destination's leases in line with the state: what is missing is granted again and its
-   * keys put again.
+   * Brings the destination's leases in line with the state. Missing leases are granted again, and
+   * their keys restored.
    *
-   * @param state the state that the destination holds; read again in later recoveries
+   * @param state the state that the destination holds; later recoveries read it again
    */
   async reconcile(state: ConfirmedState): Promise<void> {
     const { leases } = this.#parts;
@@ -88,18 +91,21 @@ export class LeaseRecovery {
     await this.recover(missing);
   }
 
-  /** Revokes those of the leases that are at the destination, with no keys any more. */
+  /**
+   * Revokes those of the given leases that still exist at the destination. Their keys must already
+   * be deleted.
+   */
   async revokeLeftOver(ids: readonly bigint[]): Promise<void> {
     if (ids.length === 0) return;
     const { leases } = this.#parts;
     const { commits } = this.#options;
-    await commits.retry('revoke left over leases', async () => {
+    await commits.retry('revoke orphaned leases', async () => {
       const there = await visibleLeaseIds(this.#parts.client, () => ids);
       await leases.revoke(new Set(ids.filter(id => there.has(id))));
     });
   }
 
-  /** Finds the leases named by the operations that are gone at the destination, and recovers them. */
+  /** Recovers any lease that the operations use and the destination has lost. */
   async recoverOf(ops: ReadonlyMap<ByteString, TxnOp>): Promise<void> {
     const { client } = this.#parts;
     const ids = new Set<bigint>();
@@ -112,8 +118,9 @@ export class LeaseRecovery {
   }
 
   /**
-   * Grants leases again and puts their keys again. Skips those that have left the state, and those that this pair does not
-   * need: they may have ended for the clients of a promoted prefix, who must not find them alive again.
+   * Grants leases again and restores their keys. Skips leases that are no longer in the state, and
+   * those that this pair does not need: they may have expired for the clients of a promoted prefix,
+   * which must not see them come back.
    */
   async recover(ids: readonly bigint[]): Promise<void> {
     const scope = this.#scope;
@@ -136,14 +143,17 @@ export class LeaseRecovery {
     if (scope.needs(id, state)) leases.markInUse(id);
   }
 
-  /** Retries each step separately: a retry of the whole would find the leases present, and never put their keys. */
+  /**
+   * Retries each step separately. Retrying the whole recovery would find the leases present, and
+   * never restore their keys.
+   */
   async #restore(ids: readonly bigint[], isNeeded: (id: bigint) => boolean): Promise<void> {
     const { leases, logger } = this.#parts;
     const { queuedTtl, stateNoted } = this.#options;
     await stateNoted();
     const grants = new Map<bigint, number>();
     for (const id of ids) {
-      // A lease that is not confirmed yet has no keys there.
+      // A lease whose grant is not confirmed yet has no keys at the destination.
       const ttl = this.#state?.getLease(id)?.ttl ?? queuedTtl(id);
       if (ttl === undefined || !isNeeded(id)) continue;
       leases.forget(id);
@@ -152,7 +162,8 @@ export class LeaseRecovery {
     if (grants.size === 0) return;
     this.#count += 1;
     const { commits } = this.#options;
-    // Once they are granted again nothing tells that their keys are missing.
+    // Once the leases are granted again, only the checkpoint's mark shows that their keys are
+    // missing.
     const keys = await commits.whileIncomplete(async () => {
       await commits.retry('grant lost leases again', () => leases.grant(grants));
       return await this.#putKeys(grants.keys());
@@ -160,7 +171,7 @@ export class LeaseRecovery {
     const named = [...grants.keys()].slice(0, NAMED_LEASES).map(id => id.toString(16));
     logger.warn(
       { code: 'DEST_LEASE_LOST', leases: grants.size, keys, named },
-      'granted lost leases again',
+      'restored leases that the destination had lost',
     );
   }
 
@@ -181,7 +192,10 @@ export function leaseIdsOf(state: ConfirmedState | undefined): bigint[] {
   return Array.from(state?.leases() ?? [], ([id]) => id);
 }
 
-/** Puts the keys of leases as the state has them, in batches that fit: they may be more than memory takes at once. */
+/**
+ * Yields the puts that restore the keys of these leases from the state, one transaction at a time.
+ * All of them together may not fit in memory.
+ */
 export function* leasedKeys(
   ids: Iterable<bigint>,
   state: ConfirmedState,
@@ -190,7 +204,7 @@ export function* leasedKeys(
 ): Generator<ReadonlyMap<ByteString, KeyOp>> {
   const gathered = new OpBuffer(limits);
   for (const id of ids) {
-    // Collected first: a cursor of the store must not stay open over a request.
+    // Collect the keys first, because a store cursor must not stay open across a request.
     for (const key of [...state.scanAttachments(id)]) {
       const mapped = filter.map(key);
       const record: KeyRecord | undefined = state.getKey(key);

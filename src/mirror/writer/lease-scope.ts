@@ -16,11 +16,17 @@ type ScopeCheckpoint = Pick<Checkpoint, 'keepsForeign' | 'filter'>;
 export class LeaseScope {
   /** True when other pairs, or the clients of a promoted pair, may use the same lease IDs at the destination. */
   readonly isShared: boolean;
-  /** True when other pairs may replicate other keys of the same leases. An unfiltered pair needs every lease of its source. */
+  /**
+   * True when other pairs may replicate other keys of the same leases. A pair without a filter
+   * needs every lease of its source.
+   */
   readonly isFiltered: boolean;
   readonly #filter: KeyFilter;
   readonly #ownsAllTargets: boolean;
-  /** False when a promotion is resumed with other prefixes than were replicated: no key can be attributed then. */
+  /**
+   * False when a promotion is resumed with different prefixes from those replicated. No key can be
+   * attributed then.
+   */
   readonly #isFilterRight: boolean;
 
   constructor(filter: KeyFilter, checkpoint: ScopeCheckpoint | undefined) {
@@ -32,7 +38,10 @@ export class LeaseScope {
     this.isShared = this.isFiltered || !this.#ownsAllTargets;
   }
 
-  /** True when this pair needs the lease: with a filter, only while replicated keys are bound to it. */
+  /**
+   * True if this pair needs the lease. With a filter, it does so only while replicated keys are
+   * bound to it.
+   */
   needs(id: bigint, state: Pick<StateReader, 'scanAttachments'>): boolean {
     return !this.isFiltered || this.hasReplicatedKeys(id, state);
   }
@@ -54,7 +63,7 @@ export class LeaseScope {
     return this.#isFilterRight && this.#filter.map(sourceKey) !== undefined;
   }
 
-  /** True when this key of the destination lies where replicated keys land. */
+  /** True if this destination key is in a replicated range. */
   covers(key: ByteString): boolean {
     return this.#isFilterRight && this.#filter.isTarget(key);
   }

@@ -13,18 +13,19 @@ interface LeaseSweepOptions {
   readonly logger: Logger;
   readonly signal: AbortSignal;
   /**
-   * True when we hold all leases of the source that we are to keep, and still replicate: once replication has ended,
-   * clients grant leases of their own.
+   * True while all needed leases of the source are tracked and replication is still running. After
+   * it ends, clients grant leases of their own.
    */
   readonly isDue: () => boolean;
-  /** Time between two sweeps. */
   readonly everyMs?: number;
 }
 
 /**
- * Revokes the leases that an earlier process left behind, as long as we write: a grant that it sent may reach the
- * destination minutes later, and a grant cannot be conditional. A lease is revoked when two sweeps in a row find that
- * we do not hold it, it has no keys, and its TTL looks like ours; a grant of our own is known by the second sweep.
+ * Periodically revokes leases left by an earlier process. A grant that it sent may reach the
+ * destination minutes later, and grants cannot be made conditional.
+ *
+ * A lease is revoked if it is untracked in two consecutive sweeps, has no keys, and has a TTL that
+ * etcd-syncer would grant. A grant by this process is tracked by the second sweep.
  */
 export class LeaseSweep {
   readonly #options: LeaseSweepOptions;
@@ -41,18 +42,18 @@ export class LeaseSweep {
       try {
         before = isDue() ? await this.#look(before) : new Set();
       } catch (error) {
-        logger.debug({ reason: errorText(error) }, 'could not look for leases that were left over');
+        logger.debug({ reason: errorText(error) }, 'could not check for orphaned leases');
       }
       await sleep(everyMs, undefined, { signal, ref: false }).catch(() => undefined);
     }
   }
 
-  /** Sweeps once, and returns the destination's leases that are not ours. */
+  /** Sweeps once, and returns the destination's untracked leases. */
   async #look(before: ReadonlySet<bigint>): Promise<ReadonlySet<bigint>> {
     const { client, leases, logger } = this.#options;
     const foreign = (await leaseIds(client)).filter(id => !leases.has(id));
     const revoked = await leases.revokeAbandoned(new Set(foreign.filter(id => before.has(id))));
-    if (revoked > 0) logger.info({ leases: revoked }, 'revoked leases that were left over');
+    if (revoked > 0) logger.info({ leases: revoked }, 'revoked orphaned leases');
     return new Set(foreign);
   }
 }

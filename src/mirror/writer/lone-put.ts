@@ -14,14 +14,20 @@ import type { GuardedCommits } from './guarded-commits.ts';
 import type { KeyOp, TxnOp } from './planner/key-op.ts';
 import type { Checkpoint } from './types.ts';
 
-/** IDs of one byte, so that the request stays as small as can be. */
+/** One-byte lease IDs keep the request as small as possible. */
 const MAX_SMALL_ID = 127;
-/** TTL of the fence, a year: nobody keeps it alive, and the destination may be away meanwhile. */
+/**
+ * The fence lease lasts a year, because it is never renewed and the destination may be down in the
+ * meantime.
+ */
 const TTL_SECONDS = 31_536_000;
 const AGAIN_MS = 100;
-/** How long an unanswered request may still be applied: a member gives up a client's request after seven seconds. */
+/**
+ * How long an unanswered request may still be applied. A member abandons a client's request after
+ * seven seconds.
+ */
 const LATE_MS = 15_000;
-/** Value of the fence's key when a put went out that does not name the fence. */
+/** The value of the fence key after a put was sent without the fence lease. */
 const UNFENCED = Buffer.from('unfenced');
 const NOTHING: ReadonlyMap<ByteString, TxnOp> = new Map();
 
@@ -34,18 +40,21 @@ type Commits = Pick<GuardedCommits, 'checkpoint' | 'commit' | 'retry'>;
 type Put = Extract<KeyOp, { readonly kind: 'put' }>;
 
 /**
- * Writes a value that fits into a request of the destination, but not beside guard and checkpoint: as a put of its own,
- * between two transactions. In place of the guard the put names a lease of ours, the fence. Once the fence is revoked,
- * no late copy of the put can be applied: etcd refuses a put whose lease is gone. Where even the fence's two bytes are
- * too many the put goes without it, and nothing else is written as long as a late copy may arrive.
+ * Writes a value that fits into a request on its own, but not together with the guard and the
+ * checkpoint. It is sent as a plain put between two transactions.
  *
- * Meanwhile the checkpoint says that an entry is only partly written. After a crash, the next process revokes the fence
- * and sends the entry again.
+ * Instead of a guard, the put uses a temporary lease, the fence. Once the fence is revoked, no
+ * delayed copy of the put can be applied, because etcd refuses a put whose lease is gone. If even
+ * the fence's two bytes do not fit, the put is sent without it, and nothing else is written for as
+ * long as a delayed copy may arrive.
+ *
+ * Meanwhile, the checkpoint marks the entry as partly written. After a crash, the next process
+ * revokes the fence and sends the entry again.
  */
 export class LonePut {
   readonly #client: LonePutParts['client'];
   readonly #commits: Commits;
-  /** A key bound to the fence, by which the next process finds a fence that was left behind. */
+  /** A key bound to the fence, so that the next process can find a fence that was left behind. */
   readonly #fenceKey: ByteString;
 
   constructor(parts: LonePutParts, commits: Commits) {
@@ -55,8 +64,9 @@ export class LonePut {
   }
 
   /**
-   * Resolves when the key has this value and this lease, and the checkpoint is written. Errors: that of the put when it is too
-   * large even so, the checkpoint being as before; those of GuardedCommits.commit.
+   * Resolves when the key has this value and lease, and the checkpoint is written. If the value is
+   * too large even for a plain put, rejects with the put's error and restores the previous
+   * checkpoint.
    */
   async write(checkpoint: Checkpoint, key: ByteString, op: Put): Promise<void> {
     const commits = this.#commits;
@@ -72,7 +82,7 @@ export class LonePut {
         if (!(await this.#isPut(key, op.value, fence))) {
           await note(UNFENCED);
           const attempts = await this.#put(key, op.value, 0n);
-          // The only attempt was answered, so no late copy can arrive.
+          // The only attempt got a response, so no delayed copy can arrive.
           if (attempts === 1) await note(EMPTY_BYTES);
         }
       } catch (error) {
@@ -84,7 +94,8 @@ export class LonePut {
       }
       await commits.commit(partly, new Map([[key, { kind: 'bind', lease: op.lease }]]));
       await this.end();
-      // A late copy may have arrived before the fence ended, or a lease recovery may have restored the old value.
+      // A delayed copy may have arrived before the fence was revoked, or a lease recovery may have
+      // restored the old value.
     } while (!(await commits.retry('read a value', () => this.#isThere(key, op))));
     await commits.commit(checkpoint, NOTHING);
   }
@@ -93,7 +104,7 @@ export class LonePut {
   async end(): Promise<void> {
     const client = this.#client;
     const commits = this.#commits;
-    await commits.retry('end a fence', async () => {
+    await commits.retry('revoke the fence lease of a large value', async () => {
       const { kvs } = await client.range({ key: fromByteString(this.#fenceKey) });
       const lease = toBigInt(kvs?.[0]?.lease);
       if (lease === 0n) return;
@@ -114,7 +125,7 @@ export class LonePut {
     }
   }
 
-  /** Returns how many attempts it took. */
+  /** Returns the number of attempts. */
   async #put(key: ByteString, value: Uint8Array, fence: bigint): Promise<number> {
     const client = this.#client;
     const commits = this.#commits;
@@ -127,7 +138,7 @@ export class LonePut {
     return attempts;
   }
 
-  /** Puts the value under the fence; false when the request is too large with the fence in it. */
+  /** Puts the value with the fence lease. Returns false if that makes the request too large. */
   async #isPut(key: ByteString, value: Uint8Array, fence: bigint): Promise<boolean> {
     try {
       await this.#put(key, value, fence);

@@ -5,9 +5,9 @@ import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 const NEVER = Number.MAX_SAFE_INTEGER;
 
 /**
- * Returns true when our user may compact: from 3.4.42, 3.5.28, 3.6.9 and 3.7 on that takes the role root. Asks to
- * compact at a revision of the far future, which changes nothing; etcd checks the rights first. Errors: those of the
- * client.
+ * Returns true if the client's user may compact, which requires the root role from 3.4.42, 3.5.28,
+ * 3.6.9 and 3.7 on. Requests a compaction at a far-future revision. That changes nothing, and etcd
+ * checks permissions before the revision.
  */
 export async function mayCompact(client: Pick<EtcdClient, 'compact'>): Promise<boolean> {
   try {

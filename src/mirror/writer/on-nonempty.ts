@@ -9,7 +9,7 @@ import type { DestinationParts } from './parts.ts';
 import type { Checkpoint, Seeding } from './types.ts';
 import { toCompare } from './validate-checkpoint.ts';
 
-/** The policy for keys that the destination already holds before our first write. */
+/** The policy for keys that the destination already holds before the first write. */
 export type OnNonempty = 'refuse' | 'merge' | 'prune';
 
 interface ClaimOptions {
@@ -18,11 +18,10 @@ interface ClaimOptions {
 }
 
 /**
- * Decides the scope of our claim on a destination, and whether the destination has to be compared first.
+ * Decides the scope to record when the checkpoint is claimed, and whether the destination must be
+ * compared first. Throws like neededSeeding.
  *
  * @param found the destination's checkpoint
- *
- * Errors: those of neededSeeding.
  */
 export async function claimTerms(
   found: Checkpoint | undefined,
@@ -30,22 +29,23 @@ export async function claimTerms(
   { onNonempty, isSourceGone }: ClaimOptions,
 ): Promise<Scope & Pick<Checkpoint, 'seeding'>> {
   const replicatesAuth = auth !== undefined;
-  // Comparing needs the source: without it, at a promotion, changed prefixes are an error, and nothing is pruned.
+  // A comparison needs the source. In a promotion without it, changed prefixes are an error and
+  // nothing is pruned.
   const mode = isSourceGone ? 'refuse' : onNonempty;
   const needed = await neededSeeding(found, client, filter, mode);
-  // Later entries do not bring the users and roles that were left out until now.
+  // Later entries would not supply the users and roles that were skipped until now.
   const lacksAuth = found?.skipsAuth === true && replicatesAuth;
-  // Others' leases may have taken our keys along while we were not watching. Compare, unless that would delete their
-  // keys.
+  // Other clients' leases may have deleted replicated keys while no process was watching. Compare,
+  // unless that would delete those clients' keys.
   const isShared = filter.sharesKeys && (found?.index ?? 0) > 0 && keepsForeign(found, mode);
   const seeding = (lacksAuth || isShared) && !isSourceGone ? toCompare(found) : needed;
   if (found?.keepsForeign === true && mode === 'prune') {
-    logger.warn('--on-nonempty=prune: keys that only the destination has go');
+    logger.warn('--on-nonempty=prune: keys that exist only at the destination will be deleted');
   }
-  // No comparison finds keys of the earlier prefixes: it looks only at what the new prefixes choose.
+  // A comparison covers only the new prefixes, so it cannot find keys under the old ones.
   if (hasOtherFilter(found, filter)) {
     logger.warn(
-      'keys written with the earlier prefixes that the new ones leave out stay as they are: delete them by hand',
+      'keys written under the previous prefixes are kept even if the new prefixes exclude them: delete them manually',
     );
   }
   return {
@@ -56,14 +56,14 @@ export async function claimTerms(
   };
 }
 
-/** Returns true when the destination was written with other prefixes. */
+/** Returns true if the destination was written with different prefixes. */
 function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter): boolean {
   return found?.filter !== undefined && found.filter !== filterMark(filter);
 }
 
 /**
- * Returns true when keys that only the destination has may be somebody else's and stay: from a start with `merge` until
- * one with `prune`.
+ * Returns true if keys that exist only at the destination may be foreign and must be kept. That
+ * holds from a start with `merge` until a start with `prune`.
  *
  * @param found the destination's checkpoint
  */
@@ -72,11 +72,11 @@ export function keepsForeign(found: Checkpoint | undefined, mode: OnNonempty): b
 }
 
 /**
- * Looks whether we may write where our keys land, and whether the destination has to be compared before we do.
+ * Checks that the replicated ranges may be written, and returns a seeding mark if the destination
+ * must be compared first. Throws DEST_NOT_EMPTY if existing keys are in the way and the mode is
+ * `refuse`.
  *
  * @param found the destination's checkpoint
- *
- * Errors: DEST_NOT_EMPTY, those of the client.
  */
 export async function neededSeeding(
   found: Checkpoint | undefined,
@@ -90,11 +90,10 @@ export async function neededSeeding(
 }
 
 /**
- * Looks whether the destination is free for us, before its first checkpoint is written: with keys where
- * ours may land, `refuse` fails, `merge` leaves them, and `prune` has the destination compared, so that
- * only what the source lacks is deleted. Checkpoints of syncers and what the filter leaves out stay.
- *
- * Errors: DEST_NOT_EMPTY with an example, those of refuseFormer and the client.
+ * Applies --on-nonempty before the first checkpoint is written. If the replicated ranges hold keys,
+ * `refuse` throws DEST_NOT_EMPTY with an example, and `merge` keeps them. `prune` requests a
+ * comparison, which deletes only the keys that the source lacks. Checkpoints and keys that the
+ * filter excludes are always kept.
  */
 async function seedingWithoutCheckpoint(
   client: EtcdClient,
@@ -117,16 +116,17 @@ async function seedingWithoutCheckpoint(
     if (mode === 'prune') return toCompare(undefined);
     throw new SyncerError(
       'DEST_NOT_EMPTY',
-      `the destination holds keys, such as ${JSON.stringify(first?.[0])}`,
+      `the destination already holds keys, such as ${JSON.stringify(first?.[0])}`,
     );
   }
   return undefined;
 }
 
 /**
- * Refuses to merge into data that another cluster ID left under the same prefixes. A source that was set up anew, or
- * restored with another token, has a new cluster ID and would take its former keys for somebody else's: those that it
- * no longer has would stay for ever. Errors: DEST_CHECKPOINT_FOREIGN, those of the client.
+ * Throws DEST_CHECKPOINT_FOREIGN instead of merging into data that another cluster ID left under
+ * the same prefixes. A source that was recreated, or restored with another token, has a new cluster
+ * ID. Its former keys would be treated as foreign, and those that it no longer has would stay
+ * forever.
  */
 async function refuseFormer(client: EtcdClient, filter: KeyFilter): Promise<void> {
   const mark = filterMark(filter);
@@ -136,16 +136,15 @@ async function refuseFormer(client: EtcdClient, filter: KeyFilter): Promise<void
   );
   if (former === undefined) return;
   const id = former.checkpoint.clusterId.toString(16);
-  const text = `the destination has what cluster ${id} had under these prefixes: if that is what the source was before, run \`etcd-syncer resync\``;
+  const text = `the destination holds data from cluster ${id} under these prefixes: if the source was restored or recreated from that cluster, run \`etcd-syncer resync\``;
   throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
 }
 
 /**
- * Decides whether changed options require a comparison. Keys that are new to the filter were never written, and other
- * keys may lie where they go: the destination has to be compared, unless the mode is `refuse`. It is also compared when
- * foreign keys that were kept so far are now to be pruned.
- *
- * Errors: DEST_NOT_EMPTY, DEST_PATHS_MISJOINED.
+ * Decides whether changed options require a comparison. Keys that the new filter adds were never
+ * written, and other keys may be in their place, so the destination must be compared; with
+ * `refuse`, DEST_NOT_EMPTY is thrown instead. It is also compared when foreign keys that were kept
+ * so far are now to be pruned.
  */
 function seedingBehindCheckpoint(
   found: Checkpoint,
@@ -158,13 +157,14 @@ function seedingBehindCheckpoint(
   if (mode !== 'refuse') return toCompare(found);
   throw new SyncerError(
     'DEST_NOT_EMPTY',
-    'it holds what we wrote with another --prefix, --exclude-prefix or --dest-prefix: give the old ones, or have it compared',
+    'the destination was written with a different --prefix, --exclude-prefix or --dest-prefix: use the previous values, or set --on-nonempty to merge or prune to compare it with the source',
   );
 }
 
 /**
- * Refuses keys that an earlier release wrote with the same options but under other names. No mode repairs them: a
- * comparison does not look at /newFoo when the keys belong under /new/, and such a key may be another writer's.
+ * Throws DEST_PATHS_MISJOINED for keys that an earlier release wrote with the same options but
+ * under different names. No mode can repair them: a comparison does not cover /newFoo when the keys
+ * belong under /new/, and such a key may belong to another writer.
  */
 function refuseMisjoined(found: Checkpoint, filter: KeyFilter): void {
   const text = filter.concatenatedText;

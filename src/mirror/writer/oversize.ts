@@ -5,7 +5,7 @@ import type { OversizeEntry } from './planner/batch.ts';
 import { type KeyOp, splitOps } from './planner/key-op.ts';
 import type { EntryEffects } from './types.ts';
 
-/** Keys that are compared with one request. */
+/** Number of keys compared per request. */
 const PIECE_KEYS = 2_000;
 
 type Operations = ReadonlyMap<ByteString, KeyOp>;
@@ -17,36 +17,41 @@ interface OversizeOptions {
 }
 
 /**
- * Splits an entry that does not fit into one transaction of the destination into transactions that do, in order. A
- * single one is as atomic as the entry; several are not, for a reader can see the first without the last. Errors: those
- * of the client, when the destination's keys are read.
+ * Turns an entry that does not fit into one destination transaction into a sequence of transactions
+ * that do. A single transaction preserves the entry's atomicity. Several do not, since a reader can
+ * see the first without the last.
  *
- * @param keepsForeign true when keys that only the destination has must stay
+ * @param keepsForeign true if keys that exist only at the destination must be kept
  */
 export async function partsOf(
   { entry, batch: { ops } }: OversizeEntry,
   options: OversizeOptions,
   keepsForeign: boolean,
 ): Promise<readonly Operations[]> {
-  // A range delete that waits for the destination to come back would delete what others have put there meanwhile.
+  // A range delete that is retried after an outage would also delete keys that others have written
+  // in the meantime.
   const range = keepsForeign ? undefined : await asRangeDelete(entry, ops, options);
   return range === undefined ? splitOps(ops, options.limits) : [range];
 }
 
-/** The deletes of a DeleteRange as one operation, if the destination holds exactly their keys in the range. */
+/**
+ * Returns the deletes of a DeleteRange as one operation, if the destination holds exactly those
+ * keys in the range.
+ */
 async function asRangeDelete(
   { range }: EntryEffects,
   ops: Operations,
   { client, checkpointKey }: OversizeOptions,
 ): Promise<Operations | undefined> {
   if (range === undefined) return undefined;
-  // A range over our own checkpoint can't be one operation.
+  // A range delete must not include the checkpoint key.
   if (checkpointKey >= range.start && (range.end === undefined || checkpointKey < range.end)) {
     return undefined;
   }
   const rangeEnd = (range.end ?? '\0') as ByteString;
   const keys = [...ops.keys()].sort();
-  // Piece by piece, each up to the next one's first key: an answer stays small, and its keys are counted once.
+  // Each chunk ends at the first key of the next, so that responses stay small and etcd counts
+  // every key only once.
   for (let at = 0; at < keys.length; at += PIECE_KEYS) {
     const piece = keys.slice(at, at + PIECE_KEYS);
     const start = at === 0 ? range.start : (piece[0] as ByteString);

@@ -3,30 +3,34 @@ import type { AuthState, StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { Checkpoint } from './types.ts';
 
-/** The kinds of data at the destination that count as ours even when no state of ours has them. */
+/** The kinds of destination data that belong to this pair even if no local state contains them. */
 export interface Ownership {
-  /** Keys where ours land. */
+  /** Keys in the replicated ranges. */
   readonly keys: boolean;
   readonly leases: boolean;
 }
 
 /**
- * Decides whether data that only the destination has may be deleted. Data that a state of ours has is ours, and is
- * deleted. The owner of the rest is unknown: keys and leases count as ours, unless others may have theirs beside them;
- * users and roles never do (`foreignAuth`).
+ * Decides whether data that exists only at the destination may be deleted. Data that a local state
+ * contains belongs to this pair, and can always be deleted. For the rest the owner is unknown: keys
+ * and leases count as this pair's unless the destination is shared, and users and roles never do
+ * (see `foreignAuth`).
  *
- * @param checkpoint tells whether keys of others were left where ours land
+ * @param checkpoint records whether foreign keys were kept in the replicated ranges
  */
 export function ownershipOf(
   filter: KeyFilter,
   checkpoint: Pick<Checkpoint, 'keepsForeign'> | undefined,
 ): Ownership {
   const keys = checkpoint?.keepsForeign !== true;
-  // Whoever has keys that are not replicated may have leases for them.
+  // A writer of keys that are not replicated may have leases for them.
   return { keys, leases: keys && filter.isIdentity && !filter.sharesKeys };
 }
 
-/** Returns true for the lease of a registry's session: nobody but us binds keys to that, whoever else writes there. */
+/**
+ * Returns true for the lease of a service registry's session. Only this pair binds keys to it, even
+ * at a shared destination.
+ */
 export function isOfSession(
   lease: bigint,
   filter: KeyFilter,
@@ -36,11 +40,11 @@ export function isOfSession(
 }
 
 /**
- * Users and roles that stay though the source lacks them: nothing looks for any before the first start, and a
- * destination may have its own.
+ * Returns the users and roles that are kept although the source lacks them. The first start does
+ * not check for existing ones, and a destination may have its own.
  *
- * @param there the destination's users and roles
- * @param ours users and roles of an earlier state of ours, which are not foreign
+ * @param existing the destination's users and roles
+ * @param owned the users and roles of an earlier local state, which are not foreign
  */
 export function foreignAuth(
   there: AuthState,

@@ -4,44 +4,41 @@ import type { KeyOp } from './planner/key-op.ts';
 import { Pacing } from './planner/pacing.ts';
 import type { Checkpoint } from './types.ts';
 
-/** Told the result of a batch, and how many milliseconds it took, before anything else can be sent. */
+/** Receives a batch's result and its duration in milliseconds, before anything else can be sent. */
 type Noted = (result: 'there' | 'refused', tookMs: number) => void;
 
-/**
- * Guarded commits that are sent ahead of the answers before them, as many and as far apart as it pays
- * (planner/pacing.ts).
- */
+/** Pipelines guarded commits, with the concurrency and spacing that planner/pacing.ts chooses. */
 export class PacedCommits {
   readonly #commits: GuardedCommits;
   readonly #pacing = new Pacing();
   #underWay = 0;
-  /** True when a batch under way was refused, so that the rest will be refused too. */
+  /** True once an in-flight batch was refused, which means that the rest will be refused too. */
   #isRefused = false;
 
   constructor(commits: GuardedCommits) {
     this.#commits = commits;
   }
 
-  /** The number of sent batches whose result is not reported yet. */
+  /** The number of sent batches whose result has not been reported yet. */
   get underWay(): number {
     return this.#underWay;
   }
 
   /**
-   * True when another batch may be sent on top of those under way. GuardedCommits forgets a transaction a moment before
-   * `send` reports its result: in between the counts differ, and a new batch could go past entries that were just
-   * refused.
+   * True if another batch may follow those in flight. GuardedCommits drops a transaction a moment
+   * before `send` reports its result. The two counts differ in between, and a new batch could then
+   * skip entries that were just refused.
    */
   get maySendOnTop(): boolean {
     return this.#commits.underWay === this.#underWay && !this.#commits.isRepeating;
   }
 
-  /** Milliseconds until the next batch may be sent; Infinity = not before one under way is answered. */
+  /** Milliseconds until the next batch may be sent; Infinity if a response must arrive first. */
   get waitMs(): number {
     return this.#pacing.waitMs(this.#underWay, performance.now());
   }
 
-  /** Sends a batch, and resolves when `noted` has been told the result. Errors: those of GuardedCommits.commitAhead. */
+  /** Sends a batch, and resolves after passing its result to `onResult`. */
   async send(
     checkpoint: Checkpoint,
     ops: ReadonlyMap<ByteString, KeyOp>,

@@ -7,23 +7,23 @@ const FIRST_PAGE_KEYS = 64;
 export const PAGE_BYTES = 1024 * 1024;
 
 interface PagerOptions {
-  /** A prefix of all keys in the range; '' = none is known. */
+  /** The common prefix of all keys in the range; '' if none is known. */
   readonly prefix: ByteString;
   readonly maxKeys: number;
-  /** Target size of a page; undefined = PAGE_BYTES. */
+  /** Target size of a page; defaults to PAGE_BYTES. */
   readonly pageBytes: number | undefined;
 }
 
-/** What the pager needs to know of a range response. */
+/** The parts of a range response that the pager needs. */
 interface PageSummary {
-  /** Keys in the requested range, whatever the limit. */
+  /** Number of keys in the requested range, regardless of the limit. */
   readonly count: number;
   /** True when the limit cut the page short. */
   readonly isMore: boolean;
-  /** Keys in the page, and their size. */
+  /** The number of keys in the page, and their size. */
   readonly keys: number;
   readonly bytes: number;
-  /** undefined = the page is empty. */
+  /** undefined if the page is empty. */
   readonly first: ByteString | undefined;
   readonly last: ByteString | undefined;
 }
@@ -47,12 +47,12 @@ export class Pager {
     this.#next = this.#windowFrom(start);
   }
 
-  /** The range of the next page; undefined = all keys have been read. */
+  /** The range of the next page; undefined once all keys have been read. */
   get next(): KeyRange | undefined {
     return this.#next;
   }
 
-  /** The most keys to request for the next page. */
+  /** The maximum number of keys to request for the next page. */
   get limit(): number {
     return this.#limit;
   }

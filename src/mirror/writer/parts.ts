@@ -10,13 +10,13 @@ import type { LeaseKeeper } from './lease-keeper.ts';
 export interface DestinationParts {
   readonly client: EtcdClient;
   readonly leases: LeaseKeeper;
-  /** undefined = changes of users and roles are not replicated. */
+  /** undefined if users and roles are not replicated. */
   readonly auth: AuthWriter | undefined;
   readonly filter: KeyFilter;
   readonly limits: TxnLimits;
   readonly clusterId: bigint;
   readonly checkpointKey: ByteString;
-  /** Names this process in the checkpoint. */
+  /** Identifies this process in the checkpoint. */
   readonly writerName: string;
   readonly logger: Logger;
 }

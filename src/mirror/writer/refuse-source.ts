@@ -3,29 +3,29 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 
-/** A lease that tells two clusters apart goes by itself when we are interrupted. */
+/** TTL of the probe lease, which expires by itself if the check is interrupted. */
 const PROBE_SECONDS = 10;
 
-/** The source, as far as a destination can be compared with it. */
+/** The facts about the source that distinguish it from the destination. */
 export interface SourceIdentity {
   readonly clusterId: bigint;
-  /** Our learner there; undefined = there is none. */
+  /** The member ID of etcd-syncer's learner in the source, if it has one. */
   readonly seat?: bigint | undefined;
-  /** True when the source is gone, so that nothing that we write can come back to us. */
+  /** True if the source is gone, so that no write can loop back. */
   readonly isGone?: boolean;
 }
 
 /**
- * A destination that is the source would send us back all that we write to it, and undo every write of its clients.
+ * Throws SAME_CLUSTER if the destination is the source. Every write would otherwise be replicated
+ * again without end, and undo the writes of the source's clients.
  *
- * The cluster ID is made of nothing but --initial-cluster-token and the first members' peer URLs: a standby that was
- * set up, or restored from a snapshot, with those of the source has the same. The ID of a member that was added later
- * has the time in it, so nobody but the source lists our seat. Without a seat, and where the members are not listed, the
- * cluster ID decides.
+ * An equal cluster ID is not proof. It derives only from --initial-cluster-token and the initial
+ * members' peer URLs, so a standby that was created or restored with the source's values has the
+ * same ID. The ID of a member added later includes a timestamp, so only the source lists the
+ * learner. If there is no learner or no member list, the cluster ID decides.
  *
- * Errors: SAME_CLUSTER, those of the client.
- *
- * @param answeredBy cluster ID of a linearizable answer: the member that gave it knows of the seat
+ * @param answeredBy the cluster ID from a linearizable response, which guarantees that the
+ *   responding member knows of the learner
  */
 export async function refuseSource(
   client: Pick<EtcdClient, 'memberList'>,
@@ -36,16 +36,15 @@ export async function refuseSource(
   if (seat !== undefined) {
     const { members } = await client.memberList();
     const ids = (members ?? []).map(({ ID }) => toId(ID)).filter(id => id !== 0n);
-    // `etcd grpc-proxy` lists itself, without an ID: that says nothing of the members.
+    // `etcd grpc-proxy` lists only itself, without an ID, which reveals nothing about the members.
     if (ids.length > 0 && !ids.includes(seat)) return;
   }
   throw sameCluster(clusterId);
 }
 
 /**
- * Refuses a destination that is the source, where both have one cluster ID and no seat can tell them apart yet: they
- * are the same cluster when a lease granted at the destination is known at the source. Errors: SAME_CLUSTER, those of
- * the clients.
+ * Throws SAME_CLUSTER if a lease granted at the destination is visible at the source. Used when
+ * both have the same cluster ID and there is no learner yet to tell them apart.
  */
 export async function refuseSharedLeases(
   client: Pick<EtcdClient, 'leaseGrant' | 'leaseRevoke'>,
@@ -61,6 +60,6 @@ export async function refuseSharedLeases(
 }
 
 export function sameCluster(clusterId: bigint): SyncerError {
-  const text = `source and destination are cluster ${clusterId.toString(16)}`;
+  const text = `the source and the destination are the same cluster, ${clusterId.toString(16)}`;
   return new SyncerError('SAME_CLUSTER', text);
 }

@@ -18,12 +18,12 @@ import { renamedAuth } from './planner/renamed-auth.ts';
 import { liveLeases } from './state-pages.ts';
 import type { Checkpoint } from './types.ts';
 
-/** Keys read at once: their values are in memory together. */
+/** Number of keys read at once. Their values are in memory together. */
 const READS_IN_FLIGHT = 16;
 
 /**
- * Names of keys (the destination's), leases, users and roles that may be wrong. The state, not the caller, decides
- * their content.
+ * Names the keys (as at the destination), leases, users and roles that may be wrong. Their correct
+ * content comes from the state, never from the caller.
  */
 export interface RepairRequest {
   readonly keys: readonly ByteString[];
@@ -37,28 +37,28 @@ export interface RepairReport {
   puts: number;
   deletes: number;
   leasesGranted: number;
-  /** Revoked and granted with the TTL that they are to have. */
+  /** Leases that were revoked and granted again with the correct TTL. */
   leasesRenewed: number;
   leasesRevoked: number;
-  /** Changes of users and roles. */
+  /** Changes to users and roles. */
   auth: number;
   /** Items that needed no change. */
   right: number;
-  /** Items that are not ours to change. */
+  /** Items that were left alone because they do not belong to this pair. */
   kept: number;
 }
 
 export interface RepairOptions {
   readonly commits: GuardedCommits;
   readonly recovery: LeaseRecovery;
-  /** The state at the destination's checkpoint, which the destination is to hold. */
+  /** The state at the destination's checkpoint, which the destination should hold. */
   readonly state: ConfirmedState;
 }
 
 /**
- * Makes named keys, leases, users and roles of the destination what the state says, in guarded transactions
- * that leave the position as it is. Only what differs is written, so a stale request does nothing. To be run
- * while nothing else is written.
+ * Brings the named keys, leases, users and roles at the destination in line with the state, in
+ * guarded transactions that do not advance the position. Only differences are written, so a stale
+ * request has no effect. No other write may be in flight.
  */
 export class Repair {
   readonly #parts: DestinationParts;
@@ -81,12 +81,13 @@ export class Repair {
     this.#gathered = new OpBuffer(parts.limits);
   }
 
-  /** Errors: those of GuardedCommits and the client, DATA_DIR. */
   async run({ keys, leases, users, roles }: RepairRequest): Promise<RepairReport> {
     if (keys.length + leases.length + users.length + roles.length === 0) return this.#report;
-    // Lease and auth requests have no guard: this empty commit proves first that no other writer has taken over.
+    // Lease and auth requests have no guard, so first prove with an empty commit that no other
+    // writer has taken over.
     await this.#commit(new Map());
-    // Leases are granted before the keys that may need them, and revoked last, since they take their keys along.
+    // Grant leases before the keys that may need them. Revoke them last, since a revoke deletes
+    // their keys.
     for (const id of leases) await this.#repairLease(id);
     await this.#repairKeys(keys);
     for (const id of leases) await this.#revokeUnwanted(id);
@@ -109,7 +110,10 @@ export class Repair {
     } else await this.#renew(id, ttl);
   }
 
-  /** A lease can't change its TTL, and takes its keys along when it goes: they are unbound before. */
+  /**
+   * etcd cannot change a lease's TTL, so it is revoked and granted again. Its keys are unbound
+   * first, or the revoke would delete them.
+   */
   async #renew(id: bigint, ttl: number): Promise<void> {
     const { leases, filter, limits } = this.#parts;
     const { commits, state } = this.#options;
@@ -120,7 +124,7 @@ export class Repair {
     }
     await commits.whileIncomplete(async () => {
       await this.#unbind(keys, id);
-      await commits.retry('make a lease anew', async () => {
+      await commits.retry('recreate a lease', async () => {
         await leases.revoke(new Set([id]));
         await leases.grant(new Map([[id, ttl]]));
       });
@@ -148,8 +152,8 @@ export class Repair {
   }
 
   /**
-   * The keys of a lease, which are to outlive it. Undefined when some are not ours, or they cannot be listed: the
-   * lease must stay then.
+   * Returns the keys of a lease that is about to be revoked. Returns undefined if some are foreign
+   * or they cannot be listed, in which case the lease must stay.
    */
   async #keysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
     const { client, logger } = this.#parts;
@@ -162,7 +166,7 @@ export class Repair {
     return this.#leaseScope.ownsKeys(keys, state) ? keys : undefined;
   }
 
-  /** Values are read on the way: those of all keys of a lease may be more than fits into memory. */
+  /** Reads values one at a time, because those of all the lease's keys may not fit in memory. */
   async #unbind(keys: readonly ByteString[], id: bigint): Promise<void> {
     for (const key of keys) {
       const op = this.#opOf(key);
@@ -219,7 +223,8 @@ export class Repair {
       this.#report.kept += users.length + roles.length;
       return;
     }
-    // Only the named ones are read: each takes a request. Members from 3.7 on refuse names that are not text.
+    // Read only the named users and roles, since each takes a request. Members from 3.7 on refuse
+    // names that are not valid UTF-8.
     const listed = {
       userNames: async () => users.filter(isText),
       userRoles: (name: ByteString) => client.userRoles(name),
@@ -231,7 +236,7 @@ export class Repair {
     const foreign = foreignAuth(named, wanted);
     this.#report.kept += foreign.users.length + foreign.roles.length;
     const needed = authDifference(named, wanted, NEW_AUTH_STATE);
-    const changes = await commits.retry('ask for the version', () => auth.withoutUnknown(needed));
+    const changes = await commits.retry('read the version of the destination', () => auth.withoutUnknown(needed));
     for (const change of changes) {
       await commits.retry('change users and roles', () => auth.apply(change));
     }
@@ -239,11 +244,14 @@ export class Repair {
     this.#report.auth += changes.length;
   }
 
-  /** The granted TTL of a lease at the destination in seconds; undefined when the lease is not there. */
+  /**
+   * Returns a lease's granted TTL at the destination in seconds, or undefined if the lease does not
+   * exist.
+   */
   async #ttlThere(id: bigint): Promise<number | undefined> {
     const { client } = this.#parts;
     const { commits } = this.#options;
-    const { granted, left } = await commits.retry('look for a lease', () => leaseTimes(client, id));
+    const { granted, left } = await commits.retry('look up a lease', () => leaseTimes(client, id));
     return left <= 0 ? undefined : granted;
   }
 
@@ -261,7 +269,10 @@ export class Repair {
     return ownershipOf(filter, commits.checkpoint);
   }
 
-  /** Returns the operation that gives a key of the destination the value and lease that the state has for it. */
+  /**
+   * Returns the operation that gives a destination key the value and lease that it has in the
+   * state.
+   */
   #opOf(key: ByteString): KeyOp {
     const { filter } = this.#parts;
     const { state } = this.#options;
@@ -290,7 +301,10 @@ function isAsWanted(op: KeyOp, there: HeldKey | undefined): boolean {
   return op.lease === there.lease && Buffer.compare(op.value, there.value) === 0;
 }
 
-/** Returns the auth state with only these users and roles; whether auth is on does not matter here. */
+/**
+ * Returns the auth state with only these users and roles. Whether auth is enabled does not matter
+ * here.
+ */
 function picked(
   auth: AuthState,
   users: readonly ByteString[],

@@ -11,29 +11,33 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 import { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 
-/** Time for gathering deleted keys, so that keys that vanish together are restored together. */
+/**
+ * Deleted keys are collected for this long, so that keys that vanish together are restored
+ * together.
+ */
 const GATHER_MS = 1_000;
 const MAX_DELAY_MS = 2_000;
 
 interface ReturningKeysOptions {
   readonly client: Pick<EtcdClient, 'watch' | 'endpoint'>;
   readonly filter: KeyFilter;
-  /** Returns true when the source has the key at present. */
+  /** Returns true if the source currently has the key. */
   readonly isThere: (key: ByteString) => boolean;
-  /** Repairs keys of the destination. Errors: REPAIR_NOT_NOW, after which it is tried again. */
+  /** Repairs keys at the destination. May throw REPAIR_NOT_NOW, in which case it is retried. */
   readonly repair: (keys: readonly ByteString[]) => Promise<unknown>;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
 /**
- * Restores keys that somebody else's lease took along: a service that was registered at the destination as well owned
- * the key there, and the key went with its lease while the source still has it.
+ * Restores replicated keys that were deleted with a foreign lease. This happens when a service is
+ * registered at the destination as well: it owns the key there, and the key expires with its lease
+ * although the source still has it.
  */
 export class ReturningKeys {
   readonly #options: ReturningKeysOptions;
   readonly #gone = new Set<ByteString>();
-  /** By prefix, the revision up to which its watch has told all deletes. */
+  /** For each prefix, the revision up to which its watch has reported all deletes. */
   readonly #told: Map<ByteString, number>;
 
   /** @param revision the destination's revision up to which no key is missing */
@@ -64,7 +68,7 @@ export class ReturningKeys {
       await repair(keys);
       for (const key of keys) this.#gone.delete(key);
     } catch (error) {
-      logger.debug({ reason: toSyncerError(error).message }, 'could not put keys again yet');
+      logger.debug({ reason: toSyncerError(error).message }, 'could not restore deleted keys yet');
     }
   }
 
@@ -73,7 +77,7 @@ export class ReturningKeys {
     await retry(() => this.#follow(prefix), {
       logger,
       signal,
-      what: 'watch the destination for keys that go',
+      what: 'watch the destination for deleted keys',
       isPermanent: () => false,
       maxDelayMs: MAX_DELAY_MS,
     }).catch(() => undefined);
@@ -112,10 +116,11 @@ export class ReturningKeys {
     const { filter, isThere } = this.#options;
     for (const { kv } of events ?? []) {
       const key = toByteString(kv?.key ?? EMPTY_BYTES);
-      // Our own deletes are passed over: their keys have gone at the source first.
+      // Ignore replicated deletes: their keys are already gone at the source.
       if (filter.isTarget(key) && isThere(filter.unmap(key))) this.#gone.add(key);
     }
-    // Only a progress notification vouches for the revision in its header: others may come before older events.
+    // The header's revision is safe only in a progress notification. Other responses may be
+    // followed by older events.
     if (!created)
       this.#advance(prefix, toNumber(events?.at(-1)?.kv?.mod_revision ?? header?.revision));
   }
@@ -124,7 +129,10 @@ export class ReturningKeys {
     this.#told.set(prefix, Math.max(this.#told.get(prefix) ?? 0, revision));
   }
 
-  /** Skips compacted revisions: keys deleted in them are found at the next start, which compares all keys. */
+  /**
+   * Skips compacted revisions. Keys deleted in them are found at the next start, which compares all
+   * keys.
+   */
   #canceled(
     prefix: ByteString,
     { compact_revision, cancel_reason }: pb.WatchResponse,

@@ -4,31 +4,34 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { type KeyOp, opOf } from './planner/key-op.ts';
 import { liveLeases } from './state-pages.ts';
 
-/** The result of one write to one key of the source. */
+/** One write to one source key, as stored in a snapshot. */
 export interface Row {
   readonly key: ByteString;
   /** Main revision. */
   readonly revision: number;
-  /** undefined = it was deleted. */
+  /** undefined for a delete. */
   readonly record: KeyRecord | undefined;
 }
 
-/** The rows that lead to a snapshot's state, oldest first. */
+/** The rows that make up a snapshot's state, oldest first. */
 export interface Rows {
-  /** The compacted revision: of the rows up to it, at most the newest of each key is there. */
+  /** Up to this revision, the snapshot has at most the newest row of each key. */
   readonly compactRevision: number;
   readonly batches: AsyncIterable<readonly Row[]>;
 }
 
-/** Rows that later ones replaced, as a share of all, from which on writing each row costs more than comparing. */
+/**
+ * Once this fraction of the rows is superseded by later ones, writing every row costs more than
+ * comparing.
+ */
 const MAX_REPLACED = 0.25;
-/** Below this many replaced rows, their share says nothing. */
+/** Below this many superseded rows, the fraction is not meaningful. */
 const LEAST_REPLACED = 10_000;
 
 /**
- * Turns the rows of a snapshot into operations as they are read, so that an empty destination gets them while they are
- * loaded here, not afterwards. It also gets rows that later ones replace; when those are many, comparing is cheaper
- * (see `pays`).
+ * Turns a snapshot's rows into operations as they are read, so that an empty destination is filled
+ * during the load instead of after it. Rows that later ones supersede are written too. If there are
+ * many, comparing is cheaper; see `isWorthwhile`.
  */
 export class RowFill {
   readonly #filter: KeyFilter;
@@ -37,22 +40,24 @@ export class RowFill {
   #rows = 0;
   #replaced = 0;
 
-  /** @param state only its leases are read; they are loaded before the rows */
+  /** @param state only its leases are read, which are loaded before the rows */
   constructor(filter: KeyFilter, state: StateReader, compactRevision: number) {
     this.#filter = filter;
     this.#compactRevision = compactRevision;
     this.#liveLease = liveLeases(state);
   }
 
-  /** True while few enough of the rows so far were replaced by later ones for writing every row to pay. */
+  /**
+   * True while so few rows have been superseded that writing every row is cheaper than comparing.
+   */
   get pays(): boolean {
     return this.#replaced < Math.max(LEAST_REPLACED, this.#rows * MAX_REPLACED);
   }
 
-  /** The row as an operation; undefined when it is not replicated. */
+  /** Returns the operation for a row, or undefined if its key is not replicated. */
   op({ key, revision, record }: Row): readonly [ByteString, KeyOp] | undefined {
     this.#rows += 1;
-    // The key's previous write is in the file as well, since no compaction has reached this revision.
+    // This revision is not compacted, so the file also contains the key's previous write.
     if (revision > this.#compactRevision && record?.version !== 1) this.#replaced += 1;
     const mapped = this.#filter.map(key);
     if (mapped === undefined) return undefined;

@@ -4,29 +4,30 @@ import type { Position } from '../../base/model/position.ts';
 import type { ConfirmedState } from './lease-recovery.ts';
 import type { Seeding as SeedingMark } from './types.ts';
 
-/** The value of `reached` while no key is reached yet. */
+/** The value of `reached` before the first key. */
 export const NONE = '' as ByteString;
 
 /** The starting point of a seeding. */
 interface SeedingBase {
   readonly mark: SeedingMark;
-  /** The state that the destination is known to hold; undefined = its keys have to be read. */
+  /** The state that the destination is known to hold; undefined if its keys must be read. */
   readonly before: ConfirmedState | undefined;
   /**
-   * The source's users and roles that the destination has; undefined = they have to be read: an earlier run that broke
-   * off may have changed some, or may have begun because they had been left out.
+   * The source's users and roles that the destination is known to have; undefined if they must be
+   * read. An interrupted run may have changed some, or may have been started because they had been
+   * skipped.
    */
   readonly authBefore: AuthState | undefined;
 }
 
 /**
- * Chooses what the snapshot is compared with, and from which key on. The state at the checkpoint describes the
- * destination only if no lease was lost since: keys go with their lease. An earlier run is resumed under the same
- * condition.
+ * Chooses what to compare the snapshot with, and the key to start from. The state at the checkpoint
+ * describes the destination only if no lease was lost since, because keys are deleted with their
+ * lease. An interrupted run is resumed under the same condition.
  *
- * @param begun how far an earlier run came
+ * @param interrupted the progress of an earlier run
  * @param known the state at the destination's checkpoint
- * @param there the destination's leases
+ * @param existingLeases the destination's leases
  */
 export function chooseBase(
   begun: SeedingMark | undefined,
@@ -42,13 +43,14 @@ export function chooseBase(
   }
   const isSame = begun.index === position.index && begun.term === position.term;
   const before = isSame && begun.base === 'state' ? known : undefined;
-  // A run that began with the state took users and roles from it, and the destination's passwords cannot be read.
+  // A resumed run that started from the state also takes users and roles from it, since the
+  // destination's passwords cannot be read.
   const authBefore = before?.auth;
   if (isSame && !hasLost(state, there)) return { mark: begun, before, authBefore };
   return { mark: start('destination'), before: undefined, authBefore };
 }
 
-/** Returns true when a lease that has keys in the state is gone at the destination. */
+/** Returns true if a lease that has keys in the state is missing at the destination. */
 function hasLost(state: ConfirmedState, there: ReadonlySet<bigint>): boolean {
   for (const [id] of state.leases()) {
     if (there.has(id)) continue;

@@ -23,63 +23,68 @@ import { statePages } from './state-pages.ts';
 import type { Checkpoint, Seeding as SeedingMark } from './types.ts';
 
 const GRANTS_AT_ONCE = 1_000;
-/** After this many pieces (up to a MiB each), the memory that the state's file is mapped into is given back. */
+/** The state file's mapped memory is released after this many chunks, of up to 1 MiB each. */
 const PIECES_MAPPED = 48;
 /**
- * Most bytes of a key that the mark keeps. The mark goes out with each batch, in the checkpoint and in the guard, and
- * has to fit beside the keys. Cutting is safe: all that sorts before a key's prefix also sorts before the key.
+ * The mark stores at most this many bytes of a key. It is sent with every batch, in the checkpoint
+ * and in the guard, and must fit next to the keys. Truncating is safe, because everything that
+ * sorts before a key's prefix also sorts before the key.
  */
 const MARKED_BYTES = 512;
 
 interface SeedingOptions {
   readonly commits: GuardedCommits;
   readonly signal: AbortSignal;
-  /** How often leases that the destination had lost were granted again. */
+  /** Returns the number of lease recoveries so far. */
   readonly recoveries: () => number;
 }
 
 export interface SeedingTarget {
-  /** Where the destination is to stand. */
+  /** The position to bring the destination to. */
   readonly position: Position;
   readonly state: ConfirmedState;
   /**
-   * The state at the destination's checkpoint, asked for when all else is confirmed; undefined when there is none to
-   * be had.
+   * Returns the state at the destination's checkpoint, or undefined if it is not available. Called
+   * once all earlier entries are confirmed.
    */
   readonly before: () => ConfirmedState | undefined;
   /**
-   * Asked when `before` gives no state: the source's state at another moment. Data at the destination that this state
-   * has is not somebody else's.
+   * Used if `before` returns no state. Returns the source's state at another time: destination data
+   * that it contains is not foreign.
    */
   readonly ours?: () => ConfirmedState | undefined;
-  /** The source's state in a former history, as far as it was written to the destination. */
+  /** The source's state in an earlier history, as far as it was written to the destination. */
   readonly former?: ConfirmedState | undefined;
   /**
-   * For a destination that holds nothing: the rows that lead to `state`, which has its leases now and the rest when
-   * they have ended. undefined = there is something to compare.
+   * Only for an empty destination: the rows that make up `state`. `state` has its leases from the
+   * start, and everything else once the rows have been read.
    */
   readonly rows?: Rows;
-  /** Gives back the memory that the file of `state` is mapped into; called when it is not being read. */
+  /** Releases the mapped memory of the file behind `state`. Called while it is not being read. */
   readonly releaseMapped?: () => Promise<void>;
-  /** Told how many rows are sent, or keys compared, and how many writes they took. */
+  /**
+   * Called with the number of rows sent or keys compared, and the number of writes that they
+   * caused.
+   */
   readonly onProgress: (done: number, writes: number) => void;
-  /** Called when the rows were not enough, and all keys are compared after them. */
+  /** Called if sending the rows was not enough, and all keys are compared afterwards. */
   readonly onComparing?: () => void;
 }
 
 export interface SeedingReport {
-  /** The base of the comparison; `nothing` = the rows were sent as they were read. */
+  /** The base of the comparison; `nothing` if the rows were sent as they were read. */
   readonly base: SeedingMark['base'] | 'nothing';
-  /** Keys compared and what was written, since this process began. */
+  /** The keys compared and written by this process, excluding earlier runs. */
   readonly compared: number;
   readonly puts: number;
   readonly deletes: number;
 }
 
 /**
- * Brings the destination from where it stands to a snapshot's state by writing the difference, in guarded
- * batches. The checkpoint keeps its position until all is there, and tells how far we are, so that a
- * restart goes on. At no moment is a key deleted that the snapshot has.
+ * Brings the destination to a snapshot's state by writing the difference in guarded batches. The
+ * checkpoint keeps its old position until everything is written, and records the progress in a
+ * seeding mark, so that a restart can resume. A key that the snapshot has is never deleted, even
+ * temporarily.
  */
 export class Seeding {
   readonly #parts: DestinationParts;
@@ -87,14 +92,17 @@ export class Seeding {
   readonly #target: SeedingTarget;
   readonly #changedLeases = new Set<bigint>();
   #mark: SeedingMark;
-  /** The state that the destination is known to hold; undefined = its keys have to be read. */
+  /** The state that the destination is known to hold; undefined if its keys must be read. */
   #before: ConfirmedState | undefined;
   /**
-   * A state that we had written to the destination: its keys, users and roles are ours to delete, its leases ours to
-   * revoke.
+   * A state that this pair has written to the destination. Its keys, users and roles may be
+   * deleted, and its leases revoked.
    */
   #ours: ConfirmedState | undefined;
-  /** The destination's users and roles, with permissions under the destination's prefix; undefined = to be read. */
+  /**
+   * The destination's users and roles, with permissions under the destination's prefix; undefined
+   * if they must be read.
+   */
   #authBefore: AuthState | undefined;
   readonly #gathered: OpBuffer;
   #compared = 0;
@@ -113,7 +121,6 @@ export class Seeding {
     this.#mark = { ...target.position, reached: NONE, base: 'state' };
   }
 
-  /** Errors: those of GuardedCommits and the client; the signal's reason. */
   async run(): Promise<void> {
     const { leases, filter, logger } = this.#parts;
     const { commits } = this.#options;
@@ -129,7 +136,8 @@ export class Seeding {
     const { base, reached } = mark;
     logger.info({ ...this.#target.position, base, resumed: reached !== NONE }, 'seeding');
     this.#warnOfMerge();
-    // Once a lost lease is granted again nothing tells that its keys are missing: that has to be noted before.
+    // Write the mark first. Once a lost lease is granted again, nothing else shows that its keys
+    // are missing.
     if (base === 'destination' && reached === NONE) {
       await commits.commit(this.#checkpoint(mark), new Map());
     }
@@ -160,12 +168,15 @@ export class Seeding {
     return await commits.retry('list leases', () => visibleLeaseIds(client, known));
   }
 
-  /** True while nothing at the destination is ours yet. */
+  /** True until the destination has its first position. */
   get #isFirst(): boolean {
     return (this.#options.commits.checkpoint?.index ?? 0) === 0;
   }
 
-  /** True when we have written to the destination, from this history of the source or a former one. */
+  /**
+   * True if this pair has written to the destination, from the source's current history or an
+   * earlier one.
+   */
   get #hasWritten(): boolean {
     return !this.#isFirst || this.#options.commits.checkpoint?.history !== undefined;
   }
@@ -199,7 +210,10 @@ export class Seeding {
     if (before !== undefined && !leases.isSameTtl(before.ttl, ttl)) this.#changedLeases.add(id);
   }
 
-  /** True when this pair has certainly not granted the lease before, so it cannot have ended at the destination. */
+  /**
+   * True if this pair has definitely not granted the lease before, so it cannot have expired at the
+   * destination.
+   */
   #isNewLease(id: bigint): boolean {
     if (!this.#hasWritten) return true;
     return this.#ours !== undefined && this.#ours.getLease(id) === undefined;
@@ -215,7 +229,10 @@ export class Seeding {
     return ownershipOf(filter, commits.checkpoint);
   }
 
-  /** Once merged, a key that the source lacks may be somebody else's, unless we know that it is ours. */
+  /**
+   * After a merge, a key that the source lacks must be treated as foreign unless a local state
+   * contains it.
+   */
   #warnOfMerge(): void {
     if (this.#ownership.keys) return;
     const { logger } = this.#parts;
@@ -224,20 +241,23 @@ export class Seeding {
     if (begun !== undefined) {
       logger.warn(
         { begun, index },
-        'seeding from another snapshot broke off: keys that it wrote and the source deleted since cannot be told ' +
-          'from foreign ones: kept. To have them go, stop, finish with that snapshot, and take this one then',
+        'seeding from another snapshot was interrupted: keys that it wrote and the source has since deleted look like foreign keys, and are kept. To remove them, stop, finish seeding from that snapshot, and then use this one',
       );
     } else if (this.#hasWritten && this.#ours === undefined) {
-      logger.warn('keys deleted at the source meanwhile cannot be told from foreign ones: kept');
+      logger.warn('keys that the source has deleted in the meantime look like foreign keys, and are kept');
     }
   }
 
-  /** The index of another snapshot that was partly written: no state of ours tells which keys it brought. */
+  /**
+   * The index of another snapshot that was partly written. No local state records which keys it
+   * added.
+   */
   get #begunElsewhere(): number | undefined {
     const { index = 0, seeding } = this.#options.commits.checkpoint ?? {};
-    // A mark at or before the checkpoint only says that everything is to be compared.
+    // A mark at or before the checkpoint only requests a full comparison.
     if (seeding === undefined || seeding.index <= index) return undefined;
-    // Only an older snapshot counts: finishing that one after all would tell which keys are ours.
+    // Only an older snapshot matters, because finishing it would establish which keys belong to
+    // this pair.
     return seeding.index < this.#target.position.index ? seeding.index : undefined;
   }
 
@@ -247,7 +267,7 @@ export class Seeding {
     return this.#ours?.getKey(this.#parts.filter.unmap(key)) !== undefined;
   }
 
-  /** Returns true when the operation's key is bound to a lease that no state of ours has. */
+  /** Returns true if the operation's key is bound to a lease that no local state has. */
   #isForeign({ was = 0n }: KeyOp): boolean {
     if (was === 0n) return false;
     return ![this.#target.state, this.#ours, this.#before].some(
@@ -256,9 +276,9 @@ export class Seeding {
   }
 
   /**
-   * Sends rows as they are read. A run that breaks off leaves the mark that all is to be compared, and so does this
-   * one when it gives up: because too many rows are replaced by later ones, or a lease was lost, whose keys
-   * went with it. False = the keys have still to be compared.
+   * Sends the rows as they are read. Returns false if the keys must still be compared, because too
+   * many rows were superseded or a lease was lost along with its keys. In that case, and after an
+   * interruption, the checkpoint keeps the mark that requests a full comparison.
    */
   async #fill(): Promise<boolean> {
     const { filter } = this.#parts;
@@ -267,8 +287,8 @@ export class Seeding {
     if (rows === undefined) return false;
     const before = recoveries();
     const fill = new RowFill(filter, state, rows.compactRevision);
-    // A batch that was under way when the rows were asked for may have arrived by now. The rows are read even then,
-    // because reading loads them.
+    // A batch that was in flight when the rows were requested may have been committed since. The
+    // rows must be read even then, because reading them loads the state.
     const isEmpty = this.#isFirst;
     let read = 0;
     for await (const batch of rows.batches) {
@@ -328,14 +348,14 @@ export class Seeding {
   async #releaseMapped(): Promise<void> {
     this.#pieces += 1;
     if (this.#pieces % PIECES_MAPPED !== 0) return;
-    // A batch under way may fail for a lost lease, whose keys are then read from the state.
+    // An in-flight batch may fail because of a lost lease, and its recovery would read the state.
     await this.#ahead.settle();
     await this.#target.releaseMapped?.();
   }
 
   #pieceDone({ reached, compared }: DifferencePiece): void {
     this.#compared += compared;
-    // Nothing waits to be sent: the next batch may say that we are here.
+    // Nothing is buffered, so the next batch may record this progress.
     if (this.#gathered.isEmpty) this.#mark = { ...this.#mark, reached };
   }
 
@@ -345,7 +365,10 @@ export class Seeding {
     else this.#deletes += 1;
   }
 
-  /** Sends what was gathered, and lets the next batch be found while it is under way. */
+  /**
+   * Sends the buffered operations without waiting, so that the next batch is computed while this
+   * one is in flight.
+   */
   async #flush(reached: ByteString): Promise<void> {
     if (this.#gathered.isEmpty) return;
     const { ops, bytes } = this.#gathered.take();
@@ -356,7 +379,7 @@ export class Seeding {
     } else await this.#commitInParts(checkpoint, ops);
   }
 
-  /** All but the last part leave the mark where the batch before it left it. */
+  /** Only the last part advances the mark. */
   async #commitInParts(done: Checkpoint, ops: ReadonlyMap<ByteString, KeyOp>): Promise<void> {
     const { limits } = this.#parts;
     const { commits } = this.#options;
@@ -371,7 +394,10 @@ export class Seeding {
     }
   }
 
-  /** A lease whose TTL differs is made anew, and that would take its keys along: they are unbound before. */
+  /**
+   * Unbinds the keys of leases whose TTL has changed. Those leases will be recreated, which would
+   * delete their keys.
+   */
   async *#withoutChangedLeases(pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
     for await (const page of pages) {
       yield this.#changedLeases.size === 0
@@ -388,8 +414,9 @@ export class Seeding {
     const { state } = this.#target;
     for (const id of this.#changedLeases) {
       const ttl = state.getLease(id)?.ttl ?? 0;
-      await commits.retry('make a lease anew', async () => {
-        // A run that broke off, or an attempt without an answer, may have come so far: it may bind keys again.
+      await commits.retry('recreate a lease', async () => {
+        // An interrupted run or an unanswered attempt may have recreated it already, and keys may
+        // be bound to it again.
         if (!(await leases.isAsWanted(id, ttl))) await leases.revoke(new Set([id]));
         await leases.grant(new Map([[id, ttl]]));
       });
@@ -408,13 +435,13 @@ export class Seeding {
     const ours = this.#authBefore ?? this.#ours?.auth ?? NEW_AUTH_STATE;
     const held = this.#authBefore ?? {
       ...(await commits.retry('read users and roles', () => readAuth(client))),
-      // The destination's `enabled` is not read. If the source had auth on, we may have enabled it; else it is not ours
-      // to change.
+      // The destination's `enabled` is not read. Auth is disabled only if an earlier source state
+      // had it enabled; otherwise etcd-syncer did not enable it, and leaves it alone.
       enabled: ours.enabled && !wanted.enabled,
     };
     const changes = authDifference(held, wanted, ours);
     for (const change of changes) {
-      // If the destination already has a user of that name, that user keeps none of its former settings.
+      // If the destination already has a user with that name, it keeps none of its former settings.
       const after = change.kind === 'user-add' ? wanted : undefined;
       await commits.retry('change users and roles', () => auth.apply(change, after));
     }
@@ -423,14 +450,15 @@ export class Seeding {
     if (users.length > 0) {
       logger.warn(
         { users: users.map(name => Buffer.from(name, 'latin1').toString('utf8')) },
-        'the destination has users that the source lacks: kept',
+        'the destination has users that the source does not have: keeping them',
       );
     }
   }
 
   /**
-   * Revokes the leases that the snapshot lacks, which have lost their keys by now. A lease that no state knows may be
-   * one that we granted just before a crash: it is revoked if it looks like ours, unless others may have leases there.
+   * Revokes the leases that the snapshot lacks, whose keys are gone by now. A lease that no state
+   * knows may have been granted just before a crash. It is revoked if it looks like one that
+   * etcd-syncer granted, unless the destination is shared.
    */
   async #revokeLeases(there: ReadonlySet<bigint>): Promise<void> {
     const { leases } = this.#parts;
@@ -448,13 +476,15 @@ export class Seeding {
     await commits.retry('revoke leases', () => leases.revokeAbandoned(unknown));
   }
 
-  /** With a mark, the position stays where it was; without, the destination has arrived. */
+  /**
+   * With a mark, the checkpoint keeps its old position. Without one, it moves to the snapshot's.
+   */
   #checkpoint(mark: SeedingMark | undefined): Checkpoint {
     const { writerName } = this.#parts;
     const { commits } = this.#options;
     const { position, state } = this.#target;
     const current = commits.checkpoint;
-    if (current === undefined) throw new SyncerError('INTERNAL', 'seeding without a checkpoint');
+    if (current === undefined) throw new SyncerError('INTERNAL', 'seeding started before the checkpoint was claimed');
     if (mark === undefined) {
       const { clusterId } = current;
       return { clusterId, ...position, revision: state.revision, writer: writerName, partsDone: 0 };

@@ -9,11 +9,11 @@ const LOOKUPS_IN_FLIGHT = 64;
 const RETRY_MS = 500;
 
 /**
- * What to do about a lease that was due for a keepalive:
+ * What to do with a lease that is due for a keepalive:
  *
- *   renew  it carries replicated keys, or no keys at all
- *   leave  it carries only foreign keys, whose owner renews it or lets it expire
- *   gone   it has ended at the destination, and took no replicated key with it
+ * - `renew`: it carries replicated keys, or no keys at all
+ * - `leave`: it carries only foreign keys, whose owner renews it or lets it expire
+ * - `gone`: it has ended at the destination, and no replicated key was deleted with it
  */
 export type LeaseAction = 'renew' | 'leave' | 'gone';
 
@@ -25,18 +25,22 @@ interface SharedLeasesOptions {
 }
 
 /**
- * Tracks who uses each lease at a shared destination, and from that whether this pair may renew or revoke it.
+ * Tracks which leases this pair uses at a shared destination, and decides whether it may renew or
+ * revoke each.
  *
- * A lease is in use from the moment that a replicated key is bound to it until it ends at the source. Such a lease is
- * renewed without further requests. Any other lease is looked up before each keepalive. Without a filter, every
- * lease of the source is in use.
+ * A lease is in use from the moment a replicated key is bound to it until it ends at the source.
+ * Such a lease is renewed without further requests. Any other lease is looked up before each
+ * keepalive. Without a filter, every lease of the source is in use.
  */
 export class SharedLeases {
   readonly #options: SharedLeasesOptions;
   readonly #inUse = new Set<bigint>();
   /** Leases that were seen with only foreign keys. They are not looked up again. */
   readonly #foreign = new Set<bigint>();
-  /** For leases that this process granted and no other client has renewed: when it last granted or renewed each. */
+  /**
+   * For each lease that this process granted and no other client has renewed: the time of its last
+   * grant or renewal.
+   */
   readonly #soleRenewalMs = new Map<bigint, number>();
   readonly #queued = new Set<bigint>();
   /** Leases that a lookup has cleared for one keepalive. */
@@ -95,7 +99,8 @@ export class SharedLeases {
     try {
       await inParallel([...this.#queued], LOOKUPS_IN_FLIGHT, async id => {
         const details = await this.#lookUp(id);
-        // A lease that has left the queue meanwhile has come into use, or has ended at the source.
+        // A lease that has left the queue in the meantime is now in use, or has ended at the
+        // source.
         if (this.#queued.delete(id)) onDecided(id, this.#decide(id, details));
       });
     } catch (error) {
@@ -108,9 +113,10 @@ export class SharedLeases {
   }
 
   /**
-   * Returns true when the lease may be revoked. The caller must have deleted or unbound its own keys, so any key that is
-   * left is foreign. A lease that this pair never used is revoked only if there is no sign of another user: a client of a
-   * promoted prefix may hold it without keys, and bind one at any moment. A lease that is not revoked expires by itself.
+   * Returns true if the lease may be revoked. The caller must have deleted or unbound its own keys,
+   * so any remaining key is foreign. A lease that this pair never used is revoked only if there is
+   * no sign of another user, because a client of a promoted prefix may hold it without keys and
+   * bind one at any moment. A lease that is not revoked expires by itself.
    */
   async mayRevoke(id: bigint): Promise<boolean> {
     const isCandidate = (): boolean => this.isInUse(id) || this.#soleRenewalMs.has(id);

@@ -7,11 +7,11 @@ const PAGE_KEYS = 2_000;
 const PAGE_BYTES = 1024 * 1024;
 
 /**
- * Yields the keys that the destination holds when it is at `state`, ascending, in pages of bounded size. A key whose
- * lease is gone is bound to none.
+ * Yields the keys that the destination should hold at `state`, in ascending order and in pages of
+ * bounded size. A key whose lease no longer exists is reported without a lease.
  *
- * @param after a key of the destination behind which the pages begin; '' = with the first
- * @param prefixes of the source, ascending
+ * @param after a destination key after which to start; '' starts at the beginning
+ * @param prefixes source prefixes, sorted
  */
 export async function* statePages(
   state: StateReader,
@@ -31,7 +31,7 @@ export async function* statePages(
   }
 }
 
-/** Collected in one go: a cursor of the store must not stay open while others write. */
+/** Reads a page synchronously, because a store cursor must not stay open during writes. */
 function onePage(
   state: StateReader,
   filter: KeyFilter,
@@ -55,7 +55,10 @@ function onePage(
   return { page, next: undefined };
 }
 
-/** Returns a function that maps a lease ID to itself, or to 0n when the lease is gone. It caches the state's answers. */
+/**
+ * Returns a caching function that maps a lease ID to itself, or to 0n if the state does not have
+ * the lease.
+ */
 export function liveLeases(state: StateReader): (id: bigint) => bigint {
   const known = new Map<bigint, bigint>();
   return id => {

@@ -2,7 +2,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthMutation, AuthState } from '../../base/model/changes.ts';
 import type { Position, SourceKind, Step } from '../../base/model/position.ts';
 
-/** A change to be made at the destination. Keys are the destination's: filtered, with the prefix renamed. */
+/** A change to make at the destination. Keys are already filtered and renamed. */
 export type Effect =
   | {
       readonly kind: 'put';
@@ -13,7 +13,7 @@ export type Effect =
       readonly was?: bigint;
     }
   | { readonly kind: 'delete'; readonly key: ByteString; readonly was?: bigint }
-  /** Very many deletes. */
+  /** The compact form of a large number of deletes. */
   | {
       readonly kind: 'delete-keys';
       readonly keys: readonly ByteString[];
@@ -24,7 +24,7 @@ export type Effect =
   | { readonly kind: 'compact'; readonly revision: number }
   | ({ readonly kind: 'auth' } & AuthEffect);
 
-/** A change of users and roles, and their state at the source after it. */
+/** A change to users and roles, with their resulting state at the source. */
 export interface AuthEffect {
   readonly mutation: AuthMutation;
   readonly after?: AuthState;
@@ -35,51 +35,84 @@ export interface EntryEffects {
   readonly position: Position;
   readonly revision: number;
   readonly effects: readonly Effect[];
-  /** The entry as it is in the source's log; undefined = not known. */
+  /** The entry as it appears in the source's log, if known. */
   readonly entry?: Step | undefined;
-  /** The destination's keys of a single DeleteRange; set only when `effects` is exactly the deletes in it. */
+  /**
+   * The destination range of a single DeleteRange. Set only if `effects` consists of exactly the
+   * deletes in that range.
+   */
   readonly range?: { readonly start: ByteString; readonly end: ByteString | undefined };
 }
 
-/** The value of the checkpoint key. */
+/**
+ * The value of the checkpoint key at the destination. It records how far replication has got, and
+ * is written in the same transaction as the data.
+ */
 export interface Checkpoint {
   readonly clusterId: bigint;
-  /** The kind of source that `index` and `term` belong to; undefined = raft. */
+  /** The kind of source that `index` and `term` refer to; undefined means raft. */
   readonly source?: SourceKind | undefined;
   readonly index: number;
   readonly term: number;
   /** Source revision after `index`. */
   readonly revision: number;
-  /** Names the process that wrote it; a claim at start changes it, so that late requests of an older process fail. */
+  /**
+   * Identifies the process that wrote it. The claim at startup changes it, so that delayed requests
+   * of an earlier process fail.
+   */
   readonly writer: string;
-  /** The last entry up to `index` that is known by an ID of its own: see entryId. It tells the histories of a source apart. */
+  /**
+   * The last entry up to `index` that has a unique ID (see entryId). It distinguishes the histories
+   * of a source.
+   */
   readonly known?: KnownEntry | undefined;
-  /** Parts of the next entry with effects that are already there, when one entry had to be split. */
+  /**
+   * If the next entry with effects had to be split, the number of its parts that are already
+   * written.
+   */
   readonly partsDone: number;
-  /** Set while the next entry with effects changes users and roles: that may be half done, all keys are whole. */
+  /**
+   * Set while the next entry with effects changes users and roles. That change may be half done,
+   * but the keys are consistent.
+   */
   readonly isChangingAuth?: true | undefined;
   /**
-   * Set while the destination stands at no single revision: it is being brought to a snapshot, or, with an index not beyond
-   * the checkpoint's, something may be missing and everything has to be compared.
+   * Set while the destination matches no single revision of the source. Either it is being seeded
+   * from a snapshot or, if the mark's index is not beyond the checkpoint's, data may be missing and
+   * everything must be compared.
    */
   readonly seeding?: Seeding | undefined;
-  /** Set once the destination was cut over to: nobody replicates into it any more. */
+  /** Set once the destination is promoted. Nothing is replicated to it afterwards. */
   readonly promoted?: Promoted | undefined;
-  /** Hash of the filter that the destination was written with: see filterMark. */
+  /** Hash of the filter that the destination was written with; see filterHash. */
   readonly filter?: string | undefined;
-  /** True when users and roles were not replicated: those of the destination have nothing to do with the position. */
+  /**
+   * True if users and roles were not replicated, so the destination's are unrelated to the
+   * position.
+   */
   readonly skipsAuth?: boolean | undefined;
-  /** True when our keys were merged with those of others: keys that the source lacks may be theirs. */
+  /**
+   * True if the replicated keys were merged with existing ones, so keys that the source lacks may
+   * be foreign.
+   */
   readonly keepsForeign?: boolean | undefined;
-  /** Which history of the source is followed: see judgeHistory. undefined = the first one. */
+  /**
+   * The history of the source that is replicated (see validateHistory); undefined means the first.
+   */
   readonly history?: number | undefined;
-  /** The reason why replication is halted: the source has, or may have, another history than the destination holds. */
+  /**
+   * Why replication is halted, if the source's history differs, or may differ, from the
+   * destination's.
+   */
   readonly diverged?: string | undefined;
-  /** The cluster that is now followed in place of this one. */
+  /** The cluster that has replaced this one as the source. */
   readonly successor?: bigint | undefined;
-  /** A learner of ours that was in the source's log up to here: see expectFormerSeat. It tells the histories of a source apart. */
+  /**
+   * The ID of a learner of etcd-syncer that the source's log contained up to this position (see
+   * `expectFormerSeat`). It distinguishes the histories of a source.
+   */
   readonly seat?: bigint | undefined;
-  /** Clusters whose changes the source gets through other etcd-syncers: see upstreamOf. */
+  /** Clusters whose changes the source receives through other etcd-syncers; see upstreamOf. */
   readonly upstream?: readonly bigint[] | undefined;
 }
 
@@ -88,41 +121,51 @@ export interface KnownEntry {
   readonly id: bigint;
 }
 
-/** The record that replication has ended for good, and of the promotion's progress. */
+/** Records that replication has ended permanently, and how far the promotion has got. */
 export interface Promoted {
-  /** When it ended, as Unix time in milliseconds. */
+  /** When replication ended, as Unix time in milliseconds. */
   readonly atMs: number;
-  /** Everything that the source acknowledged until the seat was given up is here; false until that is known. */
+  /**
+   * True once the destination is known to have every write that the source acknowledged before the
+   * learner was removed.
+   */
   readonly isComplete: boolean;
-  /** The highest revision that the source may have given out, as far as is known. */
+  /** The highest revision that the source may have issued, as far as is known. */
   readonly highestRevision: number;
   /**
-   * When clients were let in, as Unix time in milliseconds; undefined = not yet. The lifetimes of leases begin then.
+   * When the destination was opened to clients, as Unix time in milliseconds; undefined until then.
+   * Lease lifetimes count from this moment.
    */
   readonly openMs: number | undefined;
-  /** A lease granted when clients were let in, which tells how long ago that was; undefined = none was granted yet. */
+  /**
+   * A marker lease, granted when the destination was opened to clients. Its remaining TTL measures
+   * the time since then.
+   */
   readonly witness?: bigint | undefined;
-  /** The destination's revision is raised above this before clients are let in; undefined = left as it is. */
+  /** If set, the destination's revision is raised above this before it is opened to clients. */
   readonly bumpTo: number | undefined;
-  /** Seconds that a lease is given beyond its TTL, for its owner to find the way here. */
+  /** Seconds added to each lease's TTL, to give its owner time to switch to the destination. */
   readonly leaseGrace: number;
-  /** Seconds in which leases may be made anew before clients come; undefined = not noted, the default holds. */
+  /**
+   * Time limit in seconds for recreating leases before the destination is opened to clients;
+   * undefined means the default.
+   */
   readonly leaseLimit?: number | undefined;
-  /** Leases that nobody refreshed in time are revoked. */
+  /** True once the leases that no client renewed in time have been revoked. */
   readonly areLeasesSettled: boolean;
 }
 
-/** How far the destination is on its way from the checkpoint's position to that of a snapshot. */
+/** The progress of seeding, from the checkpoint's position to that of a snapshot. */
 export interface Seeding {
   readonly index: number;
   readonly term: number;
-  /** Keys of the destination up to this one are as in the snapshot; '' = none yet. */
+  /** Destination keys up to and including this one match the snapshot; '' if none do yet. */
   readonly reached: ByteString;
   /** The base of the comparison: the state at the checkpoint, or the keys read from the destination. */
   readonly base: 'state' | 'destination';
 }
 
-/** A held change of users or roles, in its stored form. */
+/** A held change to users or roles, in its stored form. */
 export interface HeldItem {
   readonly code: 'AUTH_HELD' | 'AUTH_PASSWORD_UNKNOWN';
   readonly what: string;

@@ -4,23 +4,31 @@ import type { Position, SourceKind } from '../../base/model/position.ts';
 import type { SourceIdentity } from './refuse-source.ts';
 import type { Checkpoint, Seeding } from './types.ts';
 
-/** The position and identity of the local state, against which the destination's checkpoint is judged. */
+/**
+ * The position and identity of the local state, against which the destination's checkpoint is
+ * validated.
+ */
 export interface LocalPosition extends SourceIdentity {
-  /** The kind of source that the positions belong to; raft unless given. */
+  /** The kind of source that the positions refer to. Defaults to raft. */
   readonly source?: SourceKind;
   readonly confirmed: Position;
-  /** Index of the last checkpoint that the destination confirmed to us; 0 = none. */
+  /** Index of the last checkpoint that the destination confirmed; 0 if none. */
   readonly checkpointIndex: number;
-  /** Which history of the source the local state is of; 0 unless given: the first one. */
+  /** The history of the source that the local state belongs to. Defaults to 0, the first. */
   readonly history?: number;
-  /** Asked before and after the first checkpoint is written. Errors: PAIR_REVERSED. */
+  /**
+   * Called before and after the first checkpoint is written. Throws PAIR_REVERSED if there is a
+   * replication loop.
+   */
   readonly refuseReversed?: () => Promise<void>;
 }
 
 /**
- * Refuses a destination whose checkpoint we cannot continue from. Pure.
+ * Checks that replication can continue from the destination's checkpoint.
  *
- * Errors: DEST_PROMOTED, DEST_CHECKPOINT_LOST, DEST_CHECKPOINT_OLDER, DEST_CHECKPOINT_FOREIGN, those of judgeHistory.
+ * Throws DEST_PROMOTED after a promotion, DEST_CHECKPOINT_LOST or DEST_CHECKPOINT_OLDER if the
+ * destination was rolled back, and DEST_CHECKPOINT_FOREIGN if the checkpoint belongs to another
+ * source. Also throws like validateHistory.
  */
 export function judgeCheckpoint(found: Checkpoint | undefined, local: LocalPosition): void {
   if (found === undefined) {
@@ -30,7 +38,7 @@ export function judgeCheckpoint(found: Checkpoint | undefined, local: LocalPosit
   if (found.clusterId !== local.clusterId) {
     throw new SyncerError(
       'DEST_CHECKPOINT_FOREIGN',
-      `the checkpoint is of cluster ${found.clusterId.toString(16)}, the source is ${local.clusterId.toString(16)}`,
+      `the checkpoint belongs to cluster ${found.clusterId.toString(16)}, but the source is cluster ${local.clusterId.toString(16)}`,
     );
   }
   refusePromoted(found);
@@ -40,7 +48,7 @@ export function judgeCheckpoint(found: Checkpoint | undefined, local: LocalPosit
     throw checkpointGone(found, local.checkpointIndex);
   }
   const terms = [found.term, local.confirmed.term];
-  // A position that came from a 3.4 file has no term.
+  // A position from a 3.4 snapshot file has no term.
   if (
     found.index === local.confirmed.index &&
     found.term !== local.confirmed.term &&
@@ -48,7 +56,7 @@ export function judgeCheckpoint(found: Checkpoint | undefined, local: LocalPosit
   ) {
     throw new SyncerError(
       'DEST_CHECKPOINT_FOREIGN',
-      `entry ${found.index} has term ${found.term} at the destination, ${local.confirmed.term} here`,
+      `entry ${found.index} has term ${found.term} at the destination, but term ${local.confirmed.term} in the data directory`,
     );
   }
 }
@@ -57,70 +65,81 @@ function refuseOtherKind(
   { source = 'raft', index }: Checkpoint,
   ours: SourceKind | undefined,
 ): void {
-  // At the beginning there is no position yet.
+  // A checkpoint at index 0 has no position to misinterpret.
   if (source === (ours ?? 'raft') || index === 0) return;
-  const other = ours === undefined ? 'and a backup counts entries' : `this is --source=${ours}`;
-  const text = `the destination was written with --source=${source}, ${other}: its position says nothing here`;
+  const other = ours === undefined ? 'but a backup file uses raft indexes' : `but this process uses --source=${ours}`;
+  const text = `the destination was written with --source=${source}, ${other}: the positions are not comparable`;
   throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
 }
 
 /**
- * Checks that the destination holds the same history of the source as our log and state. A source that is restored from
- * a backup has a new history, which reuses the entry numbers of the former. A history is named by the moment when an
- * operator ran `resync`, in Unix milliseconds, so that the later of two can be told; 0 is the first. Pure.
+ * Checks that the destination holds the same history of the source as the local log and state. A
+ * source that is restored from a backup has a new history, which reuses the indexes of the old one.
+ * A history is identified by the time at which an operator ran `resync`, in Unix milliseconds, so
+ * that histories are ordered. The first is 0.
  *
- * Errors: HISTORY_SUPERSEDED when ours is a former one; SOURCE_HISTORY_DIVERGED while nobody has decided how to go on,
- * unless the source is gone; DEST_CHECKPOINT_OLDER when the destination was put back to a former one.
+ * Throws:
+ * - HISTORY_SUPERSEDED if the local history is the older one
+ * - DEST_CHECKPOINT_OLDER if the destination was rolled back to an older history
+ * - SOURCE_HISTORY_DIVERGED if a divergence is recorded and unresolved, unless the source is gone
  */
 export function judgeHistory(
   { history: there = 0, successor, diverged }: Checkpoint,
   { history: ours = 0, isGone = false }: Pick<LocalPosition, 'history' | 'isGone'>,
 ): void {
   if (successor !== undefined) {
-    const text = `the source is followed as cluster ${successor.toString(16)} since`;
+    const text = `\`resync\` has switched the destination to cluster ${successor.toString(16)}`;
     throw new SyncerError('HISTORY_SUPERSEDED', text);
   }
   if (there > ours) {
     const since = new Date(there).toISOString();
-    throw new SyncerError('HISTORY_SUPERSEDED', `the source is followed anew since ${since}`);
+    throw new SyncerError('HISTORY_SUPERSEDED', `\`resync\` switched the destination to a new history of the source at ${since}`);
   }
   if (there < ours) {
-    const text = `the destination holds what it had before ${new Date(ours).toISOString()}, when the source was followed anew`;
+    const text = `the destination holds data from before ${new Date(ours).toISOString()}, when \`resync\` switched to a new history of the source`;
     throw new SyncerError('DEST_CHECKPOINT_OLDER', text);
   }
   if (diverged !== undefined && !isGone) throw new SyncerError('SOURCE_HISTORY_DIVERGED', diverged);
 }
 
-/** Makes the error for a destination that confirmed a checkpoint at entry `index`, and now has an older one or none. */
+/**
+ * Builds the error for a destination that confirmed a checkpoint at entry `index`, and now has an
+ * older one or none.
+ */
 export function checkpointGone(found: Checkpoint | undefined, index: number): SyncerError {
   return found === undefined
     ? new SyncerError(
         'DEST_CHECKPOINT_LOST',
-        `the destination has no checkpoint, but confirmed one at entry ${index}`,
+        `the destination has no checkpoint, although it confirmed one at entry ${index}`,
       )
     : new SyncerError(
         'DEST_CHECKPOINT_OLDER',
-        `the checkpoint is at entry ${found.index}, but a later one was confirmed, at entry ${index}`,
+        `the checkpoint is at entry ${found.index}, although the destination confirmed a later one at entry ${index}`,
       );
 }
 
-/** Nobody replicates into a destination that was cut over to. Errors: DEST_PROMOTED. */
+/**
+ * Throws DEST_PROMOTED if the destination was promoted, since nothing may be replicated to it
+ * afterwards.
+ */
 export function refusePromoted({ index, promoted }: Checkpoint): void {
   if (promoted === undefined) return;
   const since = new Date(promoted.atMs).toISOString();
   throw new SyncerError(
     'DEST_PROMOTED',
-    `the destination was promoted at ${since}, standing at entry ${index}`,
+    `the destination was promoted at ${since}, after entry ${index}`,
   );
 }
 
 /**
- * Converts a checkpoint for a process that follows the same etcd cluster in another way (raft or watch). Pure.
+ * Converts a checkpoint for a process that reads the same etcd cluster in a different way (raft or
+ * watch).
  *
- * A learner's checkpoint has a revision, after which a watch can begin. A watch's revision names no log entry, so a
- * learner has to compare the destination with the source's current state.
+ * A learner's checkpoint has a revision, from which a watch can continue. A watch's revision does
+ * not identify a log entry, so a learner must compare the destination with the source's current
+ * state.
  *
- * @param kind how we follow the source
+ * @param kind how this process reads the source
  */
 export function checkpointFor(
   found: Checkpoint | undefined,
@@ -145,10 +164,11 @@ export function checkpointFor(
 }
 
 /**
- * Returns the seeding mark for a destination whose content is unknown: it has to be compared with the source as the
- * source was at the destination's last entry.
+ * Returns the seeding mark for a destination whose content is unknown. It requests a full
+ * comparison with the source's state as of the destination's last entry.
  *
- * @param found the destination's checkpoint. While an entry is only partly written, only the newest state will do
+ * @param found the destination's checkpoint. If an entry is only partly written, the mark requests
+ *   the newest state instead.
  */
 export function toCompare(found: Checkpoint | undefined): Seeding {
   const { index = 0, partsDone = 0, seeding = { index } } = found ?? {};

@@ -21,11 +21,11 @@ import type { Checkpoint, EntryEffects, Promoted } from './types.ts';
 import type { LocalPosition } from './validate-checkpoint.ts';
 
 /*
- * Brings effects to the destination, each exactly once. Read this file, then batch-sender.ts and
- * guarded-commits.ts; planner/ is the pure part. It does not know what kind of source there is.
+ * Writes effects to the destination exactly once, independently of the kind of source. Read this
+ * file, then batch-sender.ts and guarded-commits.ts. planner/ holds the pure logic.
  */
 
-/** Counters for metrics and status; they only grow. */
+/** Monotonic counters for metrics and status. */
 interface WriterStats extends Readonly<CommitStats> {
   readonly splitEntries: number;
 }
@@ -35,29 +35,30 @@ export interface WriterOptions
     Pick<CommitOptions, 'fence' | 'onRetry' | 'onRecovered'> {
   readonly onNonempty: OnNonempty;
   /**
-   * Everything up to `position` is at the destination. Resolves when the state has taken note; its rejection ends
-   * `run`.
+   * Called when the destination has everything up to `position`. Resolves when the local state is
+   * updated. A rejection ends `run`.
    */
   readonly onConfirmed: (position: Position, checkpointIndex: number) => Promise<void>;
   readonly onBatch?: (batch: Batch, seconds: number) => void;
-  /** Told of failures outside the batches, such as of a compaction, which do not stop the writes. */
+  /** Called with failures that do not stop the writer, such as a failed compaction. */
   readonly onTrouble?: ((error: SyncerError) => void) | undefined;
-  /** Time from an unanswered request about users and roles to their first check; see LateAuth. */
+  /** Delay from an unanswered auth request to its first check; see AuthRecheck. */
   readonly lateAuthMs?: number | undefined;
 }
 
-/** Work that is done while nothing else is written. */
+/** Work that runs while no other write is in flight. */
 interface Job {
-  /** `at-end` = when all submitted entries are confirmed; `next` = before the next batch. */
+  /** `at-end` runs once all submitted entries are confirmed; `next` runs before the next batch. */
   readonly when: 'at-end' | 'next';
   readonly run: () => Promise<void>;
   readonly reject: (reason: unknown) => void;
 }
 
 /**
- * Writes effects to the destination in order, each batch in a guarded transaction. While one is under way the next one
- * fills up: no waiting when idle, large batches when busy. Batches that only write keys are sent while others are under
- * way, as far as it pays (planner/pacing.ts); anything else waits until all before it is confirmed.
+ * Writes effects to the destination in order, each batch in a guarded transaction. The next batch
+ * fills while one is in flight, which gives low latency when idle and large batches under load.
+ * Batches that only write keys are pipelined (see planner/pacing.ts). Anything else waits until all
+ * earlier batches are confirmed.
  */
 export class DestinationWriter {
   readonly #options: WriterOptions;
@@ -74,11 +75,11 @@ export class DestinationWriter {
   /** Notified when the writer may have become idle, or has ended. */
   readonly #progress = new Condition();
   #wake: (() => void) | undefined;
-  /** False while the loop waits for an answer, or until another batch may be sent. */
+  /** False while the loop is waiting for a response, or for the pacing to allow another batch. */
   #newEntriesWake = true;
-  /** Jobs in the order of their requests; a running job stays in the list. */
+  /** In order of request. A job stays in the list while it runs. */
   readonly #jobs: Job[] = [];
-  /** Resolves when the state has taken note of all that was confirmed. */
+  /** Resolves when the local state has caught up with everything that was confirmed. */
   #stateNoted: Promise<void> = Promise.resolve();
   #failure: SyncerError | undefined;
   #isRecovering = false;
@@ -124,7 +125,7 @@ export class DestinationWriter {
     return { ...this.#commits.stats, splitEntries: this.#sender.splitEntries };
   }
 
-  /** The last checkpoint known to be at the destination. */
+  /** The last checkpoint that is known to be committed. */
   get checkpoint(): Checkpoint | undefined {
     return this.#commits.checkpoint;
   }
@@ -134,13 +135,13 @@ export class DestinationWriter {
     return this.#revision;
   }
 
-  /** False while the destination is seeded, or an entry that had to be split is only partly there. */
+  /** False while the destination is being seeded, or a split entry is only partly written. */
   get consistent(): boolean {
     const { partsDone = 0, seeding } = this.checkpoint ?? {};
     return !this.#sender.isSplitting && partsDone === 0 && seeding === undefined;
   }
 
-  /** True when we have written nothing yet, and the destination was empty before. */
+  /** True if the destination was empty and nothing has been written to it yet. */
   get isBlank(): boolean {
     const { index, partsDone, isChangingAuth, seeding } = this.checkpoint ?? {};
     const isUntouched =
@@ -157,10 +158,9 @@ export class DestinationWriter {
   }
 
   /**
-   * Meets the destination: reads its checkpoint, decides whether it is ours to go on with, makes room
-   * before the first one, and claims it. Unreachable is retried.
-   *
-   * Errors: those of refuseSource and judgeCheckpoint, DEST_NOT_EMPTY, permanent ones of the client.
+   * Reads the destination's checkpoint, validates it, applies --on-nonempty, and claims it. Retries
+   * while the destination is unreachable. Throws like refuseSource, validateCheckpoint and
+   * neededSeeding.
    */
   async open(local: LocalPosition): Promise<Checkpoint> {
     const { leases, filter, onNonempty } = this.#options;
@@ -169,14 +169,15 @@ export class DestinationWriter {
       claimTerms(found, this.#options, options),
     );
     leases.setScope(new LeaseScope(filter, claimed));
-    // Nobody else writes from here on, but a request of before may still be on its way.
+    // The claim fences all transactions, but an earlier process's standalone put may still be in
+    // flight.
     if (claimed.partsDone > 0 || claimed.seeding !== undefined) await this.#lonePut.end();
     return claimed;
   }
 
   /**
-   * Keeps alive the destination's leases that an older state has, until `reconcileLeases`: the newer state may have to
-   * come from a snapshot first, which may take longer than they last. Errors: those of `reconcileLeases`.
+   * Keeps the leases of an older state alive until `reconcileLeases`. The newer state may first
+   * have to be loaded from a snapshot, which can take longer than their TTL.
    */
   async keepLeases(state: ConfirmedState): Promise<void> {
     await this.#recovery.adopt(state);
@@ -184,12 +185,14 @@ export class DestinationWriter {
   }
 
   /**
-   * Brings the destination's leases in line with the state, before anything else is replicated, and keeps
-   * them alive from then on. Waits for `run`: after a seeding, which keeps leases alive, one may be lost meanwhile, and two
-   * recoveries at a time would take each other's checkpoints for their own. Errors: permanent ones of the client; the
-   * abort's reason when the writer is stopped.
+   * Brings the destination's leases in line with the state before anything else is replicated, and
+   * keeps them alive from then on.
    *
-   * @param state the state at the destination's checkpoint; it is read again later
+   * Runs as a job of `run`. Seeding already renews leases, so one may be reported lost in the
+   * meantime, and two concurrent recoveries would mistake each other's checkpoints for their own.
+   * Rejects if the writer is stopped.
+   *
+   * @param state the state at the destination's checkpoint; later recoveries read it again
    */
   async reconcileLeases(state: ConfirmedState): Promise<void> {
     await this.#exclusively('at-end', () => this.#recovery.reconcile(state));
@@ -197,8 +200,8 @@ export class DestinationWriter {
   }
 
   /**
-   * Brings the destination to a snapshot's state, when everything submitted is confirmed; nothing may be
-   * submitted meanwhile. Errors: those of Seeding; the abort's reason when the writer is stopped.
+   * Brings the destination to a snapshot's state, once all submitted entries are confirmed. Nothing
+   * may be submitted in the meantime. Rejects if the writer is stopped.
    */
   async seed(target: SeedingTarget): Promise<SeedingReport> {
     const { signal } = this.#abort;
@@ -206,7 +209,7 @@ export class DestinationWriter {
     const options = { commits: this.#commits, signal, recoveries };
     const seeding = new Seeding(this.#options, options, target);
     await this.#exclusively('at-end', () => {
-      // A lease that is lost from now on comes back with the keys of the snapshot.
+      // A lease that is lost from now on is restored with the snapshot's keys.
       this.#recovery.use(target.state);
       return seeding.run();
     });
@@ -214,8 +217,8 @@ export class DestinationWriter {
   }
 
   /**
-   * Ends replication: the checkpoint says so from now on, and every later write of anybody's is refused. Everything
-   * submitted must be confirmed. Errors: those of GuardedCommits.commit.
+   * Ends replication by writing a promoted checkpoint, once all submitted entries are confirmed. No
+   * etcd-syncer can replicate to the destination afterwards.
    */
   async promote(position: Position, revision: number, promoted: Promoted): Promise<void> {
     const { clusterId, writerName } = this.#options;
@@ -225,26 +228,30 @@ export class DestinationWriter {
     );
   }
 
-  /** Revokes leases that entries up to the checkpoint revoked, where a process that died left them over. */
+  /**
+   * Revokes leases that were revoked by entries up to the checkpoint, but that a crashed process
+   * left at the destination.
+   */
   async revokeLeftOver(ids: readonly bigint[]): Promise<void> {
     await this.#recovery.revokeLeftOver(ids);
   }
 
   /**
-   * Repairs the named keys, leases, users and roles of the destination, between two batches. Errors: REPAIR_NOT_NOW,
-   * those of Repair; the abort's reason when the writer is stopped.
+   * Repairs the named keys, leases, users and roles between two batches. Throws REPAIR_NOT_NOW if
+   * another repair is running, or the destination is promoted or not yet consistent. Rejects if the
+   * writer is stopped.
    */
   async repair(request: RepairRequest): Promise<RepairReport> {
     if (this.#jobs.some(({ when }) => when === 'next')) {
-      throw new SyncerError('REPAIR_NOT_NOW', 'another repair is under way');
+      throw new SyncerError('REPAIR_NOT_NOW', 'another repair is in progress');
     }
     return await this.#exclusively('next', () => this.#repairNow(request));
   }
 
   /**
-   * Makes leases anew that are too short at the destination, once all that was submitted is confirmed: of those that have
-   * new TTLs (in seconds), and those that an earlier process has left so. Errors: those of Repair; the abort's reason when
-   * the writer is stopped.
+   * Recreates leases whose TTL at the destination is too short, once all submitted entries are
+   * confirmed. Covers the leases in `ttls`, which have new TTLs in seconds, and those that an
+   * earlier process left too short. Rejects if the writer is stopped.
    */
   async lengthenLeases(ttls: readonly { id: bigint; ttl: number }[]): Promise<void> {
     const { leases } = this.#options;
@@ -258,35 +265,41 @@ export class DestinationWriter {
     await this.#exclusively('next', () => this.#repairNow(request));
   }
 
-  /** After `stop`: leaves no checkpoint behind, since nobody is to go on here. */
+  /** Deletes the checkpoint, for a pair that should not have been started. Call after `stop`. */
   async withdraw(): Promise<void> {
     await this.#commits.withdraw();
   }
 
-  /** Names in the checkpoint the clusters whose changes the source gets through other etcd-syncers. */
+  /**
+   * Records in the checkpoint the clusters whose changes the source receives through other
+   * etcd-syncers.
+   */
   nameUpstream(clusterIds: readonly bigint[]): void {
     this.#commits.nameUpstream(clusterIds);
     if (this.#sender.refreshInMs === 0) this.#wake?.();
   }
 
-  /** Names in the checkpoint the seat through which the data came; undefined = none, as when it came from a file. */
+  /**
+   * Records in the checkpoint the learner through which the data arrived; undefined if there is
+   * none, as for a snapshot file.
+   */
   nameSeat(seat: bigint | undefined): void {
     this.#commits.nameSeat(seat);
     if (this.#sender.refreshInMs === 0) this.#wake?.();
   }
 
-  /** Takes the effects of the next entry. */
+  /** Queues the effects of the next entry. */
   submit(entry: EntryEffects): void {
     this.#queue.push(entry);
     if (this.#newEntriesWake) this.#wake?.();
   }
 
-  /** Resolves when there is room for more. Rejects when the writer is stopped. */
+  /** Resolves when the queue has room. Rejects if the writer is stopped. */
   async room(): Promise<void> {
     await this.#queue.room(this.#abort.signal);
   }
 
-  /** Notes a lease that the destination has lost, with its keys, to be recovered. */
+  /** Schedules the recovery of a lease that the destination has lost, along with its keys. */
   leaseLost(id: bigint): void {
     // After a promotion, keys and leases belong to the destination's clients.
     if (this.checkpoint?.promoted !== undefined) return;
@@ -294,7 +307,7 @@ export class DestinationWriter {
     this.#wake?.();
   }
 
-  /** Notes that a request about a user or role had no answer, so that it is checked later. */
+  /** Schedules a recheck of a user or role after a request about it got no response. */
   authUnanswered(subject: string): void {
     this.#lateAuth.note(subject);
   }
@@ -304,7 +317,7 @@ export class DestinationWriter {
     return this.#lateAuth.subjects;
   }
 
-  /** Sends until stopped. Rejects with the first error that a retry cannot fix. */
+  /** Sends batches until stopped. Rejects with the first error that a retry cannot fix. */
   async run(): Promise<void> {
     try {
       await this.#sendAll();
@@ -316,8 +329,8 @@ export class DestinationWriter {
   }
 
   /**
-   * Waits until everything submitted is confirmed and noted; false when `timeoutMs` passed before, or
-   * the writer has failed or is stopped.
+   * Waits until all submitted entries are confirmed and the local state is updated. Returns false
+   * if the timeout expires, or the writer fails or stops, before then.
    */
   async drain(timeoutMs: number): Promise<boolean> {
     await this.#progress.until(() => this.isIdle || this.#hasEnded, { timeoutMs });
@@ -325,7 +338,9 @@ export class DestinationWriter {
     return this.isIdle;
   }
 
-  /** Stops at once. A request under way may still land; nothing is confirmed any more. */
+  /**
+   * Stops immediately. An in-flight request may still be applied, but nothing more is confirmed.
+   */
   stop(): void {
     this.#abort.abort();
     this.#options.leases.stop();
@@ -344,8 +359,8 @@ export class DestinationWriter {
   }
 
   /**
-   * Sends a plain batch ahead of the answers. Everything else waits until all batches are answered; work that is due
-   * (see `#due`) then comes before the next batch.
+   * Pipelines the next batch if it only writes keys. Anything else waits until no batch is in
+   * flight, and due work (see `#dueWork`) then takes priority over the next batch.
    */
   async #nextStep(): Promise<void> {
     const tooEarlyMs = this.#queue.waiting === 0 ? 0 : this.#paced.waitMs;
@@ -360,7 +375,7 @@ export class DestinationWriter {
     await this.#sendAlone(planned);
   }
 
-  /** The work to do before the next batch: lost leases, late auth requests, or a job; undefined = none. */
+  /** The work to do before the next batch, if any: a lease recovery, an auth recheck or a job. */
   get #due(): (() => Promise<void>) | undefined {
     if (this.#lostLeases.size > 0) return () => this.#recoverLostLeases();
     if (this.#mayCompareAuth) return () => this.#settleLateAuth();
@@ -369,7 +384,7 @@ export class DestinationWriter {
     return job && (() => this.#runJob(job));
   }
 
-  /** Waits for work. The checkpoint is written now and then all the same. */
+  /** Waits for work, and refreshes the checkpoint periodically in the meantime. */
   async #idle(): Promise<void> {
     const { refreshInMs } = this.#sender;
     if (refreshInMs === 0) await this.#sender.refresh();
@@ -396,7 +411,7 @@ export class DestinationWriter {
     this.#paced
       .send(this.#sender.checkpointOf(batch), batch.ops, (result, tookMs) => {
         if (result === 'refused') {
-          // All batches sent after it are refused too. After the last refusal their entries are planned again.
+          // All later batches are refused too. Their entries are requeued after the last refusal.
           if (this.#paced.underWay === 0) this.#queue.sendAgain();
           return;
         }
@@ -409,7 +424,7 @@ export class DestinationWriter {
       .finally(() => this.#wake?.());
   }
 
-  /** Does `work` in the loop's own turn, with nothing else being written. */
+  /** Runs `work` from the send loop, while no other write is in flight. */
   #exclusively<T>(when: Job['when'], work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       // A stopped writer would neither run the job nor reject it.
@@ -430,7 +445,7 @@ export class DestinationWriter {
     }
   }
 
-  /** Waits until there may be something to do, but not for longer than `maxMs`. */
+  /** Waits until there may be work, for at most `maxMs`. */
   async #sleep(newEntriesWake: boolean, maxMs = Number.POSITIVE_INFINITY): Promise<void> {
     const timer = Number.isFinite(maxMs) ? setTimeout(() => this.#wake?.(), maxMs) : undefined;
     await new Promise<void>(resolve => {
@@ -457,11 +472,11 @@ export class DestinationWriter {
     if (this.checkpoint?.promoted !== undefined) {
       throw new SyncerError(
         'REPAIR_NOT_NOW',
-        'the destination was promoted: it is what counts now',
+        'the destination was promoted, so its data is now authoritative',
       );
     }
     if (state === undefined || !this.consistent) {
-      const text = 'the destination does not stand at one revision of the source yet';
+      const text = 'the destination does not match a single revision of the source yet';
       throw new SyncerError('REPAIR_NOT_NOW', text);
     }
     const recovery = this.#recovery;
@@ -469,8 +484,8 @@ export class DestinationWriter {
     try {
       return await repair.run(request);
     } catch (error) {
-      // Stop, so that the next start compares a half-done repair: the next batch would mark the destination as
-      // consistent.
+      // Stop, so that the next start compares the destination after a partial repair. Another batch
+      // would mark it as consistent.
       if (!this.consistent) this.#failure ??= toSyncerError(error);
       throw error;
     }
@@ -492,9 +507,9 @@ export class DestinationWriter {
 
   async #recoverLostLeases(): Promise<void> {
     const lost = [...this.#lostLeases];
-    // Cleared first: a lease may be lost again while it is being brought back.
+    // Clear first, because a lease may be lost again during its recovery.
     this.#lostLeases.clear();
-    // Replication may have ended since they were noted.
+    // Replication may have ended since the losses were reported.
     if (this.checkpoint?.promoted !== undefined) return;
     this.#isRecovering = true;
     await this.#recovery.recover(lost);

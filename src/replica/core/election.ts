@@ -1,33 +1,40 @@
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import { nextLeadership } from './terms.ts';
 
-/** Pause between two questions to a member. Less than its election timeout. */
+/** Interval between requests to a member. Must be shorter than the member's election timeout. */
 const ASK_MS = 250;
 /**
- * Time without a vote after which members count as following another leader. Members with a leader ignore vote
- * requests; after a former process of ours that lasts only for their election timeout.
+ * After this long without a vote response, the members are assumed to follow another leader. A
+ * member that has a leader ignores vote requests. If that leader was a previous etcd-syncer
+ * process, this lasts only one election timeout.
  */
 const FOLLOWED_MS = 10_000;
 /** An index beyond the end of any log. */
 const BEYOND = 2 ** 47;
 
-/** The end of our log; undefined = a new log is to replace what the members have. */
+/**
+ * The candidate's last entry; undefined if it campaigns to replace the members' logs with a new
+ * one.
+ */
 export type LogEnd = { readonly index: number; readonly logTerm: number } | undefined;
 
 export type Question = Partial<Message> & Pick<Message, 'type'>;
 
-/** Our election as leader: the real members are asked for their terms, and then for their votes in a term above these. */
+/**
+ * Runs etcd-syncer's campaign to lead the standby. It first learns the real members' terms, then
+ * requests their votes in a higher term.
+ */
 export class Election {
   readonly #size: number;
   readonly #heard = new Map<bigint, number>();
   readonly #votes = new Map<bigint, boolean>();
-  /** The term that we campaign in; undefined = we don't campaign. */
+  /** The term of the current campaign; undefined if none is running. */
   #term: number | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
-  /** Time of the last answer, or of our last report that none comes. */
+  /** When the timeout for a vote response was last restarted. */
   #answeredMs = 0;
 
-  /** @param size number of real members */
+  /** @param size the number of real members */
   constructor(size: number) {
     this.#size = size;
   }
@@ -36,7 +43,10 @@ export class Election {
     return this.#term !== undefined;
   }
 
-  /** True when a majority has told its terms, so one of them knows the newest term that was voted in. */
+  /**
+   * True once a majority has reported its terms. At least one of those members knows the latest
+   * term in which a leader was elected.
+   */
   get knowsTerms(): boolean {
     return this.isMajority(this.#heard.size);
   }
@@ -53,7 +63,9 @@ export class Election {
     this.#heard.delete(member);
   }
 
-  /** The next term to campaign in, above what was heard and `highest`, our own last one. */
+  /**
+   * Picks a term above all reported terms and above `highest`, the last term that etcd-syncer used.
+   */
   nextTerm(highest: number, chance: number): number {
     return nextLeadership(Math.max(highest, ...this.#heard.values()), chance);
   }
@@ -65,14 +77,14 @@ export class Election {
     this.#answeredMs = nowMs;
   }
 
-  /** Ends the campaign, as we or another lead. A new campaign has to ask for the terms again. */
+  /** Ends the campaign, whether won or lost. The next campaign has to learn the terms again. */
   end(): void {
     this.#term = undefined;
     this.#heard.clear();
     this.#askedMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Returns the questions to send to members now; none until ASK_MS after the last ones. */
+  /** Returns the requests that are due, at most once per REQUEST_INTERVAL_MS. */
   questions(nowMs: number, members: readonly bigint[], log: LogEnd): [bigint, Question][] {
     if (nowMs - this.#askedMs < ASK_MS) return [];
     this.#askedMs = nowMs;
@@ -82,15 +94,17 @@ export class Election {
       ...(log ?? { index: BEYOND, logTerm: (term ?? 0) - 1 }),
     };
     return members.flatMap((id): [bigint, Question][] => [
-      // A member answers this PreVote with its own term, whatever that is, and changes nothing.
+      // A member responds to a PreVote for term 1 with its current term, without changing its
+      // state.
       [id, { type: MessageType.PreVote, term: 1 }],
       ...(term === undefined || this.#votes.has(id) ? [] : [[id, vote] as [bigint, Question]]),
     ]);
   }
 
   /**
-   * Takes a vote. `refused`: nobody else is voted for in our term, so a majority has entries that our log lacks. Those
-   * members have not voted yet, and can be asked again.
+   * Counts a vote. No other candidate uses this term, so `refused` means that a majority has
+   * entries that the candidate lacks. Those members have not cast their vote, and can be asked
+   * again.
    */
   voted({ from, term, reject }: Message): 'won' | 'refused' | undefined {
     if (term !== this.#term) return undefined;
@@ -102,7 +116,10 @@ export class Election {
     return 'refused';
   }
 
-  /** `outdated`: members are past our term. `ignored`: they are connected, and follow somebody else. */
+  /**
+   * Returns `outdated` if a member has a higher term than the campaign, and `ignored` if a majority
+   * is connected but follows another leader.
+   */
   judge(nowMs: number): 'outdated' | 'ignored' | undefined {
     if (Math.max(...this.#heard.values()) > (this.#term ?? 0)) return 'outdated';
     if (this.#votes.size > 0 || !this.knowsTerms) this.#answeredMs = nowMs;

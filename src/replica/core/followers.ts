@@ -5,34 +5,39 @@ import type { Places } from './log-map.ts';
 import { Progress } from './progress.ts';
 
 const PROBE_MS = 500;
-/** The index where each log begins: a member that is probed there answers with its commit index. */
+/** A member that is probed at this index responds with its commit index. */
 const START = 0;
-/** An index beyond any log that members still accept: a member that is probed there answers with its last index. */
+/**
+ * An index beyond the end of any log, but still accepted by etcd. A member that is probed here
+ * responds with its last index.
+ */
 const BEYOND = 2 ** 47;
 
-/** The log that the members are to follow. */
+/** The leader's log, as the followers need to see it. */
 export interface LeadersLog {
-  /** undefined while a new log is to begin. */
+  /** undefined until a new log has been started. */
   readonly places: Places | undefined;
-  /** The last place. */
   readonly end: number;
-  /** The term of messages. */
+  /** The term that outgoing messages carry. */
   readonly term: number;
-  /** The first place of this leadership: once a majority has it, all entries before it are committed, too. */
+  /**
+   * The index of the first entry of this leadership. Once a majority has it, all earlier entries
+   * are committed too.
+   */
   readonly since: number;
 }
 
 export interface FollowersOptions {
-  /** Our member that speaks. */
+  /** The virtual member that acts as the leader. */
   readonly id: bigint;
   readonly members: readonly bigint[];
   readonly log: () => LeadersLog;
   readonly send: (message: Message) => void;
-  /** Called when a member has committed entries that are not in our log. */
+  /** Called when a member has committed entries that are not in the leader's log. */
   readonly onUnknownHistory: (member: bigint) => void;
 }
 
-/** The dialogue with the real members: how far the log of each matches ours, and what a majority has. */
+/** Tracks the replication progress of the real members, and derives the commit index from it. */
 export class Followers {
   readonly #options: FollowersOptions;
   readonly #members: ReadonlyMap<bigint, Progress>;
@@ -43,7 +48,7 @@ export class Followers {
     this.#members = new Map(options.members.map(id => [id, new Progress(id)]));
   }
 
-  /** The last place that a majority has. */
+  /** The highest index that a majority of the real members has stored. */
   get commit(): number {
     return this.#commit;
   }
@@ -52,12 +57,14 @@ export class Followers {
     return [...this.#members.values()];
   }
 
-  /** The members that have streams to us. */
   get there(): readonly Progress[] {
     return this.all.filter(({ state }) => state !== 'away');
   }
 
-  /** True when half of the members or more wait for a database: no majority can serve clients then. */
+  /**
+   * True if at least half of the members are waiting for a snapshot, so that no majority can serve
+   * clients.
+   */
   get needDatabases(): boolean {
     const waiting = this.all.filter(({ state }) => state === 'behind' || state === 'installing');
     return 2 * waiting.length >= this.#members.size;
@@ -67,7 +74,10 @@ export class Followers {
     return this.#members.get(id);
   }
 
-  /** Greets all connected members anew: their progress dates from another leadership. */
+  /**
+   * Restarts the handshake with all connected members, whose recorded progress belongs to an
+   * earlier leadership or log.
+   */
   greetAll(): void {
     for (const member of this.there) this.greet(member);
   }
@@ -86,14 +96,20 @@ export class Followers {
     }
   }
 
-  /** Compares a log that has just begun with those of the members that were asked for their last index. */
+  /**
+   * Call this when a new log has been started. Probes the members that were asked for their last
+   * index against it.
+   */
   begun(): void {
     for (const member of this.all) {
       if (member.state === 'probing' && member.probe === BEYOND) this.#compare(member);
     }
   }
 
-  /** Gives up the log: members are asked for their last index, so that a new log can begin after it. */
+  /**
+   * Call this when the log is discarded. Asks the members for their last index, so that the new log
+   * can start after it.
+   */
   forget(): void {
     for (const member of this.all) {
       member.end = undefined;
@@ -101,7 +117,7 @@ export class Followers {
     }
   }
 
-  /** Takes an answer of a connected member. */
+  /** Handles a MsgHeartbeatResp or MsgAppResp from a connected member. */
   answered(member: Progress, answer: Message): void {
     if (answer.type === MessageType.HeartbeatResp) {
       const isOfNow = compareBytes(answer.context, contextOf(member)) === 0;
@@ -110,19 +126,25 @@ export class Followers {
     else if (member.state === 'probing') this.#probed(member, answer);
   }
 
-  /** Returns an append after `index`, without entries. */
+  /** Builds a MsgApp without entries, with `index` as the preceding index. */
   append(member: Progress, index: number): Message {
     const logTerm = this.#options.log().places?.termAt(index) ?? 0;
     return this.#message(member, { type: MessageType.App, commit: this.#commit, index, logTerm });
   }
 
-  /** Sends a heartbeat. A commit index beyond the member's log would crash it, and its disk may have been lost. */
+  /**
+   * Sends a heartbeat. It carries no commit index beyond what the member has acknowledged in this
+   * session: the member may have lost its disk, and etcd panics on a commit index beyond its log.
+   */
   #heartbeat(member: Progress): void {
     const commit = member.state === 'following' ? Math.min(member.match, this.#commit) : 0;
     this.#send(member, { type: MessageType.Heartbeat, commit, context: contextOf(member) });
   }
 
-  /** Probes a member whose commit index is known: at the end of our log, or without a log for the end of its own. */
+  /**
+   * Continues with a member whose commit index is known: probes it at the leader's last index or,
+   * if there is no log yet, asks for the member's own last index.
+   */
   #compare(member: Progress): void {
     const { places, end } = this.#options.log();
     if (places === undefined) this.#ask(member, BEYOND);
@@ -158,7 +180,10 @@ export class Followers {
     }
   }
 
-  /** Handles a rejected probe. The member's committed entries have to match ours, or lie before our log. */
+  /**
+   * Handles a rejected probe. The member's committed entries must either match the leader's log or
+   * precede its base.
+   */
   #mismatched(member: Progress, places: Places, { index, rejectHint, logTerm }: Message): void {
     const { committed, id } = member;
     if (index <= committed) {
@@ -177,12 +202,14 @@ export class Followers {
       member.acknowledged(Math.min(index, member.next - 1));
       this.#advance();
     } else if (index > member.match) {
-      // Entries were lost on their way.
+      // Entries were lost in transit.
       this.#ask(member, Math.max(member.match, Math.min(rejectHint, index - 1)));
     }
   }
 
-  /** Commits the entries that a majority has, and tells the members. */
+  /**
+   * Advances the commit index to the highest entry that a majority has, and notifies the members.
+   */
   #advance(): void {
     const { since, end } = this.#options.log();
     const matches = this.all.map(({ match }) => match).sort((a, b) => b - a);
@@ -190,7 +217,7 @@ export class Followers {
     if (place <= this.#commit || place < since) return;
     this.#commit = place;
     for (const member of this.all) {
-      // Others are told with the entries that they are sent now.
+      // Members that still lack entries get the new commit index with their next append.
       if (member.state !== 'following' || member.next <= end) continue;
       this.#options.send(this.append(member, member.next - 1));
     }
@@ -206,7 +233,10 @@ export class Followers {
   }
 }
 
-/** The context of a heartbeat: the member's session, which comes back with the answer. */
+/**
+ * Encodes the member's session number as a heartbeat context, which the member echoes in its
+ * response.
+ */
 function contextOf({ session }: Progress): Uint8Array {
   return Uint8Array.of(session >>> 24, session >>> 16, session >>> 8, session);
 }

@@ -10,79 +10,98 @@ import { PromotionState } from './promotion-state.ts';
 import { lastTermOf, leadershipOf } from './terms.ts';
 import type { Batch, LeaderEvent, LeaderReady, LeaderRecord, MemberView } from './types.ts';
 
-/** Heartbeat interval, etcd's default: a member that hears nothing for ten times as long looks for another leader. */
+/**
+ * etcd's default heartbeat interval. A member starts an election after ten intervals without a
+ * heartbeat.
+ */
 const BEAT_MS = 100;
-/** Most spans that are kept for members that are away. */
+/** Maximum number of spans to keep for disconnected members. */
 const MAX_SPANS = 1_000;
-/** The same while a connected member may be waiting for a snapshot: it needs every span after that snapshot. */
+/**
+ * The limit while a connected member may be waiting for a snapshot, since it needs every span after
+ * that snapshot.
+ */
 const MAX_SPANS_WHILE_SEEDING = 20_000;
 
 export interface LeaderOptions {
-  /** Our member of the standby that speaks. */
+  /** The virtual member that acts as the leader. */
   readonly id: bigint;
-  /** The real members. They alone vote, and they alone decide what is committed. */
+  /** The real members. Only they vote and count towards the commit index. */
   readonly members: readonly bigint[];
   readonly record: LeaderRecord | undefined;
-  /** Returns a random number from 0 to 1. */
+  /** Returns a random number between 0 and 1. */
   readonly chance: () => number;
 }
 
 interface Own {
   readonly type: number;
   readonly data: Uint8Array;
-  /** True for the entries that leave out the owed revisions. */
+  /** True for the entries that skip revisions during a failover. */
   readonly isPayment?: boolean;
 }
 
 interface Read {
   readonly member: bigint;
   readonly context: Uint8Array;
-  /** The source's entry that the reader has to have seen. */
+  /** The source index that the read must reflect. */
   readonly source: number;
 }
 
 /**
- * The only possible leader of the standby: it gives its members the source's log. Pure, as Learner is.
+ * The raft leader of the standby, which replicates the source's log to the real members. Like
+ * `Learner`, it is a pure state machine without I/O.
  *
- * It is raft among the real members, with a leader that has no vote and keeps no log, for it can derive each entry at
- * any time. So what raft promises holds here: what a majority of them has, each later leader has, too, or is not voted
- * for.
+ * The real members run ordinary raft, except that their leader has no vote and stores no log: it
+ * derives each entry from the source's log and the log map. Raft's guarantee therefore holds: a
+ * leader that lacks a committed entry is not elected.
  *
- * 1. Nothing is sent but in terms that a majority has voted for us in, and after the record of them is on the disk.
- * 2. A term and an index name one entry, and all before it, whoever has sent it (terms.ts, log-map.ts).
- * 3. A member is told that entries are committed when a majority has them on their disks, and never of more than it has itself
- *    shown to have since it was last connected (followers.ts).
- * 4. A log that we can't continue is never guessed at: all members begin anew with a database, behind all that they have.
+ * 1. Entries are sent only in terms of an election won with a majority of the real members, and
+ *    only after the record of those terms is on disk.
+ * 2. A term and an index identify one entry and all its predecessors, whichever process sent it
+ *    (terms.ts, log-map.ts).
+ * 3. An entry is committed once a majority has it on disk. The commit index sent to a member never
+ *    exceeds what that member has acknowledged since it last connected (followers.ts).
+ * 4. If the leader cannot continue the members' log, it does not guess. It reseeds all members with
+ *    a snapshot at an index beyond the end of their logs.
  */
 export class Leader {
   readonly #options: LeaderOptions;
   readonly #followers: Followers;
   readonly #election: Election;
   #isLeading = false;
-  /** The term of our campaign, and then of our newest entry. */
+  /** The term of the campaign and, once elected, of the newest entry. */
   #term: number;
   #places: Places | undefined;
-  /** True when we have no log, or one that members did not vote for: we campaign to replace theirs. */
+  /**
+   * True if there is no log, or the members rejected it in an election. The leader then campaigns
+   * to replace their logs.
+   */
   #claims: boolean;
-  /** The last entry that the source has committed and we hold. */
+  /** The last source entry that is both committed and stored locally. */
   #source = 0;
-  /** The source's commit index when it was last asked; undefined = it has to be asked before we stand for election. */
+  /**
+   * The source's commit index at the last query; undefined if it must be queried before the next
+   * campaign.
+   */
   #floor: number | undefined;
-  /** The source's entries up to here have a place. */
+  /** The last source entry that has been mapped to a standby index. */
   #assigned = 0;
-  /** The highest place that was ever given. */
+  /** The highest standby index that this process has assigned. */
   #reached = 0;
   #since = Number.POSITIVE_INFINITY;
   #own: Own[] = [];
   readonly #promotion: PromotionState;
-  /** True once our other members are being removed: real ones may be elected from then on. */
+  /**
+   * True once the other virtual members are being removed. From then on a real member can be
+   * elected.
+   */
   #isLeaving = false;
   #reads: Read[] = [];
-  /** Puts into effect the record that is being written, once it is on disk. */
+  /** Set while a record is being written. Applies the record once it is on disk. */
   #pending: (() => void) | undefined;
   #beatMs = Number.NEGATIVE_INFINITY;
 
-  /** Gathered during one step. */
+  /** The output of the current step, which `#ready` returns. */
   #record: LeaderRecord | undefined;
   #messages: Message[] = [];
   #events: LeaderEvent[] = [];
@@ -114,17 +133,17 @@ export class Leader {
     return this.#isLeading;
   }
 
-  /** True when `add` has an effect: we lead, and the log has begun. */
+  /** True if `add` has an effect: the election is won and the log has been started. */
   get takesEntries(): boolean {
     return this.#isLeading && this.#places !== undefined;
   }
 
-  /** The term of our messages. */
+  /** The term that outgoing messages carry. */
   get term(): number {
     return this.#isLeading ? lastTermOf(this.#term) : this.#term;
   }
 
-  /** The standby's last place. */
+  /** The last index of the standby's log. */
   get end(): number {
     return this.#places?.end(this.#assigned) ?? 0;
   }
@@ -133,18 +152,24 @@ export class Leader {
     return { index: this.end, term: this.#places?.termAt(this.end) ?? this.#term };
   }
 
-  /** The last place that a majority has. */
+  /** The standby's commit index. */
   get commit(): number {
     return this.#followers.commit;
   }
 
-  /** The last entry of the source that a majority has applied, or is about to; 0 while it waits for a database. */
+  /**
+   * The last source entry that a majority has applied or is about to apply; 0 while the majority
+   * waits for a snapshot.
+   */
   get confirmed(): number {
     const isSeeded = this.commit >= (this.#places?.base.index ?? 0);
     return isSeeded && !this.#followers.needDatabases ? this.dispensable : 0;
   }
 
-  /** The last entry of the source that a majority does not need from our log: it has it, or gets it with a database. */
+  /**
+   * The last source entry that a majority no longer needs from the local log, because it has the
+   * entry or gets it in a snapshot.
+   */
   get dispensable(): number {
     return this.#places?.sourceAt(this.commit) ?? 0;
   }
@@ -157,80 +182,86 @@ export class Leader {
     return this.#isLeading && this.#followers.get(id)?.state === 'following';
   }
 
-  /** True when nothing more of the source goes into the standby's log. */
+  /** True once replication has ended for good: no further source entry enters the standby's log. */
   get hasEnded(): boolean {
     return this.#promotion.ended !== undefined;
   }
 
-  /** The last entry of the source that the standby gets; undefined = the standby still follows. */
+  /** The last source entry that the standby receives; undefined until replication has ended. */
   get endedAt(): number | undefined {
     return this.#promotion.ended;
   }
 
-  /** Revisions that are to be left out before the standby is given away. */
+  /** The number of revisions that must still be skipped before leadership is transferred. */
   get owed(): number {
     return this.#promotion.owed;
   }
 
-  /** True when writes of the source may be lost, and `settleReset` has not taken effect yet. */
+  /** True if source writes may have been lost and `decideReset` has not taken effect yet. */
   get isResetDue(): boolean {
     return this.#promotion.isResetDue;
   }
 
-  /** True when the log begins with the standby's own snapshot, which members that are behind need. */
+  /**
+   * True if the log starts with a snapshot of the standby itself, which lagging members need
+   * instead of one of the source.
+   */
   get beginsWithReset(): boolean {
     const { resetIndex } = this.#promotion;
     return resetIndex !== undefined && resetIndex === this.#places?.base.index;
   }
 
-  /** True when a majority of the members has our whole log. */
+  /** True if a majority has the whole log and no injected entry is waiting to be appended. */
   get isSafe(): boolean {
     const isIdle = this.#pending === undefined && this.#own.length === 0;
     return this.#isLeading && isIdle && this.commit === this.end;
   }
 
-  /** True when all connected members have our whole log, and are a majority. */
+  /** True if all connected members have the whole log and form a majority. */
   get isEven(): boolean {
     const { there } = this.#followers;
     const areEven = there.every(({ state, match }) => state === 'following' && match === this.end);
     return areEven && this.isSafe;
   }
 
-  /** The newest source entry that we must hold to derive the standby's log; undefined = that log is not known. */
+  /**
+   * The source index that the local log must reach to derive the standby's log; undefined if there
+   * is no log map.
+   */
   get newestSource(): number | undefined {
     return this.#places?.newestSource;
   }
 
-  /** True when the source has to be asked for its commit index: see `floor`. */
+  /** True if the caller must query the source's commit index and pass it to `setSourceCommit`. */
   get needsFloor(): boolean {
     return this.#floor === undefined;
   }
 
-  /** True when a new log is to begin, with a database that is given to `begin`. */
+  /** True if the caller must obtain a snapshot of the source and call `startLog`. */
   get needsBase(): boolean {
     if (!this.#isLeading || this.#places !== undefined || this.#pending !== undefined) return false;
     const { there } = this.#followers;
     return this.#election.isMajority(there.length) && there.every(({ end }) => end !== undefined);
   }
 
-  /** The first entry of the source that connected members may still need. */
+  /** The first source entry that a following member may still need. */
   get neededFrom(): number {
     return (this.#places?.sourceAt(this.#least) ?? this.#assigned) + 1;
   }
 
-  /** The last entry of the source that every connected member has; 0 while one of them does not follow. */
+  /** The last source entry that every connected member has; 0 if any of them is not following. */
   get confirmedByAll(): number {
     const doAllFollow = this.#followers.there.every(({ state }) => state === 'following');
     return doAllFollow ? this.neededFrom - 1 : 0;
   }
 
-  /** The last place that all following members have. */
+  /** The highest standby index that all following members have. */
   get #least(): number {
     const following = this.#followers.all.filter(({ state }) => state === 'following');
     return Math.min(this.end, ...following.map(({ match }) => match));
   }
 
-  /** A member has dialed us, on both streams. */
+  /** Call this when a member has opened both of its streams. */
   connected(id: bigint): LeaderReady {
     const member = this.#followers.get(id);
     if (this.#isLeading && member !== undefined) this.#followers.greet(member);
@@ -243,19 +274,25 @@ export class Leader {
     this.#election.left(id);
   }
 
-  /** The source has committed, and our log of it holds, entries up to `index`. */
+  /** Call this when source entries up to `index` are committed and stored locally. */
   committed(index: number): LeaderReady {
     this.#source = Math.max(this.#source, index);
     this.#assign();
     return this.#ready();
   }
 
-  /** The source had committed `index` when it was asked, after `needsFloor` was true: no former leader has sent more. */
+  /**
+   * Reports the source's commit index, queried after `needsSourceCommit` became true. No previous
+   * leader can have sent entries beyond it.
+   */
   floor(index: number): void {
     this.#floor ??= index;
   }
 
-  /** Adds entries of our own at the end of the standby's log; without effect unless `takesEntries`. */
+  /**
+   * Injects entries that are not from the source at the end of the standby's log. Does nothing
+   * unless `acceptsEntries` is true.
+   */
   add(data: readonly Uint8Array[], type: number = EntryType.Normal): LeaderReady {
     if (this.takesEntries) this.#own.push(...data.map(each => ({ type, data: each })));
     this.#writeNext();
@@ -263,10 +300,10 @@ export class Leader {
   }
 
   /**
-   * Ends the standby's following for good, after the entries that have a place now. There is no way back once it is
-   * written down.
+   * Ends replication after the entries that are mapped so far. This cannot be undone once the
+   * record is on disk.
    *
-   * @param owed revisions to leave out after the end, with `pay`
+   * @param revisionsToSkip how many revisions to skip afterwards with `addRevisionSkips`
    */
   close(owed = 0): LeaderReady {
     this.#promotion.requestEnd(owed);
@@ -274,7 +311,10 @@ export class Leader {
     return this.#ready();
   }
 
-  /** Adds entries that leave out the owed revisions. If we die before they are on disk, the next process does it. */
+  /**
+   * Injects the entries that skip revisions. After a crash before they are on disk, the next
+   * process injects them again.
+   */
   pay(data: readonly Uint8Array[]): LeaderReady {
     const type = EntryType.Normal;
     if (this.#isLeading && this.#promotion.owed > 0) {
@@ -285,8 +325,9 @@ export class Leader {
   }
 
   /**
-   * Decides whether the log restarts with a snapshot of the standby itself, which cancels the members' watches. The caller
-   * guarantees that the snapshot is on disk, and that no entry after it changes data.
+   * Decides whether the log restarts with a snapshot of the standby itself, which cancels the
+   * members' watches. If so, the caller guarantees that the snapshot is on disk and that no later
+   * entry changes data.
    */
   settleReset(hasSnapshot: boolean): LeaderReady {
     if (hasSnapshot) this.#promotion.wantsReset = this.#promotion.isResetDue;
@@ -295,31 +336,39 @@ export class Leader {
     return this.#ready();
   }
 
-  /** Removes our other members by these changes: then real members can be elected. Call it after `close`. */
+  /**
+   * Injects the configuration changes that remove the other virtual members, after which a real
+   * member can be elected. Call `endReplication` first.
+   */
   leave(removals: readonly Uint8Array[]): LeaderReady {
     this.#isLeaving = true;
     return this.add(removals, EntryType.ConfChange);
   }
 
-  /** Begins the standby's log anew after a database that has the source's state at entry `source`. */
+  /** Starts a new standby log after a snapshot of the source at index `source`. */
   begin(source: number): LeaderReady {
     if (this.needsBase) {
       const ends = this.#followers.all.map(({ end = 0, committed }) => Math.max(end, committed));
-      // A simple token ends in a raft index of the source, and a member waits for that index before it answers.
+      // The base must be above the source's index: a simple token contains a raft index of the
+      // source, and a member waits for that index before it serves the request.
       const base = { index: Math.max(source, this.#reached, ...ends) + 1, term: this.#term + 1 };
       this.#replaceLog(Places.behind(base, source), base.index, source);
     }
     return this.#ready();
   }
 
-  /** True when the source's entry `source` has a position in the standby's log, which `install` requires. */
+  /**
+   * True if source entry `source` has been mapped to a standby index, which `beginInstall`
+   * requires.
+   */
   isAssigned(source: number): boolean {
     return source <= this.#assigned;
   }
 
   /**
-   * Notes that a database with the source's state at entry `source` is about to be sent to a member. Returns its
-   * position; undefined when a newer one is needed, since the member has committed more, or our log begins after it.
+   * Call this before sending a member a snapshot of the source at index `source`. Returns the
+   * snapshot's position in the standby's log, or undefined if it cannot be used: for example, the
+   * member has committed more, or the log starts after it.
    */
   install(id: bigint, source: number): Position | undefined {
     const member = this.#followers.get(id);
@@ -330,14 +379,17 @@ export class Leader {
     return position;
   }
 
-  /** Notes that a member's database has arrived, or that the transfer broke off. */
+  /** Call this when a snapshot transfer has ended, successfully or not. */
   installed(id: bigint): LeaderReady {
     const member = this.#followers.get(id);
     if (member?.state === 'installing') this.#followers.greet(member);
     return this.#ready();
   }
 
-  /** Returns the entries to send to a member now. The shell reads some of them, and then calls `sending`. */
+  /**
+   * Returns the next entries to send to a member. The caller reads as many as fit in a message,
+   * then calls `prepareAppend`.
+   */
   next(id: bigint): Batch | undefined {
     const member = this.#followers.get(id);
     if (member?.state !== 'following' || !this.#isLeading || !member.hasRoom) return undefined;
@@ -348,7 +400,8 @@ export class Leader {
   }
 
   /**
-   * The message for the first `count` entries of a batch, which is to be written at once; undefined when they are not wanted any more.
+   * Returns the MsgApp for the first `count` entries of a batch, which the caller must send
+   * immediately; undefined if the batch is stale.
    */
   sending(id: bigint, batch: Batch, count: number, bytes: number): Message | undefined {
     const member = this.#followers.get(id);
@@ -358,19 +411,22 @@ export class Leader {
     return this.#followers.append(member, batch.first - 1);
   }
 
-  /** Notes that our log no longer has the entries that a member lacks. */
+  /** Call this when the local log no longer has the entries that a member needs. */
   lost(id: bigint): void {
     const member = this.#followers.get(id);
     if (member?.state === 'following') member.state = 'behind';
   }
 
-  /** Answers a question for a linearizable read, when the source's entry `source` has its place. */
+  /**
+   * Queues the response to a ReadIndex request. It is sent once source entry `source` has been
+   * mapped.
+   */
   answerRead(member: bigint, context: Uint8Array, source: number): LeaderReady {
     if (this.#isLeading) this.#reads.push({ member, context, source });
     return this.#ready();
   }
 
-  /** The record that a step has asked for is on the disk. */
+  /** Call this when the record from a `LeaderReady` is on disk. */
   recorded(): LeaderReady {
     const apply = this.#pending;
     this.#pending = undefined;
@@ -380,7 +436,10 @@ export class Leader {
     return this.#ready();
   }
 
-  /** @param isCutOff true = the source is lost: members get no heartbeats, so they lose their leader as its followers do */
+  /**
+   * @param withholdHeartbeats true while the source is lost, so that the members lose their leader
+   *   as the source's followers would
+   */
   tick(nowMs: number, isCutOff = false): LeaderReady {
     if (!this.#isLeading) this.#campaign(nowMs);
     else if (nowMs - this.#beatMs >= BEAT_MS) {
@@ -400,9 +459,13 @@ export class Leader {
     return this.#ready();
   }
 
-  /** Returns false when the message is of another leadership, or needs no handling beyond its term. */
+  /**
+   * Processes a message's term. Returns false if the message belongs to another leadership or needs
+   * no further handling.
+   */
   #admitTerm({ type, from, term }: Message): boolean {
-    // A member asks for votes in a term that is not there yet; it gets none.
+    // A PreVote carries a term that the member has not entered yet. It is ignored, so the member
+    // gets no vote.
     if (type === MessageType.PreVote) return false;
     if (!this.#isLeading) this.#election.heard(from, term);
     if (type === MessageType.PreVoteResp) return false;
@@ -411,7 +474,6 @@ export class Leader {
       else this.#stepDown(term);
       return false;
     }
-    // Proposals and ReadIndex requests have no term.
     return term === 0 || leadershipOf(term) === leadershipOf(this.#term);
   }
 
@@ -427,7 +489,7 @@ export class Leader {
     }
   }
 
-  // --- the way to the lead
+  // --- elections
 
   #campaign(nowMs: number): void {
     const there = this.#followers.there.map(({ id }) => id);
@@ -453,7 +515,11 @@ export class Leader {
     }
   }
 
-  /** True when we hold all that a former leader can have sent, and all source entries that our own log refers to. */
+  /**
+   * True once the members' terms are known, and the local log has every source entry that a
+   * previous leader may have sent or that the log map refers to. After replication has ended, only
+   * the terms are needed.
+   */
   get #mayCampaign(): boolean {
     if (this.hasEnded) return this.#election.knowsTerms;
     const least = Math.max(
@@ -476,13 +542,16 @@ export class Leader {
     this.#election.end();
     this.#events.push({ kind: 'leading', term: this.#term });
     if (this.#claims) this.#places = undefined;
-    // A raft leader begins with an empty entry: committing it commits all entries before it.
+    // A raft leader starts with an empty entry: committing it commits all earlier entries.
     else this.#own = [{ type: EntryType.Normal, data: EMPTY_BYTES }];
     this.#followers.greetAll();
     this.#writeNext();
   }
 
-  /** Stops leading for good: members hold clients' own writes, which our entries must never replace. */
+  /**
+   * Stops leading for good. The members may hold writes from their own clients, which must never be
+   * overwritten.
+   */
   #giveAway(): void {
     this.#isLeading = false;
     this.#own = [];
@@ -504,7 +573,7 @@ export class Leader {
     this.#pending = apply;
   }
 
-  /** Asks for the next record that waits to be written, one at a time. */
+  /** Requests the next pending record. Only one record is written at a time. */
   #writeNext(): void {
     const places = this.#places;
     if (places === undefined || this.#pending !== undefined) return;
@@ -522,8 +591,8 @@ export class Leader {
   }
 
   /**
-   * Gives places to what the source has committed. Entries of our own that are being written down get their places
-   * first.
+   * Maps newly committed source entries to standby indexes. Waits while a record is being written,
+   * because its injected entries come first.
    */
   #assign(): void {
     if (this.#pending !== undefined || this.hasEnded) return;
@@ -531,7 +600,7 @@ export class Leader {
     this.#reached = Math.max(this.#reached, this.end);
   }
 
-  /** Returns the term of the next span. Steps down instead when this leadership has used up its terms. */
+  /** Returns the term of the next span, or steps down if this leadership has used up its terms. */
   #nextTerm(): number | undefined {
     const isFirst = leadershipOf(this.#places?.lastTerm ?? 0) !== leadershipOf(this.#term);
     const term = isFirst ? this.#term : this.#term + 1;
@@ -540,7 +609,10 @@ export class Leader {
     return undefined;
   }
 
-  /** Restarts the log after its end. No member can reach the new base by entries, so each installs the snapshot. */
+  /**
+   * Restarts the log beyond its last index. No member can reach the new base by appends, so each
+   * must install the snapshot.
+   */
   #reset(): void {
     const term = this.#nextTerm();
     if (term === undefined) return;
@@ -571,7 +643,8 @@ export class Leader {
   #replaceLog(places: Places, since: number, source: number, onLeading?: () => void): void {
     const { lastTerm: term } = places;
     this.#write(term, places, () => {
-      // Somebody else may lead by now. The record stays right: nobody was sent any of it.
+      // Another process may be the leader by now. The record is still valid, because none of its
+      // new entries has been sent.
       this.#places = places;
       this.#claims = false;
       if (!this.#isLeading || leadershipOf(this.#term) !== leadershipOf(term)) return;
@@ -585,7 +658,10 @@ export class Leader {
     });
   }
 
-  /** Gives up our log: all members begin anew, unless the following has ended. */
+  /**
+   * Discards the log, so that all members are reseeded. After replication has ended, gives up
+   * leadership instead.
+   */
   #giveUpLog(member: bigint): void {
     if (this.hasEnded) {
       this.#giveAway();

@@ -5,50 +5,51 @@ import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wir
 
 const NOBODY = 0n;
 const ASK_MS = 200;
-/** A member that hears no leader for so long stands for election by itself. */
+/** The leader counts as lost after this long without a message, as it does for a real member. */
 const SILENT_MS = 1_000;
 
 export interface HandOverOptions {
-  /** Our last member of the standby. */
+  /** The last virtual member. */
   readonly id: bigint;
-  /** Position of the last entry that we know all members to have. */
+  /** The position of the last entry that all members are known to have. */
   readonly end: Position;
   readonly term: number;
-  /** The member that is to lead; undefined = whoever stands for election. */
+  /** The member that should become leader; undefined to vote for whichever member campaigns. */
   readonly successor: bigint | undefined;
   /**
-   * Our other members, which may still be in the standby. They are removed first: without the vote of our last member,
-   * real members could not remove them.
+   * The other virtual members, which may still be in the cluster. They are removed first, because
+   * the real members need the last virtual member's vote to remove them.
    */
   readonly others: readonly bigint[];
-  /** Returns a new ID for each request: a request without one crashes members. */
+  /** Returns a new request ID. A request without one makes etcd panic. */
   readonly requestId: () => bigint;
 }
 
-/** The change that removes a member. */
+/** Encodes the ConfChange that removes a member. */
 export function removalOf(nodeId: bigint, id: bigint): Uint8Array {
   const context = new Uint8Array(0);
   return encodeConfChange({ id, type: ConfChangeType.RemoveNode, nodeId, context });
 }
 
 /**
- * The end of our lead: a real member is asked to stand for election, gets the vote of our last member, and removes it.
- * Until then our member counts for the majority, so it follows as any member does, but keeps nothing: the real members
- * do.
+ * Transfers leadership to a real member at the end of a promotion. The last virtual member tells a
+ * real member to campaign, votes for it, and then proposes its own removal. Until then it counts
+ * towards the quorum, so it acknowledges entries like any follower. It stores nothing: only the
+ * real members do.
  */
 export class HandOver {
   readonly #options: HandOverOptions;
   #term: number;
-  /** The last entry that a leader has shown: a candidate that lacks it gets no vote. */
+  /** The last entry received from a leader. A candidate that lacks it gets no vote. */
   #last: Position;
   #vote = NOBODY;
   #leader = NOBODY;
   #heardMs = Number.NEGATIVE_INFINITY;
   #askedMs = Number.NEGATIVE_INFINITY;
-  /** Clients' writes that came while nobody led. */
+  /** Client writes that arrived while there was no leader. */
   #held: Entry[] = [];
   readonly #others: Set<bigint>;
-  /** Removals that the leader has shown, by their places, until they are committed. */
+  /** Uncommitted removals received from the leader, by log index. */
   readonly #removals = new Map<number, bigint>();
 
   constructor(options: HandOverOptions) {
@@ -58,7 +59,7 @@ export class HandOver {
     this.#others = new Set(options.others);
   }
 
-  /** Takes a client's write, for whoever leads next. */
+  /** Holds client writes until they can be proposed to the next leader. */
   hold(entries: readonly Entry[]): void {
     this.#held.push(...entries);
   }
@@ -114,7 +115,10 @@ export class HandOver {
     ];
   }
 
-  /** A leader makes one change of members at a time, so each is asked for when the one before is done. */
+  /**
+   * Tracks which removals are committed. Raft allows one membership change at a time, so each is
+   * proposed only after the previous one.
+   */
   #followRemovals({ entries, commit }: Message): void {
     for (const { type, index, data } of entries) {
       this.#removals.delete(index);

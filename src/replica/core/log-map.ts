@@ -3,25 +3,32 @@ import { EntryType } from '../../etcd/wire/types.ts';
 
 const NORMAL = EntryType.Normal;
 
-/** A stretch of the standby's log in one term: entries of our own, then those of the source, one for one and without an end. */
+/**
+ * The part of the standby's log that belongs to one term. It starts with injected entries, which
+ * are not from the source, and continues with source entries, one for one, until the next span
+ * starts. Spans are stored on disk under these field names.
+ */
 export interface Span {
   readonly term: number;
-  /** The place of its first entry. */
+  /** The standby index of the span's first entry. */
   readonly first: number;
   readonly own: readonly Uint8Array[];
-  /** Type of the own entries, as raftpb.EntryType has it. */
+  /** The raftpb.EntryType of the injected entries in `own`. */
   readonly type: number;
-  /** The last entry of the source before the own ones. */
+  /** The index of the last source entry before this span. */
   readonly source: number;
 }
 
-/** The places as they are written to disk. */
+/** The stored form of a log map. */
 export interface PlacesRecord {
   readonly base: Position;
   readonly spans: readonly Span[];
 }
 
-/** The entry at a place, and the following ones that can be sent with it. */
+/**
+ * Consecutive entries that can be sent in one append: either injected entries (`own`) or source
+ * entries.
+ */
 export type Run =
   | {
       readonly kind: 'own';
@@ -38,14 +45,14 @@ export type Run =
     };
 
 /**
- * Maps the places (indexes) of the standby's log to entries, from the source's log and a few numbers. Each span has a
- * term that no other process uses, so a member that holds an entry of that term holds the same entries before it as
- * this map.
+ * Maps the indexes of the standby's log to source entries and injected entries, so that the leader
+ * needs no log of its own. No other process uses a span's term, so a member that has an entry of
+ * that term also has the same preceding entries as this map.
  */
 export class Places {
-  /** The place before the first span: earlier entries are in databases only. */
+  /** The position just before the first span. Entries up to here exist only in snapshots. */
   #base: Position;
-  /** Ascending; never empty. */
+  /** In ascending order, and never empty. */
   #spans: Span[];
 
   constructor({ base, spans }: PlacesRecord) {
@@ -53,7 +60,10 @@ export class Places {
     this.#spans = [...spans];
   }
 
-  /** The log of a standby whose members begin with a database at `base`, which has the source's state at entry `source`. */
+  /**
+   * Creates the map of a log that starts with a snapshot at `base`, holding the source's state at
+   * index `source`.
+   */
   static behind(base: Position, source: number): Places {
     return new Places({
       base,
@@ -78,36 +88,42 @@ export class Places {
     return this.#last.term;
   }
 
-  /** The source's entry after which the last span began: a process with fewer entries can't derive the log's end. */
+  /**
+   * The source index at which the last span started. The end of the log cannot be derived with
+   * fewer source entries.
+   */
   get newestSource(): number {
     return this.#last.source;
   }
 
-  /** The last place when the source's entries up to `source` have one. */
+  /** Returns the last standby index, given that source entries up to `source` are mapped. */
   end(source: number): number {
     return placeIn(this.#last, source);
   }
 
-  /** Returns a span that begins after `end(source)`. */
+  /** Creates a span that starts after `end(source)`. */
   next(term: number, own: readonly Uint8Array[], source: number, type: number = NORMAL): Span {
     if (term <= this.lastTerm || source < this.newestSource) {
-      throw new RangeError(`term ${term} from ${source} behind ${this.lastTerm}`);
+      throw new RangeError(`a span in term ${term} at source index ${source} cannot follow the span in term ${this.lastTerm}`);
     }
     return { term, first: this.end(source) + 1, own, type, source };
   }
 
-  /** The log with one span more. */
+  /** Returns a copy with `span` appended. */
   with(span: Span): Places {
     return new Places({ base: this.#base, spans: [...this.#spans, span] });
   }
 
-  /** The term of the entry at a place; undefined before the base. */
+  /** Returns the term of the entry at `index`; undefined before the base. */
   termAt(place: number): number | undefined {
     if (place < this.#base.index) return undefined;
     return this.#spanAt(place)?.term ?? this.#base.term;
   }
 
-  /** The run that begins at a place; undefined up to the base: such an entry can't be sent. */
+  /**
+   * Returns the run that starts at `index`; undefined at or before the base, where no entry can be
+   * sent.
+   */
   runAt(place: number): Run | undefined {
     const at = this.#spans.findLastIndex(({ first }) => first <= place);
     const span = this.#spans[at];
@@ -119,21 +135,27 @@ export class Places {
     return { kind: 'source', term, from: source + skipped - own.length + 1, count: end - place };
   }
 
-  /** The position of a database with the source's state at entry `source`; undefined = before the base. */
+  /**
+   * Returns the standby position of a snapshot of the source at index `source`; undefined before
+   * the base.
+   */
   positionOf(source: number): Position | undefined {
     const span = this.#spans.findLast(each => each.source < source);
     if (span !== undefined) return { index: placeIn(span, source), term: span.term };
     return source === this.#spans[0]?.source ? this.#base : undefined;
   }
 
-  /** The last entry of the source at or before a place. */
+  /** Returns the index of the last source entry at or before standby index `index`. */
   sourceAt(place: number): number {
     const span = this.#spanAt(place);
     if (span === undefined) return (this.#spans[0] as Span).source;
     return span.source + Math.max(0, place - span.first - span.own.length + 1);
   }
 
-  /** The last place up to `place` whose term is at most `term`; undefined = it is before the base. */
+  /**
+   * Returns the highest index up to `index` whose term is at most `term`; undefined if it is before
+   * the base.
+   */
   lastWithTermAtMost(place: number, term: number): number | undefined {
     let last = place;
     for (const span of [...this.#spans].reverse()) {
@@ -144,7 +166,7 @@ export class Places {
     return last >= this.#base.index && this.#base.term <= term ? this.#base.index : undefined;
   }
 
-  /** The log without spans that end before `place`. */
+  /** Returns the map without the spans that end before `index`. */
   trimmed(place: number): Places {
     const keep = Math.max(
       0,

@@ -7,33 +7,36 @@ import {
 import { WireError } from '../../etcd/wire/cursor.ts';
 import type { ConfChange } from '../../etcd/wire/types.ts';
 
-/** IDs of the standby's members. */
+/** The IDs of the standby's members. */
 export interface StandbyMembers {
   readonly real: readonly bigint[];
   readonly own: readonly bigint[];
 }
 
-/** The ID in the JSON of a change, which is too large for JSON.parse. */
+/**
+ * Extracts the member ID from the JSON context of a ConfChange. JSON.parse would lose precision.
+ */
 const ID = /^\s*\{\s*"id"\s*:\s*(\d{1,20})\b/;
 
 /**
- * Returns why a change of members that was asked for at the standby can't be made; undefined = it can. Our members have
- * to stay the majority, or real members could elect a leader beside us. So a member that is to be replaced has to be
- * removed first.
+ * Validates a membership change that was requested at the standby. Returns the reason to reject it,
+ * or undefined if it is allowed. The virtual members must remain the majority, or the real members
+ * could elect a second leader. To replace a member, the old one must therefore be removed first.
  */
 export function flawOfChange(data: Uint8Array, members: StandbyMembers): string | undefined {
   try {
     return flawOf(decodeConfChange(data), members);
   } catch (error) {
-    if (error instanceof WireError) return `it is not understood: ${error.message}`;
+    if (error instanceof WireError) return `the request cannot be decoded: ${error.message}`;
     throw error;
   }
 }
 
 /**
- * Returns a change that answers the client of a refused one at once, as `Refusals` does for writes; undefined = no client can
- * be waiting. It promotes a voter, which always fails with "can only promote a learner member". Tools would take
- * "member not found" or "already exists" for success.
+ * Builds a ConfChange that makes a rejected request fail immediately, as `WriteRejections` does for
+ * writes. Returns undefined if no client can be waiting. The change promotes a voter, which always
+ * fails with "can only promote a learner member". Tools would treat the alternatives, "member not
+ * found" and "already exists", as success.
  */
 export function refusalOfChange(data: Uint8Array, voter: bigint): Uint8Array | undefined {
   let id: bigint;
@@ -50,20 +53,20 @@ export function refusalOfChange(data: Uint8Array, voter: bigint): Uint8Array | u
 
 function flawOf(change: ConfChange, { real, own }: StandbyMembers): string | undefined {
   const { id, type, nodeId, context } = change;
-  if (id === 0n) return 'it has no number';
+  if (id === 0n) return 'the request has no ID';
   if (own.includes(nodeId)) {
-    return `${nodeId.toString(16)} is a member of etcd-syncer, without which nobody leads`;
+    return `${nodeId.toString(16)} is a virtual member, which etcd-syncer needs to lead the standby`;
   }
   const others = real.filter(member => member !== nodeId);
   if (type === ConfChangeType.RemoveNode) {
-    return others.length === 0 ? 'it is the only real member' : undefined;
+    return others.length === 0 ? 'the only real member cannot be removed' : undefined;
   }
-  if (type === ConfChangeType.AddLearnerNode) return 'a learner would get nothing here';
-  // A change whose context names another member than its node ID crashes members.
+  if (type === ConfChangeType.AddLearnerNode) return 'replica mode does not replicate to learners';
+  // etcd panics if the member ID in the context differs from the node ID.
   const [, named] = ID.exec(new TextDecoder().decode(context)) ?? [];
-  if (named === undefined || BigInt(named) !== nodeId) return 'it names no member';
+  if (named === undefined || BigInt(named) !== nodeId) return 'the member ID in the request is missing or inconsistent';
   const { isPromote, isLearner, peerUrls } = decodeConfChangeContext(context);
-  if (isPromote || isLearner || peerUrls.length === 0) return 'it names no voting member';
+  if (isPromote || isLearner || peerUrls.length === 0) return 'the request does not describe a voting member';
   if (type === ConfChangeType.UpdateNode || own.length > others.length + 1) return undefined;
-  return 'remove the member that the new one is to replace before, for those of etcd-syncer have to stay the majority';
+  return 'the virtual members must remain the majority, so remove the old member before adding its replacement';
 }

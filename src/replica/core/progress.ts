@@ -1,34 +1,38 @@
-/** Bytes under way to a member at most. */
+/** Maximum bytes in flight to one member. */
 const WINDOW_BYTES = 16 * 1024 * 1024;
 
 /**
- * The state of our dialogue with a member:
+ * The replication state of a member, as shown in /status:
  *
- *   away        it has no streams to us
- *   greeting    it has streams, and has not answered on them yet: messages may be from before its restart
- *   probing     it is asked whether its log has one of our entries
- *   following   it has all entries before `next`, or they are on their way
- *   behind      it needs a database
- *   installing  its database is on its way
+ * - away: it is not connected.
+ * - greeting: it is connected but has not answered a heartbeat yet, so its messages may predate a
+ *   restart.
+ * - probing: the leader is searching for the last index at which the logs match.
+ * - following: all entries before `next` are stored there or in flight.
+ * - behind: it needs a snapshot.
+ * - installing: a snapshot is being sent to it.
  */
 export type ProgressState = 'away' | 'greeting' | 'probing' | 'following' | 'behind' | 'installing';
 
-/** One real member of the standby, as the leader knows it. All of it holds for one session: a disk may be lost between two. */
+/**
+ * The leader's view of one real member. It is valid for one session only, because the member may
+ * lose its disk between sessions.
+ */
 export class Progress {
   readonly id: bigint;
   state: ProgressState = 'away';
-  /** Grows with each connection, and with each database. */
+  /** Incremented for each connection and each snapshot. */
   session = 0;
-  /** The last place up to which the member's log was proven to match ours. */
+  /** The highest index at which the member's log is known to match the leader's. */
   match = 0;
-  /** The next entry to send. */
+  /** The index of the next entry to send. */
   next = 0;
-  /** The entry before an empty append that waits for an answer. */
+  /** The index being probed: the preceding index of the empty append that awaits a response. */
   probe = 0;
   probedMs = Number.NEGATIVE_INFINITY;
-  /** The commit index that the member has reported, whether its entries are ours or not. */
+  /** The commit index that the member reported, whether or not its entries match the leader's. */
   committed = 0;
-  /** The last index of the member's log, after which a new log can begin. */
+  /** The last index of the member's log. A new log must start after it. */
   end: number | undefined;
   #underWay: { readonly last: number; readonly bytes: number }[] = [];
   #underWayBytes = 0;
@@ -41,7 +45,7 @@ export class Progress {
     return this.#underWayBytes < WINDOW_BYTES;
   }
 
-  /** Forgets all that is known of the member, and begins a new session. */
+  /** Forgets the member's progress and starts a new session. */
   reset(state: 'away' | 'greeting'): void {
     this.state = state;
     this.session += 1;
@@ -51,7 +55,6 @@ export class Progress {
     this.#clear();
   }
 
-  /** Begins to probe the member's log for the entry at `place`. */
   ask(place: number): void {
     this.state = 'probing';
     this.probe = place;
@@ -59,7 +62,7 @@ export class Progress {
     this.#clear();
   }
 
-  /** Notes that the member's log matches ours up to `place`, and ends there for all that we know. */
+  /** Records that the member's log matches up to `index`, and resumes replication from there. */
   follow(place: number): void {
     this.state = 'following';
     this.match = place;

@@ -1,12 +1,20 @@
-/** The progress of a promotion, as the leader's record stores it. */
+/** The progress of a promotion, stored on disk as part of the leader's record. */
 export interface PromotionRecord {
-  /** The last entry of the source that the standby gets: it has a history of its own from then on. */
+  /**
+   * The index of the last source entry that the standby receives. After it, their histories
+   * diverge.
+   */
   readonly ended?: number;
-  /** Revisions to skip after that entry: the source may have used them before it was lost. */
+  /**
+   * The number of revisions still to skip after that entry, because the source may have issued them
+   * before it was lost.
+   */
   readonly owed?: number;
-  /** True from the loss of the source until open watches were dealt with. */
+  /** True from the loss of the source until the open watches have been handled. */
   readonly isResetDue?: boolean;
-  /** The index at which the log restarted with the standby's own snapshot, to cancel those watches. */
+  /**
+   * The index at which the log restarted with a snapshot of the standby, to cancel those watches.
+   */
   readonly resetIndex?: number;
 }
 
@@ -19,9 +27,9 @@ export class PromotionState {
   owed: number;
   isResetDue: boolean;
   resetIndex: number | undefined;
-  /** True when the next record is to end replication. */
+  /** True if the next record should end replication. */
   wantsEnd = false;
-  /** True when the next record is to restart the log. */
+  /** True if the next record should restart the log. */
   wantsReset = false;
 
   constructor({ ended, owed = 0, isResetDue = owed > 0, resetIndex }: PromotionRecord = {}) {
@@ -43,7 +51,10 @@ export class PromotionState {
     this.resetIndex = index;
   }
 
-  /** @param ended takes effect only once the record is on disk, so the record that sets it passes it here */
+  /**
+   * @param ended passed by the write that ends replication, because the field is set only once that
+   *   record is on disk
+   */
   record(ended = this.ended): PromotionRecord {
     if (ended === undefined) return {};
     const { owed, isResetDue, resetIndex } = this;

@@ -3,8 +3,8 @@ import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
 import { type Entry, EntryType, type Payload, type Request } from '../../etcd/wire/types.ts';
 
 /**
- * Questions that etcd answers by way of the log, and logins, which give members a token to remember: they change nothing that is
- * kept.
+ * Requests that etcd sends through raft although they change no persistent state: auth queries, and
+ * logins, which only add a token to the members' memory.
  */
 const QUESTIONS: ReadonlySet<string> = new Set([
   'authenticate',
@@ -18,21 +18,22 @@ const QUESTIONS: ReadonlySet<string> = new Set([
 const GET_ALARMS = 0;
 const DEACTIVATE = 2;
 const NO_SPACE = 1;
-/** The v2 path under which members up to 3.5 publish their names. */
+/** The v2 path at which members up to etcd 3.5 publish their attributes. */
 const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 
 /**
- * The verdict on an entry that a real member proposes.
+ * How to handle an entry that a real member proposes:
  *
- *   own       it goes into the standby's log, among the source's
- *   write     a client wants to change something: that is up to the source
- *   no-space  the member is out of space, by its own quota
- *   alarm     any other new alarm. It would stop the standby or, if forwarded, the source, so it is answered with an error
- *   refused   no member should propose this
+ * - own: inject it into the standby's log, between the source's entries.
+ * - write: a client write, which only the source may accept.
+ * - no-space: the member has exceeded its own quota.
+ * - alarm: any other new alarm. It would stop the standby or, if forwarded, the source, so it is
+ *   rejected with an error.
+ * - refused: no member should propose this, so it is dropped.
  */
 export type ProposalKind = 'own' | 'write' | 'no-space' | 'alarm' | 'refused';
 
-/** @param from the member that proposes */
+/** Decides how to handle an entry that the real member `from` has proposed. */
 export function judgeProposal({ type, data }: Entry, from: bigint): ProposalKind {
   if (type !== EntryType.Normal || data.length === 0) return 'refused';
   let payload: Payload;
@@ -44,16 +45,20 @@ export function judgeProposal({ type, data }: Entry, from: bigint): ProposalKind
   }
   if (payload.kind === 'empty') return 'refused';
   if (payload.kind === 'v2') {
-    // Attributes of a member that is not in the cluster would crash all members, at each start.
+    // Publishing attributes for an unknown member would make all members panic, again at every
+    // restart.
     const [, member] = ATTRIBUTES.exec(payload.path) ?? [];
     const isPublic = payload.method === 'PUT' && member !== undefined;
     return isPublic && BigInt(`0x${member}`) === from ? 'own' : 'refused';
   }
-  // A request without an ID crashes a member.
+  // A request without an ID makes etcd panic.
   return payload.header.id === 0n ? 'refused' : judgeRequest(payload.request, from);
 }
 
-/** The member whose name an entry of ours publishes; undefined = the entry does something else. Errors: WireError. */
+/**
+ * Returns the member whose attributes an injected entry publishes; undefined for any other entry.
+ * Throws WireError if the entry is malformed.
+ */
 export function publishedBy(data: Uint8Array): bigint | undefined {
   const payload = decodePayload(data, { v2Requests: true });
   if (payload.kind === 'v2') {

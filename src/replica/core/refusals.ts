@@ -2,7 +2,10 @@ import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
 
-/** Pause between two batches: each begins a term and is written down, which delays the source's entries by an fsync. */
+/**
+ * Minimum interval between batches. Each batch starts a term and writes a record, which delays
+ * source entries by one fsync.
+ */
 const BETWEEN_BATCHES_MS = 250;
 const MAX_BATCH = 32;
 /** Fields of InternalRaftRequest. */
@@ -10,17 +13,18 @@ const HEADER = 100;
 const ROLE_GRANT_PERMISSION = 1203;
 
 /**
- * Answers clients that write to a standby which takes no writes. A member answers its client with the outcome of whichever entry
- * has the ID of the request. So the log gets, under that ID, a request that always fails and changes nothing: no permission is
- * granted to no role. etcd calls that "permission not given", or "permission denied" for a user who is not root.
+ * Makes client writes to a read-only standby fail immediately. A member responds to its client with
+ * the result of whichever entry carries the request's ID. So each write is replaced by a request
+ * with the same ID that always fails and changes nothing: granting an empty permission to an empty
+ * role. etcd reports "permission not given", or "permission denied" for users other than root.
  *
- * Writes beyond MAX_BATCH in one pause get no answer, and time out.
+ * Writes beyond MAX_BATCH per interval get no response and time out.
  */
 export class Refusals {
   #waiting: Uint8Array[] = [];
   #takenMs = Number.NEGATIVE_INFINITY;
 
-  /** @param write the data of a proposal that judgeProposal has called a write */
+  /** @param write the data of a proposal to reject, as classified by `classifyProposal` */
   add(write: Uint8Array): void {
     const payload = decodePayload(write, { v2Requests: true });
     if (payload.kind !== 'v3' || this.#waiting.length === MAX_BATCH) return;
@@ -37,7 +41,7 @@ export class Refusals {
     );
   }
 
-  /** The entries that are due. */
+  /** Removes and returns the entries that are due to be injected. */
   take(nowMs: number): readonly Uint8Array[] {
     if (this.#waiting.length === 0 || nowMs - this.#takenMs < BETWEEN_BATCHES_MS) return [];
     this.#takenMs = nowMs;

@@ -4,8 +4,9 @@ import { decodePayload } from '../../etcd/wire/internal-raft-request.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
 
 /**
- * The version of the rules below. It changes when a rewritten entry has another effect: members may hold entries of the
- * older rules, and one term and index may name only one effect. So all members then get a new snapshot.
+ * The version of the rewrite rules in this file. Increment it whenever a rewritten entry would have
+ * a different effect. Members may hold entries from the old rules, and a term and index must
+ * identify a single effect, so a new version reseeds all members.
  */
 export const RULES = 3;
 
@@ -31,8 +32,8 @@ const RANGE_END_TAG = 0x12;
 const REVISION_TAG = 0x20;
 
 /**
- * Requests that the standby does not get: those about the source's members and their versions, and logins, since a
- * token that comes twice crashes every member.
+ * Requests that are replaced by empty entries: those about the source's members and versions, and
+ * logins, because a duplicate token makes every member panic.
  */
 const LEFT_OUT: ReadonlySet<string> = new Set([
   'cluster-member-attr-set',
@@ -42,23 +43,30 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   'authenticate',
 ]);
 
-/** The members that will apply a transaction. This decides the form of its guards, never their effect. */
+/**
+ * Describes the members that will apply a transaction. It affects the form of the guards, never
+ * their effect.
+ */
 export interface GuardTarget {
-  /** True when all of them check permissions in nested transactions: since 3.5.28 and 3.6.9. */
+  /**
+   * True if all of them check permissions in nested transactions, as etcd does since 3.5.28 and
+   * 3.6.9.
+   */
   readonly checksNested: boolean;
-  /** Returns true when a client of the standby may be waiting for the response to this request. */
+  /** Returns true if a client of the standby may be waiting for the response to this request. */
   readonly isAwaited: (requestId: bigint) => boolean;
 }
 
 /**
- * The data of a source entry in the standby's log, always as a normal entry; empty = it does nothing there. Its effect
- * depends on the entry alone: see RULES. Throws WireError for a request that members don't know, and would not survive.
+ * Converts a source entry to the data of a normal entry in the standby's log. Empty data is a
+ * no-op. The effect depends only on the entry (see REWRITE_RULES_VERSION). Throws WireError for an
+ * unknown request, which would crash the members.
  */
 export function rewritten({ type, data }: Entry, target: GuardTarget): Uint8Array {
   if (type !== EntryType.Normal || data.length === 0) return EMPTY_BYTES;
   const first = data[0] as number;
   if (first === TXN_TAG) return withReadsGuarded(data, target);
-  // Nearly all others begin with the field of a request for keys or leases.
+  // Fast path: nearly all other entries start with the field of a key or lease request.
   if (first >= FIRST_KV_TAG && first <= LAST_KV_TAG && (first & 7) === WireType.Bytes) return data;
   const payload = decodePayload(data, { v2Requests: true });
   if (payload.kind !== 'v3' || LEFT_OUT.has(payload.request.kind)) return EMPTY_BYTES;
@@ -66,20 +74,22 @@ export function rewritten({ type, data }: Entry, target: GuardTarget): Uint8Arra
 }
 
 /**
- * Rewrites a transaction so that it fails on every member whenever it fails for the client. Up to 3.6 a member at which
- * nobody waits for the outcome drops the reads at its top level (server.go, removeNeedlessRangeReqs), and so never
- * meets the error of a read, by which the member that was asked refused the whole. Guards that all members keep stand in
- * for them. The reads stay where they are, for a client may wait for their answers at the standby.
+ * Rewrites a transaction so that it fails on every member whenever it fails for the client. Up to
+ * etcd 3.6, a member with no client waiting for the result drops the top-level reads (server.go,
+ * removeNeedlessRangeReqs). It then misses a read error that made the client's member reject the
+ * whole transaction. This function adds guards that raise the same errors and that no member drops.
+ * The reads are kept, because a client of the standby may be waiting for their results.
  *
- * Any other request is returned as it is, as is a transaction that has its guards already.
+ * Other requests, and transactions that are already guarded, are returned unchanged.
  */
 export function withReadsGuarded(data: Uint8Array, target: GuardTarget): Uint8Array {
   const txn = txnIn(data);
   if (txn === undefined) return data;
   const guards = new Writer(0);
   for (const branch of BRANCH_TAGS) guardRevisions(txn.bytes, branch, guards);
-  // Without a user, only a nested write gets past a refused read: before 3.5.28 and 3.6.9 nobody checks its rights.
-  // Guards of revisions count as nested, so that a second rewriting adds nothing.
+  // Without a user, only a nested write can get past a denied read, because etcd before 3.5.28 and
+  // 3.6.9 does not check its permissions. Revision guards count as nested, so that rewriting twice
+  // adds nothing.
   const isNested = guards.length > 0 || hasNested(txn.bytes);
   if ((isNested && !target.checksNested) || hasUser(data)) {
     const isFailureUnseen = (): boolean =>
@@ -95,11 +105,12 @@ export function withReadsGuarded(data: Uint8Array, target: GuardTarget): Uint8Ar
 }
 
 /**
- * Adds guards that take the same permissions as the reads, whichever branch is taken.
+ * Adds guards that require the same permissions as the reads, whichever branch is taken.
  *
- * The guard of a read is a compare that always holds. But etcd loads all values of a compare's range. So where possible the
- * reads of ranges are repeated in a branch that is never taken, in a nested transaction at the end of the failure branch.
- * That adds a response to the failure branch, so no client may get to see it.
+ * The usual guard is a compare that is always true. But etcd loads every value in a compare's
+ * range. Where possible, range reads are therefore guarded by a nested transaction at the end of
+ * the failure branch, which repeats them in a branch that never runs. That adds a response to the
+ * failure branch, so it is used only if no client can see that response.
  */
 function guardRights(
   txn: Uint8Array,
@@ -122,14 +133,17 @@ function guardRights(
   for (const read of compared) guards.bytesField(COMPARE_TAG >>> 3, compareFor(read));
 }
 
-/** Compare { 1 result = GREATER, 3 key, 4 version = -1, 64 range_end }; a key that is missing has version 0. */
+/**
+ * Builds an always-true Compare { 1 result = GREATER, 3 key, 4 version = -1, 64 range_end }. A
+ * missing key has version 0.
+ */
 function compareFor(read: Uint8Array): Uint8Array {
   const writer = new Writer(read.length + 24)
     .uintField(1, 1)
     .bytesField(3, fieldsOf(read, KEY_TAG).at(-1) ?? EMPTY_BYTES)
     .int64Field(4, -1n);
   const end = rangeEndOf(read);
-  // An end that is there, and empty, would have members read all keys from this one on.
+  // A range_end that is present but empty would make members read all keys from this one on.
   if (end.length > 0) writer.bytesField(64, end);
   return writer.finish();
 }
@@ -138,7 +152,10 @@ function rangeEndOf(read: Uint8Array): Uint8Array {
   return fieldsOf(read, RANGE_END_TAG).at(-1) ?? EMPTY_BYTES;
 }
 
-/** RequestOp { 4 request_txn { branch { 1 request_range } } }. Having no compares, it takes its success branch. */
+/**
+ * Builds RequestOp { 4 request_txn { branch { 1 request_range } } }. It has no compares, so it
+ * always takes the success branch.
+ */
 function nestedOp(branch: number, reads: readonly Uint8Array[]): Uint8Array {
   const nested = new Writer();
   for (const read of reads)
@@ -150,17 +167,20 @@ function includes(fields: readonly Uint8Array[], wanted: Uint8Array): boolean {
   return fields.some(field => Buffer.compare(field, wanted) === 0);
 }
 
-/** Repeats the reads of a branch that name a revision, which may be compacted or yet to come, in a nested transaction at its end. */
+/**
+ * Guards the reads at a specific revision, which may be compacted or in the future, by repeating
+ * them in a nested transaction at the end of their branch.
+ */
 function guardRevisions(txn: Uint8Array, branch: number, guards: Writer): void {
   const ranges = readsOf(txn, branch).filter(namesRevision);
   if (ranges.length === 0) return;
-  // RangeRequest { 9 count_only }: no values are fetched twice.
+  // RangeRequest { 9 count_only } avoids fetching the values twice.
   const counts = ranges.map(range => new Writer().raw(range).uintField(9, 1).finish());
   const op = nestedOp(SUCCESS_TAG, counts);
   if (!includes(fieldsOf(txn, branch), op)) guards.bytesField(branch >>> 3, op);
 }
 
-/** Finds the TxnRequest of an InternalRaftRequest, and where its field begins and ends. */
+/** Finds the TxnRequest in an InternalRaftRequest, with the start and end offsets of its field. */
 function txnIn(data: Uint8Array): { bytes: Uint8Array; start: number; end: number } | undefined {
   const reader = new Reader(data);
   while (!reader.done) {
@@ -198,7 +218,7 @@ function readsOf(txn: Uint8Array, branch: number): readonly Uint8Array[] {
   return fieldsOf(txn, branch).flatMap(op => fieldsOf(op, READ_TAG));
 }
 
-/** Returns the contents of all fields of a message that have this tag, which is one of bytes or of a message. */
+/** Returns the contents of every field with the given tag, which must be length-delimited. */
 function fieldsOf(message: Uint8Array, wanted: number): readonly Uint8Array[] {
   const reader = new Reader(message);
   const found: Uint8Array[] = [];

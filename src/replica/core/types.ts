@@ -3,35 +3,43 @@ import type { PlacesRecord, Run } from './log-map.ts';
 import type { Progress } from './progress.ts';
 import type { PromotionRecord } from './promotion-state.ts';
 
-/** The leader's state that has to be on disk before it takes effect. */
+/** The leader's persistent state. A change takes effect only once it is on disk. */
 export interface LeaderRecord extends PromotionRecord {
-  /** The highest term that we have campaigned in, or led. */
+  /** The highest term in which etcd-syncer has campaigned or led. */
   readonly term: number;
-  /** undefined = not known: the members need a database. */
+  /** The log map. undefined if it is unknown, in which case the members need a snapshot. */
   readonly places: PlacesRecord | undefined;
 }
 
 export type LeaderEvent =
   | { readonly kind: 'leading'; readonly term: number }
-  /** Another process leads, or a member was on its own for a day. */
+  /**
+   * A member has a higher term: another process leads, or the member kept campaigning on its own
+   * for about a day.
+   */
   | { readonly kind: 'stepped-down'; readonly term: number }
-  /** A majority of the members is connected, and follows somebody else. */
+  /** A majority of the members is connected but follows another leader. */
   | { readonly kind: 'led-elsewhere' }
-  /** The standby was given away, and real members lead it: our members only vote. */
+  /** After a promotion, a real member has taken over as leader. The virtual members only vote. */
   | { readonly kind: 'given-away' }
-  /** Members have committed entries that are not in our log: all members get a new snapshot. */
+  /**
+   * Members have committed entries that are not in the leader's log, so all members are reseeded.
+   */
   | { readonly kind: 'unknown-history'; readonly member: bigint | undefined }
   | { readonly kind: 'read-index'; readonly member: bigint; readonly context: Uint8Array }
   | { readonly kind: 'proposal'; readonly member: bigint; readonly entries: readonly Entry[] };
 
-/** The shell's work after a step: write `record` and call `recorded`, send `messages`, then call `next`. */
+/**
+ * The output of one step. The caller persists `record` and then calls `recorded`, sends `messages`,
+ * and calls `next` for entries to send.
+ */
 export interface LeaderReady {
   readonly record: LeaderRecord | undefined;
   readonly messages: readonly Message[];
   readonly events: readonly LeaderEvent[];
 }
 
-/** Entries to read and send. */
+/** Entries to read and send to one member, starting at standby index `first`. */
 export interface Batch {
   readonly session: number;
   readonly first: number;

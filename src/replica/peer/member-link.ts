@@ -14,24 +14,24 @@ import type {
 
 export interface MemberLinkOptions {
   readonly member: PeerMember;
-  /** Our member that speaks. */
+  /** The virtual member that acts as the leader. */
   readonly identity: TransportIdentity;
   readonly http: PeerHttp;
   readonly version: () => string;
   readonly stats: TransportStats;
   readonly logger: Logger;
   readonly onMessage: (message: Message) => void;
-  /** Called when the member has dialed both streams, or one of them anew. */
+  /** Called when the member has opened both streams, and again when it reopens either. */
   readonly onConnected: () => void;
   readonly onDisconnected: () => void;
-  /** Called when the member says that our member was removed from the cluster. */
+  /** Called when the member reports that the virtual member has been removed from the cluster. */
   readonly onRemoved: () => void;
 }
 
 /**
- * The streams between a real member of the standby and our member that leads. We send only on the streams that the
- * member has dialed: they reach the process that listens at the address in the list of members, so only one process can
- * lead.
+ * The raft streams between one real member and the virtual member that leads. Messages are sent
+ * only on streams that the real member has dialed. Those reach the one process that listens at the
+ * address in the member list, so only that process can lead.
  */
 export class MemberLink {
   readonly #options: MemberLinkOptions;
@@ -61,7 +61,7 @@ export class MemberLink {
   }
 
   start(): void {
-    // The reader ends when stopped, and handles all its errors.
+    // The reader handles its own errors and runs until it is stopped.
     void this.#reader.run();
   }
 
@@ -70,7 +70,7 @@ export class MemberLink {
     this.#drop();
   }
 
-  /** Takes a stream that the member has dialed; the newest replaces the older one. */
+  /** Adopts a stream that the member has dialed, replacing any older stream of the same kind. */
   attach(kind: StreamKind, response: ServerResponse): void {
     const older = this.#served[kind];
     this.#served[kind] = new ServedStream(kind, response, closed => {
@@ -87,7 +87,7 @@ export class MemberLink {
     else if (this.#served.message?.send(message) === true) this.#options.stats.sentMessages += 1;
   }
 
-  /** @param term the term of all entries, which follow `head.index`; `type` is that of all entries, too */
+  /** Sends the entries that follow `head.index`. They must all have the given `term` and `type`. */
   append(head: Message, term: number, entries: readonly Uint8Array[], type?: number): void {
     if (this.#served.msgapp === undefined) return;
     this.#options.stats.sentMessages += 1;

@@ -9,33 +9,41 @@ import type { StreamKind } from '../../transport/types.ts';
 
 const STREAM_PATH = /^\/raft\/stream\/(msgapp|message)\/([0-9a-f]{1,16})$/;
 const PROMOTE_PATH = /^\/members\/promote\/(\d{1,20})$/;
-/** Keepalives and TTL queries. These paths are requested at the source, so they must match exactly. */
+/**
+ * Keepalives and TTL queries. These paths are forwarded to the source, so they must match exactly.
+ */
 const LEASE_PATHS: ReadonlySet<string> = new Set(['/leases', '/leases/internal']);
 const ID = /^[0-9a-f]{1,16}$/;
-/** Longer than any message that a member posts while it has no stream. */
+/** Larger than any message that a member posts while it has no stream. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
 
-/** The source leader's response about a lease. `not found` = the lease has ended; undefined = nothing is known. */
+/**
+ * The source leader's response to a lease request: `not found` if the lease no longer exists,
+ * undefined if there is no usable response.
+ */
 export type LeaseResponse = Uint8Array | 'not found' | undefined;
 
 export interface OwnRoutesOptions {
   readonly clusterId: bigint;
-  /** Our members of the standby. */
+  /** The IDs of the virtual members. */
   readonly own: ReadonlySet<bigint>;
   readonly isMember: (id: bigint) => boolean;
-  /** The release of the real members, as they say it at /version; undefined = none has said it yet. */
+  /** The real members' etcd version, as served at /version; undefined until one has responded. */
   readonly version: () => { readonly server: string; readonly body: string } | undefined;
-  /** Passes a question about a lease on to the source's leader; undefined = there is none now, or it may not be asked. */
+  /**
+   * Forwards a lease request to the source's leader. Resolves to undefined if there is no leader or
+   * forwarding is not allowed.
+   */
   readonly askLeases: (path: string, question: Uint8Array) => Promise<LeaseResponse>;
   readonly logger: Logger;
-  /** Called when a member's request begins; the returned function is called when it is over. */
+  /** Called when a member's request starts. The returned function is called when it ends. */
   readonly serveMember: (socket: Socket) => () => void;
   readonly onStream: (from: bigint, to: bigint, kind: StreamKind, response: ServerResponse) => void;
 }
 
 /**
- * The HTTP routes on the peer ports of our members of the standby. As at the source (transport/routes.ts) two statuses
- * are never sent, since they shut a member down: 403 to a message and 410 to a stream.
+ * The HTTP routes on the virtual members' peer ports. As in transport/routes.ts, two responses are
+ * never sent, because they make a member shut down: 403 to a message and 410 to a stream.
  */
 export class OwnRoutes {
   readonly #options: OwnRoutesOptions;
@@ -46,8 +54,8 @@ export class OwnRoutes {
 
   handle(request: IncomingMessage, response: ServerResponse): void {
     const { logger } = this.#options;
-    request.on('error', error => logger.debug({ reason: errorText(error) }, 'request broken off'));
-    response.on('error', error => logger.debug({ reason: errorText(error) }, 'answer broken off'));
+    request.on('error', error => logger.debug({ reason: errorText(error) }, 'peer request aborted'));
+    response.on('error', error => logger.debug({ reason: errorText(error) }, 'peer response aborted'));
     const path = pathOf(request);
     const [, kind, from] = STREAM_PATH.exec(path) ?? [];
     const [, promoted] = PROMOTE_PATH.exec(path) ?? [];
@@ -60,7 +68,10 @@ export class OwnRoutes {
     else this.#get(path, response);
   }
 
-  /** The standby has no learners. A member retries without a pause on any other response (etcd, promoteMemberHTTP). */
+  /**
+   * Rejects a request to promote a learner, since the standby has none. On any other response, a
+   * member retries in a tight loop (etcd, promoteMemberHTTP).
+   */
   #promote(id: bigint, response: ServerResponse): void {
     const { own, isMember } = this.#options;
     if (!(own.has(id) || isMember(id))) refuse(response, 404, 'membership: ID not found');
@@ -77,7 +88,10 @@ export class OwnRoutes {
     } else refuse(response, 404, '404 page not found');
   }
 
-  /** The checks are those of streamHandler.ServeHTTP (etcd rafthttp/http.go), but for 410. */
+  /**
+   * Performs the checks of streamHandler.ServeHTTP (etcd rafthttp/http.go), except that it never
+   * responds with 410.
+   */
   #stream(
     request: IncomingMessage,
     response: ServerResponse,
@@ -105,11 +119,14 @@ export class OwnRoutes {
     }
   }
 
-  /** Keepalives and times to live, which members ask their leader for (etcd lease/leasehttp). */
+  /**
+   * Serves the keepalives and TTL queries that members forward to their leader (etcd
+   * lease/leasehttp).
+   */
   async #leases(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
       const answer = await this.#options.askLeases(path, await readBody(request));
-      // A 404 tells the client that its lease is gone, so only the source may cause one.
+      // A 404 tells the client that its lease has expired, so send one only if the source did.
       if (answer === undefined) refuse(response, 503, 'the leader of the source cannot be asked');
       else if (answer === 'not found') refuse(response, 404, 'lease not found');
       else response.writeHead(200, { 'Content-Type': 'application/protobuf' }).end(answer);
@@ -118,7 +135,10 @@ export class OwnRoutes {
     }
   }
 
-  /** Reads a posted message and drops it. Members post only while they have no stream of ours, and repeat all of it. */
+  /**
+   * Reads a posted message and discards it. Members post only while they have no stream, and raft
+   * retransmits what is lost.
+   */
   #message(request: IncomingMessage, response: ServerResponse): void {
     if (request.method !== 'POST') refuse(response, 405, 'Method Not Allowed');
     else if (!this.#isSameCluster(request)) refuse(response, 412, 'cluster ID mismatch');

@@ -14,16 +14,16 @@ import type { StandbyCluster } from '../cluster.ts';
 import { MemberLink } from './member-link.ts';
 import { OwnRoutes, type OwnRoutesOptions } from './routes.ts';
 
-/** Time that members are given to reach us: they dial ten times a second. */
+/** How long to wait for the first member to connect. Members dial ten times per second. */
 const DIALED_MS = 10_000;
 
 export interface StandbyLinkEvents {
   onMessage(message: Message): void;
   onConnected(member: bigint): void;
   onDisconnected(member: bigint): void;
-  /** The standby does not know our member any more. */
+  /** The leading virtual member has been removed from the standby. */
   onRemoved(): void;
-  /** No member has reached us. */
+  /** No member has connected within FIRST_DIAL_TIMEOUT_MS. */
   onNotDialed(): void;
   onStranger(error: SyncerError): void;
 }
@@ -39,7 +39,10 @@ export interface StandbyLinkOptions {
   readonly events: StandbyLinkEvents;
 }
 
-/** The peer ports of our members of the standby, and the streams to the real ones. */
+/**
+ * The transport to the standby: the virtual members' peer ports, and the streams to the real
+ * members.
+ */
 export class StandbyLink {
   readonly stats: TransportStats = {
     receivedBytes: 0,
@@ -78,10 +81,12 @@ export class StandbyLink {
       serveMember: socket => connections.protect(socket),
       onStream: (from, to, kind, response) => {
         this.#isDialed = true;
-        // The form of the entries depends on the member's release, which may have changed since the last poll.
+        // How entries are rewritten depends on the member's etcd version, which may have changed
+        // since the last poll.
         this.versions.learnVersion(from, response.req.headers['x-server-version']);
         if (to === speaker.id) this.links.get(from)?.attach(kind, response);
-        // Our other members only make the majority. Their streams say no more than that they are alive.
+        // The other virtual members exist only to form the majority. Their streams carry nothing
+        // but link heartbeats.
         else new ServedStream(kind, response, () => undefined);
       },
     });
@@ -91,14 +96,17 @@ export class StandbyLink {
     );
   }
 
-  /** Learns what the members run, then listens and dials. Errors: STANDBY_UNREACHABLE, LISTEN_FAILED. */
+  /**
+   * Fetches the members' etcd versions, then starts to listen and dial. Throws STANDBY_UNREACHABLE
+   * or LISTEN_FAILED.
+   */
   async start(): Promise<void> {
     if (!(await this.versions.poll())) {
-      const text = `no member of the standby tells its version: ${this.versions.failure}`;
+      const text = `could not read the etcd version of any standby member: ${this.versions.failure}`;
       throw new SyncerError('STANDBY_UNREACHABLE', text);
     }
     await this.#server.listen(this.#options.listenUrls);
-    // The polling of versions ends when stopped.
+    // Polls until it is stopped.
     void this.versions.run();
     for (const link of this.links.values()) link.start();
     this.#dialing = setTimeout(() => {

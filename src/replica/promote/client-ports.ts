@@ -11,23 +11,28 @@ import type { PeerHttp } from '../../transport/peer-http.ts';
 export interface ClientPortsOptions {
   /** The real members of the standby. */
   readonly members: readonly Member[];
-  /** Client of the standby's peer ports, and its certificates. */
+  /** The HTTP client and certificates for the standby's peer ports. */
   readonly http: PeerHttp;
   readonly peerTls: TlsSource;
 }
 
-/** A client port that has shown that it belongs to its member. */
+/** A client port that has been verified to belong to the expected member. */
 export interface ClientPort {
   readonly metrics: () => Promise<MemberMetrics>;
-  /** A client with root's rights, if etcd-syncer has them at the source. The caller closes it. */
+  /**
+   * Creates a client with the source's credentials, so it has root access if those do. The caller
+   * must close it.
+   */
   readonly connect: () => EtcdClient;
 }
 
 /**
- * Finds the client ports of the standby's members. Replication needs only their peer ports, so these may be unreachable.
+ * Discovers the client ports of the standby's members. Replication needs only the peer ports, so
+ * these may be unreachable.
  *
- * The standby has the source's users, so the login for the source is valid there. Either certificate may be: the peer
- * certificate if the standby has its own CA, the source's client certificate if both share one.
+ * The standby has the source's users, so the source's credentials are valid there. Two certificates
+ * are tried: the peer certificate, in case the standby has its own CA, and the source's client
+ * certificate, in case both clusters share one.
  */
 export class ClientPorts implements Disposable {
   readonly #context: Context;
@@ -39,7 +44,10 @@ export class ClientPorts implements Disposable {
     this.#options = options;
   }
 
-  /** Returns the ways to reach each member, in the order of `members`. An unreachable member has none. */
+  /**
+   * Returns the usable ports of each member, in the order of `members`. The list is empty for an
+   * unreachable member.
+   */
   async find(): Promise<readonly (readonly ClientPort[])[]> {
     const { config, logger } = this.#context;
     const { members, peerTls } = this.#options;
@@ -59,7 +67,7 @@ export class ClientPorts implements Disposable {
     this.#sourceTls?.close();
   }
 
-  /** A member publishes its client URLs only after it has joined, so they are read each time. */
+  /** A member publishes its client URLs only after it has joined, so they are not cached. */
   async #clientUrls({ id, peerUrls: [url = ''] }: Member): Promise<readonly string[]> {
     const { logger } = this.#context;
     const { http } = this.#options;
@@ -67,7 +75,7 @@ export class ClientPorts implements Disposable {
       const { members } = await fetchMembers(http, url);
       return members.find(member => member.id === id)?.clientUrls ?? [];
     } catch (error) {
-      logger.info({ url, reason: errorText(error) }, 'a standby member does not answer');
+      logger.info({ url, reason: errorText(error) }, 'could not read the client URLs of a standby member');
       return [];
     }
   }
@@ -75,7 +83,8 @@ export class ClientPorts implements Disposable {
   async #try({ id }: Member, url: string, tls: TlsSource): Promise<ClientPort | undefined> {
     const metrics = (): Promise<MemberMetrics> => MemberMetrics.fetch(url, tls);
     try {
-      // An advertised URL may lead to another server from here, which must not get the password.
+      // From this host, an advertised URL may lead to a different server, which must not receive
+      // the password.
       if ((await metrics()).memberId !== id) return undefined;
     } catch (error) {
       this.#context.logger.debug({ url, reason: errorText(error) }, 'client port is unreachable');
@@ -86,7 +95,7 @@ export class ClientPorts implements Disposable {
 
   #connect(url: string, tls: TlsSource): EtcdClient {
     const { config, environment } = this.#context;
-    // A password that is otherwise protected by TLS is not sent in the clear.
+    // Do not send a password in clear text if TLS protects it at the source.
     const isDowngrade = !isSecure(url) && config.sourceEndpoints.some(isSecure);
     const anonymous = { user: undefined, password: undefined };
     const login = isDowngrade ? anonymous : loadLogin('source', config, environment);
@@ -98,12 +107,15 @@ function isSecure(url: string): boolean {
   return url.startsWith('https:');
 }
 
-/** Runs `request` at one port after the other, until it succeeds. */
+/**
+ * Tries `request` on each port in turn, and returns the first success. Throws the last error if all
+ * fail.
+ */
 export async function atAnyPort<T>(
   ports: readonly ClientPort[],
   request: (client: EtcdClient, port: ClientPort) => Promise<T>,
 ): Promise<T> {
-  const text = "no member's client URL serves /metrics to etcd-syncer";
+  const text = "could not read /metrics from any standby member's client URL";
   let failure: unknown = new SyncerError('STANDBY_UNREACHABLE', text);
   for (const port of ports) {
     try {
@@ -116,7 +128,7 @@ export async function atAnyPort<T>(
   throw failure;
 }
 
-/** True when the standby has a CORRUPT alarm, under which it refuses all reads and writes. */
+/** Returns true if the standby has a CORRUPT alarm, which makes it reject all reads and writes. */
 export async function hasCorruptAlarm(ports: readonly ClientPort[]): Promise<boolean> {
   const { errors } = await atAnyPort(ports, client => client.status());
   return (errors ?? []).some(text => text.includes('CORRUPT'));

@@ -4,49 +4,58 @@ import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
 import { requestsAfter, WRITES } from '../../sources/raft/late-writes.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 
-/** Entries that are decoded at a time, newest first. Under direct writes the first few contain one. */
+/**
+ * Entries to decode per batch. The scan starts with the newest batch, which usually contains a
+ * direct write if there are any.
+ */
 const SCAN_ENTRIES = 64;
-/** Only clients grant leases. A revoke may also be the leader's, for a lease that has expired. */
+/**
+ * The requests that only a client can cause. Lease revokes are excluded, because the leader also
+ * issues them for expired leases.
+ */
 export const CLIENT_WRITES: ReadonlySet<Request['kind']> = new Set([...WRITES, 'lease-grant']);
 
-/** A write that a client sent to the source's own endpoints, and not through the standby. */
+/** A write that a client sent to the source's own endpoints, rather than through the standby. */
 export interface DirectWrite {
-  /** When it was seen here, by Date.now() and by performance.now(). */
+  /** When etcd-syncer saw the write: `at` by the wall clock, `atMs` by performance.now(). */
   readonly at: Date;
   readonly atMs: number;
   readonly kind: Request['kind'];
-  /** undefined = the request has no key, such as a lease grant. */
+  /** undefined for a request without a key, such as a lease grant. */
   readonly key: ByteString | undefined;
 }
 
 type Log = Pick<SegmentedLog, 'base' | 'lastIndex' | 'read'>;
 
-/** Tracks the last direct write at the source. Log entries carry no time, so only entries that arrive live count. */
+/**
+ * Tracks the last direct write to the source. Log entries have no timestamps, so only entries
+ * received live are considered.
+ */
 export class DirectWrites {
   readonly #log: Log;
   readonly #forwarders: readonly bigint[];
-  /** undefined until the log has caught up with the source. */
+  /** The last index scanned; undefined until `startAfter` is called. */
   #scanned: number | undefined;
   #last: DirectWrite | undefined;
   #scanning: Promise<void> = Promise.resolve();
 
-  /** @param forwarders the members of the standby whose clients' writes are forwarded */
+  /** @param forwarders the standby members whose client writes are forwarded to the source */
   constructor(log: Log, forwarders: readonly bigint[]) {
     this.#log = log;
     this.#forwarders = forwarders;
   }
 
-  /** undefined = none was seen. */
+  /** undefined if no direct write has been seen. */
   get last(): DirectWrite | undefined {
     return this.#last;
   }
 
-  /** Entries after this index arrive live. Only the first call counts. */
+  /** Sets the index after which entries are received live. Only the first call has an effect. */
   startAfter(index: number): void {
     this.#scanned ??= index;
   }
 
-  /** Searches the entries that have arrived since the last scan. */
+  /** Scans the entries that were received since the last scan. */
   async scan(): Promise<void> {
     const scan = (): Promise<void> => this.#scan();
     this.#scanning = this.#scanning.then(scan, scan);

@@ -8,33 +8,36 @@ import type { LeaderReady } from '../core/types.ts';
 import type { DatabaseSupply } from '../seeding/snapshot-supply.ts';
 import type { WatchReset } from './watch-reset.ts';
 
-/** How long members that lack something are waited for when the others have all. */
+/** How long to wait for lagging members once a majority has caught up. */
 const STRAGGLER_MS = 3_000;
 
 export interface LeaderStepsOptions {
   /** The virtual members other than the one that leads. */
   readonly others: readonly bigint[];
-  /** Returns a new ID for each request of ours. */
+  /** Returns a new ID for each injected request. */
   readonly requestId: () => bigint;
   readonly watchReset: Pick<WatchReset, 'prepare'>;
   readonly logger: Logger;
 }
 
-/** The shell that drives the leader. */
+/** The node that drives the leader. */
 interface Host {
-  /** Notified after each step of the leader, and at least with every tick. */
+  /** Notified after each step of the leader, and at least once per tick. */
   readonly stepped: Condition;
   readonly snapshots: Pick<DatabaseSupply, 'suppliesReset' | 'resetFailure'>;
   readonly take: (ready: LeaderReady) => void;
   readonly holdWrites: () => void;
-  /** True once the leadership transfer has begun. It begins by itself if a real member is elected after `end`. */
+  /**
+   * True once the leadership transfer has started. It starts automatically if a real member is
+   * elected after `end`.
+   */
   readonly isHandingOver: () => boolean;
   readonly beginHandOver: (successor: bigint | undefined) => void;
 }
 
 /**
- * The steps of a promotion that the standby's leader performs. The caller runs them in this order: `end`, `leaveOut`,
- * `resetWatches`, `giveAway`.
+ * The steps of a promotion that the standby's leader performs. The caller runs them in this order:
+ * `end`, `skipRevisions`, `resetWatches`, `transferLeadership`.
  */
 export class LeaderSteps {
   readonly #options: LeaderStepsOptions;
@@ -48,16 +51,18 @@ export class LeaderSteps {
   }
 
   /**
-   * Stops following the source for good; what clients write from now on is the standby's own.
+   * Ends replication for good. Later client writes are applied at the standby only.
    *
-   * @param owed revisions to leave out before that: see `leaveOut`
+   * @param revisionsToSkip how many revisions `skipRevisions` must skip before those writes
    */
   async end(owed: number, signal: AbortSignal): Promise<void> {
     this.#host.take(this.#leader.close(owed));
     await this.#host.stepped.until(() => this.#leader.hasEnded, { signal });
   }
 
-  /** Leaves out the revisions that are owed. Clients' writes wait for it. */
+  /**
+   * Skips the revisions that the source may have issued. Client writes are held until this is done.
+   */
   async leaveOut(
     entries: (count: number) => Promise<readonly Uint8Array[]>,
     signal: AbortSignal,
@@ -69,11 +74,14 @@ export class LeaderSteps {
     }
     if (this.#leader.owed === 0) return;
     const text =
-      'the standby leads itself already, and no revisions were left out: start anew what keeps them';
+      'the standby elected its own leader before any revisions were skipped: restart all clients that cache revisions';
     this.#options.logger.warn(text);
   }
 
-  /** After `leaveOut`, cancels the watches that are open at the members. Clients' writes wait for it. */
+  /**
+   * Cancels the watches that are open at the members. Call it after `skipRevisions`. Client writes
+   * are held until this is done.
+   */
   async resetWatches(signal: AbortSignal): Promise<void> {
     if (!this.#leader.isResetDue) return;
     this.#host.holdWrites();
@@ -86,14 +94,16 @@ export class LeaderSteps {
   }
 
   /**
-   * Removes all our members of the standby but the one that speaks, and has a real member lead. The hand-over is
-   * complete when our last member was removed, too.
+   * Removes all virtual members except the leader, then starts the transfer of leadership to a real
+   * member. The transfer is complete when the last virtual member has been removed too.
    *
-   * @param lastRequests returns requests that members apply before that; they may be applied more than once
+   * @param lastRequests returns requests for the members to apply first. They may be applied more
+   *   than once.
    */
   async giveAway(lastRequests: () => readonly Uint8Array[], signal: AbortSignal): Promise<void> {
     const { requestId, others } = this.#options;
-    // With writes going on, members would never be level. They are passed on to the member that leads next.
+    // The members would never catch up under continuous writes. Held writes are proposed to the
+    // next leader.
     this.#host.holdWrites();
     let asked: number | undefined;
     while (!this.#host.isHandingOver()) {
@@ -101,7 +111,8 @@ export class LeaderSteps {
       const { isLeading, term } = this.#leader;
       if (!isLeading) continue;
       if (asked === leadershipOf(term)) break;
-      // Removals that a former leadership has added may not have reached the members.
+      // Propose the removals once per leadership: those of an earlier leadership may not have
+      // reached the members.
       asked = leadershipOf(term);
       this.#host.take(this.#leader.add(lastRequests()));
       this.#host.take(this.#leader.leave(others.map(id => removalOf(id, requestId()))));
@@ -111,8 +122,8 @@ export class LeaderSteps {
   }
 
   /**
-   * Waits until all members have all entries, or a majority has them and the others don't catch up in time: their disks
-   * hang, or nobody can give them a database.
+   * Waits until all members have all entries. Once a majority has them, the others get only
+   * STRAGGLER_MS: their disks may hang, or they may need a snapshot that is no longer available.
    */
   async #untilLevel(signal: AbortSignal): Promise<void> {
     for (let safeMs: number | undefined; !this.#host.isHandingOver(); ) {
@@ -125,18 +136,21 @@ export class LeaderSteps {
     }
   }
 
-  /** Errors: PROMOTE_INCONSISTENT when half of the members or more need a database, which none is given after the end. */
+  /**
+   * Throws PROMOTE_INCONSISTENT if at least half of the members need a snapshot that they cannot
+   * get. After replication has ended, no snapshot of the source is sent.
+   */
   #refuseBehind(): void {
     const { members } = this.#leader;
     const { suppliesReset, resetFailure } = this.#host.snapshots;
     if (suppliesReset) return;
     if (resetFailure !== undefined) {
-      const text = `the members did not take the snapshot that cancels their watches (${resetFailure.message}): remove the cause and restart etcd-syncer, which continues the promotion. Or start one member with \`etcd --force-new-cluster\``;
+      const text = `the standby members could not install the snapshot that cancels their watches (${resetFailure.message}): fix the cause and restart etcd-syncer to resume the promotion, or start one member with \`etcd --force-new-cluster\``;
       throw new SyncerError('PROMOTE_INCONSISTENT', text);
     }
     if (members.filter(({ state }) => state === 'behind').length < members.length / 2) return;
     const text =
-      'no majority of the standby can be given what it lacks: make the member with the highest revision (`etcdctl endpoint status`) a cluster of its own, with `etcd --force-new-cluster`';
+      'too many standby members are missing entries that can no longer be sent: find the member with the highest revision (`etcdctl endpoint status`) and restart it as a new cluster with `etcd --force-new-cluster`';
     throw new SyncerError('PROMOTE_INCONSISTENT', text);
   }
 }

@@ -34,7 +34,7 @@ interface SessionParts {
   readonly seat: Seat;
   readonly cluster: StandbyCluster;
   readonly log: SegmentedLog;
-  /** True when the session runs without a connection to the source. */
+  /** True if the session runs without a connection to the source. */
   readonly isAlone: boolean;
   readonly link: SourceLink;
   readonly node: StandbyNode;
@@ -42,7 +42,7 @@ interface SessionParts {
   readonly directWrites: DirectWrites;
   readonly watchReset: WatchReset;
   readonly clientPorts: ClientPortsOptions;
-  /** The members whose clients' writes are forwarded to the source. */
+  /** The members whose client writes are forwarded to the source. */
   readonly forwarders: readonly bigint[];
   /** Aborted when the session ends. */
   readonly ended: AbortSignal;
@@ -55,7 +55,7 @@ export class PromotableStandby implements LedStandby {
   readonly #context: Context;
   readonly #parts: SessionParts;
   #revisionAtEnd: number | undefined;
-  /** True when the learner has no connection to the source, so it cannot propose its own removal. */
+  /** True if the learner has no connection to the source, so it cannot propose its own removal. */
   #isDisconnected: boolean;
 
   constructor(context: Context, parts: SessionParts) {
@@ -134,7 +134,8 @@ export class PromotableStandby implements LedStandby {
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
-    // Before the end a revoke may be an expiry. After it, the standby lacks the revoke, whatever its cause.
+    // Before replication ends, a revoke may just be a lease expiring. Afterwards the standby misses
+    // it whatever its cause, so it counts.
     const kinds = this.hasEnded
       ? new Set([...CLIENT_WRITES, 'lease-revoke' as const])
       : CLIENT_WRITES;
@@ -152,7 +153,7 @@ export class PromotableStandby implements LedStandby {
 
   async sourceRevision(): Promise<number> {
     const { client } = this.#parts.source;
-    if (client === undefined) throw new SyncerError('INTERNAL', 'no client of the source');
+    if (client === undefined) throw new SyncerError('INTERNAL', 'no client is configured for the source');
     const readable = utf8ToByteString(this.#context.config.checkpointPrefix);
     return (await readHeader(client, readable)).revision;
   }
@@ -190,12 +191,12 @@ export class PromotableStandby implements LedStandby {
 
   async giveAway(signal: AbortSignal): Promise<void> {
     const { node, ended, removed } = this.#parts;
-    // After a failure nothing is sent any more: the next process continues from the record.
+    // Nothing more is sent after a failure. The next process resumes from the record.
     const running = AbortSignal.any([signal, ended]);
     const until = AbortSignal.any([running, removed]);
     try {
       const { logger } = this.#context;
-      const what = 'leave out revisions';
+      const what = 'skip revisions';
       const skip = (count: number): Promise<readonly Uint8Array[]> =>
         retry(() => this.#skipRevisions(count), { logger, signal: until, what });
       await node.promotion.leaveOut(skip, until);
@@ -204,7 +205,8 @@ export class PromotableStandby implements LedStandby {
       await untilAborted(until);
       if (!removed.aborted) running.throwIfAborted();
     } catch (error) {
-      // An earlier process has removed the virtual members, and the members that were asked did not know it yet.
+      // Being removed is not a failure: an earlier process removed the virtual members, but the
+      // members queried at startup had not applied that yet.
       if (!removed.aborted || signal.aborted) throw error;
     }
   }
@@ -218,14 +220,15 @@ export class PromotableStandby implements LedStandby {
         )
       : await link.leave(timeoutMs, signal);
     await watchReset.clear();
-    // This comes last: a restart before it repeats every step that is not done.
+    // Write the marker last: until it exists, a restart repeats every unfinished step.
     await notePromoted(this.#context.config.dataDir);
     return isGone;
   }
 
   /**
-   * Stops receiving from the source. An earlier process may have died before it recorded the source's commit index:
-   * members may have been sent the whole local log, so all of it counts as committed.
+   * Stops receiving from the source, and treats the whole local log as committed. An earlier
+   * process may have sent all of it to the members and crashed before it recorded the source's
+   * commit index.
    */
   async #disconnect(): Promise<void> {
     const { isAlone, link, node, log } = this.#parts;
@@ -237,7 +240,10 @@ export class PromotableStandby implements LedStandby {
     node.committed(log.lastIndex);
   }
 
-  /** Estimates by the source's last write rate. If this process never reached the source, by the recorded rate. */
+  /**
+   * Estimates the lost revisions from the source's last write rate, or from the stored rate if this
+   * process never reached the source.
+   */
   async #lostRevisions(): Promise<LostRevisions> {
     const { rate, sinceLevelMs } = this.#parts.link.leaderCommit;
     if (sinceLevelMs !== undefined) return lostRevisions(rate, sinceLevelMs / 1_000);
@@ -250,7 +256,7 @@ export class PromotableStandby implements LedStandby {
     const { config, logger } = this.#context;
     const revision = await this.standbyRevision();
     this.#revisionAtEnd = revision;
-    logger.info({ revision, count }, 'leaves out revisions that the source may have given out');
+    logger.info({ revision, count }, 'skipping revisions that the source may have issued');
     const key = Buffer.from(`${config.checkpointPrefix}revision`);
     return skipRevisions({ count, revision, key, ...this.#alarms });
   }

@@ -13,7 +13,7 @@ type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
   readonly errors: Pick<ModeContext['errors'], 'recent'>;
 };
 
-/** Starts the promotions of replica mode. */
+/** Starts promotions in replica mode, or queues them until a session is open. */
 export class Promoter {
   readonly #context: PromoterContext;
   #wasPromoted = false;
@@ -30,13 +30,16 @@ export class Promoter {
   start(request: PromotionRequest, standby: LedStandby | undefined): void {
     refuseMirrorOptions(request);
     if (this.#wasPromoted) throw promotedEarlier();
-    // Only a dry run can still be in progress. It changes nothing, so it gives way.
+    // Only a dry run can still be in progress. It changes nothing, so it can be cancelled.
     this.#context.promotions.current?.callOff();
     if (standby === undefined) this.#wait(request);
     else this.#run(request, standby);
   }
 
-  /** Completes the promotion of an earlier process that had passed the point of no return, or starts the waiting one. */
+  /**
+   * Call this when a session opens. Resumes a promotion that an earlier process took past the point
+   * of no return, or starts the queued one.
+   */
   onSession(standby: LedStandby): void {
     const { current } = this.#context.promotions;
     if (current !== undefined && !(current instanceof WaitingPromotion)) return;
@@ -44,7 +47,10 @@ export class Promoter {
     else if (current?.hasEnded === false) this.#run(current.request, standby);
   }
 
-  /** Refuses all promotions: an earlier process has completed one, and no session will be opened. */
+  /**
+   * Rejects all promotions, because an earlier process has completed one and no session will be
+   * opened.
+   */
   onPromotedEarlier(): void {
     const { current } = this.#context.promotions;
     this.#wasPromoted = true;
@@ -58,7 +64,10 @@ export class Promoter {
     promotions.add(promotion, () => previous.then(() => promotion.run(signal)));
   }
 
-  /** The wait must not count as running: the mode waits for the queue to be idle before it opens a session. */
+  /**
+   * Queues the request without marking it as running, because the mode opens a session only when
+   * the promotion queue is idle.
+   */
   #wait(request: PromotionRequest): void {
     const { promotions, errors } = this.#context;
     const waiting = new WaitingPromotion(request);
@@ -68,12 +77,12 @@ export class Promoter {
 }
 
 function promotedEarlier(): SyncerError {
-  return new SyncerError('STANDBY_REMOVED', 'the standby was promoted earlier, and leads itself');
+  return new SyncerError('STANDBY_REMOVED', 'the standby has already been promoted and has its own leader');
 }
 
 function notConnected(last: NotedError | undefined): SyncerError {
   const cause = last === undefined ? '' : ` (last error: ${last.code}: ${last.message})`;
-  const text = `no session with the standby could be opened within ${SESSION_WAIT_MS / 1_000} s${cause}. If the standby is down, start it and try again. If the source is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/replica-mode.md`;
+  const text = `could not open a session with the standby within ${SESSION_WAIT_MS / 1_000} s${cause}. If the standby is down, start it and try again. If the source is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/replica-mode.md`;
   return new SyncerError('PROMOTE_INCONSISTENT', text);
 }
 
@@ -84,6 +93,6 @@ function refuseMirrorOptions({ check, bumpMargin, leaseGrace }: PromotionRequest
     ...(leaseGrace === 0 ? [] : ['--lease-grace']),
   ];
   if (flags.length === 0) return;
-  const text = `${flags.join(', ')}: a standby of --mode=replica has the revisions and leases of the source`;
+  const text = `${flags.join(', ')}: not supported with --mode=replica, where the standby already has the source's revisions and leases`;
   throw new SyncerError('CONFIG_INVALID', text);
 }

@@ -18,71 +18,94 @@ import type { LostRevisions } from './raise-revision.ts';
 
 const ASK_MS = 5_000;
 const ALARM_MS = 2_000;
-/** The source has to be without writes of its own clients for this long. */
+/** How long the source must go without direct writes before a switchover. */
 const QUIET_MS = 1_000;
-/** A direct write this recent counts as a client that still uses the source. An idle kube-apiserver writes every 10 s. */
+/**
+ * A direct write this recent means that a client still uses the source. An idle kube-apiserver
+ * writes every 10 s.
+ */
 export const LOOK_BACK_MS = 30_000;
 const KEY_CHARACTERS = 80;
-/** How long members may need to come level before clients are kept waiting. */
+/** How long the members may take to catch up before the promotion is refused. */
 const LEVEL_MS = 30_000;
-/** How long members that are behind are waited for when a majority has all. */
+/** How long to wait for lagging members once a majority has caught up. */
 const STRAGGLER_MS = 10_000;
-/** The wait for members that are behind, while clients' writes are held. */
+/** The same wait while client writes are held. */
 const HELD_MS = 200;
-/** How long the source may take to remove our seat. */
+/** Timeout for removing the learner from the source. */
 const LEAVE_MS = 15_000;
-/** The wait for that when the source has just been silent for ASK_MS: operators move their clients when `promote` ends. */
+/**
+ * The shorter timeout for a source that has just failed to respond: operators switch their clients
+ * only when `promote` exits.
+ */
 const SILENT_LEAVE_MS = 1_000;
 
-/** The standby and the source as a promotion uses them; the methods are in the order of use. */
+/**
+ * The view of the standby and the source that a promotion needs. The methods are listed in the
+ * order in which they are called.
+ */
 export interface LedStandby {
   readonly clusterId: bigint;
-  /** Peer URLs of the real members. */
+  /** The peer URLs of the real members. */
   readonly members: readonly string[];
   readonly silentMs: number | undefined;
   readonly received: number;
   readonly committed: number;
-  /** The last entry of the source that a majority of the standby has. */
+  /** The last source entry that a majority of the standby has. */
   readonly confirmed: number;
-  /** The same for all connected members. */
+  /** The last source entry that all connected members have. */
   readonly confirmedByAll: number;
   /** True with --forward-writes. */
   readonly forwardsWrites: boolean;
-  /** The standby's revision before revisions were skipped; undefined = none were, by this process. */
+  /**
+   * The standby's revision before revisions were skipped; undefined if this process has skipped
+   * none.
+   */
   readonly revisionAtEnd: number | undefined;
-  /** False = we need an answer of the source before we can lead the standby, or most of its members are away. */
+  /**
+   * False while etcd-syncer still needs the source's commit index to campaign, or a majority of the
+   * members is disconnected.
+   */
   readonly isLeading: boolean;
-  /** True when our data directory has all entries of the source that the standby's log refers to. */
+  /** True if the local log has every source entry that the standby's log refers to. */
   readonly isWhole: boolean;
-  /** True when a majority of the members has all known entries. */
+  /** True if a majority of the members has all known entries. */
   readonly isSafe: boolean;
-  /** True when all connected members have all known entries, too. */
+  /** True if, in addition, every connected member has them. */
   readonly isLevel: boolean;
-  /** True when the standby has stopped following the source for good, in this process or an earlier one. */
+  /** True once replication has ended for good, in this process or an earlier one. */
   readonly hasEnded: boolean;
-  /** The last entry of the source that the standby gets; undefined = the standby still follows. */
+  /** The last source entry that the standby receives; undefined until replication has ended. */
   readonly endedAt: number | undefined;
-  /** Why the watches that were open at the standby could not be cancelled after a loss. */
+  /** Why the watches that were open at the standby could not be cancelled during a failover. */
   readonly watchResetFailure: string | undefined;
   readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
-  /** Counts clients' writes to the source after `index`, except those through the standby; undefined = not known. */
+  /** Counts the direct writes to the source after `index`; undefined if they cannot be counted. */
   writesAfter(index: number): Promise<number | undefined>;
   lastDirectWrite(): Promise<DirectWrite | undefined>;
   clientStreams(): Promise<ClientStreams>;
   sourceRevision(): Promise<number>;
-  /** Members may read all their keys to answer this. */
+  /** Members may have to read all their keys to answer this. */
   standbyRevision(): Promise<number>;
-  /** Rejects when the standby's client ports are unreachable. */
+  /** Rejects if the standby's client ports are unreachable. */
   hasCorruptAlarm(): Promise<boolean>;
-  /** Resolves when the positions and the members' progress may have changed, or at the timeout. */
+  /**
+   * Resolves when the positions or the members' progress may have changed, or after the timeout.
+   */
   nextStep(timeoutMs: number, signal: AbortSignal): Promise<void>;
   holdWrites(): void;
   releaseWrites(): void;
-  /** @param isSourceLost true = the source may have given out revisions that never came: they are skipped, and returned */
+  /**
+   * @param isSourceLost true if the source may have issued revisions that were never replicated.
+   *   They will be skipped, and the estimate is returned.
+   */
   end(isSourceLost: boolean, signal: AbortSignal): Promise<LostRevisions | undefined>;
-  /** Resolves when a real member leads, and ours are gone. */
+  /** Resolves once a real member leads and all virtual members have been removed. */
   giveAway(signal: AbortSignal): Promise<void>;
-  /** Gives up the seat at the source, and notes that all is done; false = the seat was not seen to go. */
+  /**
+   * Removes the learner from the source and marks the promotion as complete. Returns false if the
+   * removal was not confirmed.
+   */
   leave(timeoutMs: number, signal: AbortSignal): Promise<boolean>;
 }
 
@@ -93,8 +116,9 @@ export interface StandbyCutOverOptions {
 }
 
 /**
- * Promotes the standby: the source is asked for its commit index, writes wait until the standby has all entries, and a
- * real member leads. Clients that already use the standby wait for some tenths of a second.
+ * One promotion in replica mode. It reads the source's commit index, holds writes until the standby
+ * has all entries, ends replication, and transfers leadership to a real member. Clients that
+ * already use the standby see a pause of a few tenths of a second.
  */
 export class StandbyCutOver implements Promotion {
   readonly request: PromotionRequest;
@@ -103,15 +127,20 @@ export class StandbyCutOver implements Promotion {
   readonly #calledOff = new AbortController();
   #step: Step = 'asking the source';
   #isSourceAnswering = false;
-  /** Undefined = clients are not let in yet. */
+  /** undefined until the standby accepts writes. */
   #promotedAt: Date | undefined;
   #seconds: number | undefined;
-  /** True when the source's own clients still write, and the loss was accepted. */
+  /** True if clients still write directly to the source, and the loss was accepted. */
   #isSourceWritten = false;
-  /** Writes that the source took between the end of replication and the removal of our seat; undefined = not known. */
+  /**
+   * The number of writes that the source accepted between the end of replication and the removal of
+   * the learner; undefined if unknown.
+   */
   #missed: number | undefined;
   #lost: LostRevisions | undefined;
-  /** The source's last revision that the standby has, and the standby's own revision; 0 = not known. */
+  /**
+   * The last source revision that the standby has, and the standby's own revision; 0 if unknown.
+   */
   #revision = 0;
   #standbyRevision = 0;
   readonly #notes: string[] = [];
@@ -132,7 +161,7 @@ export class StandbyCutOver implements Promotion {
     return this.#step === 'ending replication' || this.#promotedAt !== undefined;
   }
 
-  /** The phase to show in the status; undefined = the standby's own phase. */
+  /** The phase to show in the status; undefined to show the phase of replication. */
   get phase(): Phase | undefined {
     if (this.#step === 'refused' || this.request.dryRun) return undefined;
     return this.#promotedAt === undefined ? 'promoting' : 'promoted';
@@ -155,7 +184,8 @@ export class StandbyCutOver implements Promotion {
       received,
       committed,
       confirmed,
-      // After a complete promotion the only later entries are no writes, such as the removal of our learner.
+      // After a lossless promotion, the remaining entries are not writes: the removal of the
+      // learner, for example.
       unapplied: isComplete ? 0 : Math.max(0, received - confirmed),
       revision: this.#revision,
       highest_revision: this.#revision + (this.#missed ?? 0),
@@ -178,27 +208,27 @@ export class StandbyCutOver implements Promotion {
     const { skipped = 0, beyond = 0 } = this.#lost ?? {};
     const { watchResetFailure } = this.#options.standby;
     const texts = [
-      this.#isSourceWritten && 'the source is still written to: what comes from now on is lost',
+      this.#isSourceWritten && 'the source is still receiving writes, which will not be replicated',
       (this.#missed ?? 0) > 0 &&
-        `the source took ${this.#missed} more writes before the seat was given up: they are not here`,
+        `the source accepted ${this.#missed} more writes before the learner was removed; they are missing from the standby`,
       beyond > 0 &&
-        `only ${formatCount(skipped)} revisions were left out, and a source that went on serving may have given out ${formatCount(skipped + beyond)}: restart clients that kept revisions of it`,
+        `only ${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(skipped + beyond)} if it kept serving: restart all clients that cache revisions`,
       watchResetFailure !== undefined &&
-        `watches that were open at the standby could not be cancelled (${watchResetFailure}), and may have seen lost writes: restart its clients, API servers first`,
+        `could not cancel the watches that were open at the standby (${watchResetFailure}), and they may have seen lost writes: restart the standby's clients, API servers first`,
       ...this.#notes,
     ];
     return texts.filter(text => text !== false).map(text => ({ text }));
   }
 
-  /** Calls the promotion off. Returns false when the standby has a history of its own, or the promotion is over. */
+  /** Cancels the promotion. Returns false if it is past the point of no return or has finished. */
   callOff(): boolean {
     if (this.hasEnded || this.#step === 'ending replication') return false;
-    const text = 'called off before the standby went its own way';
+    const text = 'the promotion was cancelled before replication ended';
     this.#calledOff.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
     return true;
   }
 
-  /** Runs the promotion. Never rejects: the outcome is in the status. */
+  /** Runs the promotion. Never rejects: the outcome is reported in `status`. */
   async run(until: AbortSignal): Promise<void> {
     const { standby, logger } = this.#options;
     const signal = AbortSignal.any([until, this.#calledOff.signal]);
@@ -208,7 +238,8 @@ export class StandbyCutOver implements Promotion {
         await this.#level(signal);
         if (!this.#isSourceAnswering) leaveMs = SILENT_LEAVE_MS;
         if (this.request.dryRun) {
-          // A real promotion calls this one off, and must not wait for the members to read all their keys.
+          // Keep this abortable: a real promotion cancels the dry run, and must not wait for the
+          // members to read all their keys.
           const read = (): Promise<number> => orAborted(standby.standbyRevision(), signal);
           if (!this.#isSourceAnswering) await this.#readRevision(read);
           await this.#checkAlarm(signal);
@@ -219,7 +250,8 @@ export class StandbyCutOver implements Promotion {
         this.#step = 'ending replication';
         standby.holdWrites();
         this.#lost = await standby.end(!this.#isSourceAnswering || this.#isSourceWritten, until);
-        // If we die now, the process that finishes the promotion does not know of these.
+        // Log the warnings now. After a crash, the process that resumes the promotion would not
+        // know them.
         for (const { text } of this.#warnings) logger.warn(text);
       }
       this.#step = 'ending replication';
@@ -227,7 +259,7 @@ export class StandbyCutOver implements Promotion {
       await this.#countMissed();
       this.#promotedAt = new Date();
       this.#seconds = (performance.now() - this.#startedMs) / 1_000;
-      logger.info({ seconds: this.#seconds }, 'the standby leads itself: clients may come');
+      logger.info({ seconds: this.#seconds }, 'the standby has its own leader; switch clients to it now');
       const checking = this.#checkAlarm(until);
       await this.#verifySkip();
       this.#seat = await this.#leave(leaveMs, until);
@@ -238,11 +270,11 @@ export class StandbyCutOver implements Promotion {
       standby.releaseWrites();
       this.#error = toSyncerError(error);
       if (!standby.hasEnded) this.#step = 'refused';
-      logger.warn({ code: this.#error.code, reason: this.#error.message }, 'not promoted');
+      logger.warn({ code: this.#error.code, reason: this.#error.message }, 'promotion failed');
     }
   }
 
-  /** Reads the revision for the report, which must not hold up a promotion by failing. */
+  /** Reads the revision for the report. A failure must not stop the promotion. */
   async #readRevision(read: () => Promise<number>): Promise<void> {
     try {
       this.#revision = await read();
@@ -252,7 +284,10 @@ export class StandbyCutOver implements Promotion {
     }
   }
 
-  /** Checks that the skipped revisions took effect: under a CORRUPT alarm of the source, members refuse every write. */
+  /**
+   * Verifies that the revisions were skipped. If the source had a CORRUPT alarm, the members reject
+   * every write, including those that skip revisions.
+   */
   async #verifySkip(): Promise<void> {
     const { standby, logger } = this.#options;
     const { revisionAtEnd } = standby;
@@ -263,55 +298,65 @@ export class StandbyCutOver implements Promotion {
     try {
       this.#standbyRevision = await standby.standbyRevision();
       if (this.#standbyRevision >= wanted) return;
-      problem = `the standby is at revision ${this.#standbyRevision} instead of ${wanted}, probably because of a CORRUPT alarm of the source (\`etcdctl alarm list\`)`;
+      problem = `the standby is at revision ${this.#standbyRevision} instead of ${wanted}, probably because of a CORRUPT alarm from the source (\`etcdctl alarm list\`)`;
     } catch (error) {
-      problem = `the skipped revisions could not be verified (${errorText(error)})`;
+      problem = `could not verify that revisions were skipped (${errorText(error)})`;
     }
-    const text = `${problem}: revisions of the source may be given out again, so restart all clients that keep revisions`;
+    const text = `${problem}: the standby may reuse revisions of the source, so restart all clients that cache revisions`;
     logger.warn(text);
     this.#notes.push(text);
   }
 
-  /** A CORRUPT alarm is not cleared: the standby may have been seeded from the corrupt member. */
+  /**
+   * Warns about a CORRUPT alarm. It is not cleared, because the standby may have been seeded from
+   * the corrupt member.
+   */
   async #checkAlarm(signal: AbortSignal): Promise<void> {
     const { standby, logger } = this.#options;
     try {
       const deadline = withTimeout(signal, ALARM_MS);
       if (!(await orAborted(standby.hasCorruptAlarm(), deadline))) return;
     } catch (error) {
-      logger.warn({ reason: errorText(error) }, 'could not read the alarms of the standby');
+      logger.warn({ reason: errorText(error) }, "could not read the standby's alarms");
       return;
     }
     const text =
-      'the standby has inherited a CORRUPT alarm, and refuses reads and writes: check its data, then run `etcdctl alarm disarm` there';
+      'the standby has inherited a CORRUPT alarm and rejects reads and writes: check its data, then run `etcdctl alarm disarm` against it';
     logger.warn(text);
     this.#notes.push(text);
   }
 
-  /** Counts the source's writes that the standby did not get. Never rejects: the standby leads itself by now. */
+  /**
+   * Counts the source's writes that the standby did not receive. Never rejects, because the standby
+   * is already promoted.
+   */
   async #countMissed(): Promise<void> {
     const { standby, logger } = this.#options;
     if (!this.#isSourceAnswering || standby.endedAt === undefined) return;
     this.#missed = await standby.writesAfter(standby.endedAt).catch((error: unknown) => {
-      logger.warn({ reason: errorText(error) }, 'late writes of the source could not be counted');
+      logger.warn({ reason: errorText(error) }, 'could not count the writes that the source accepted after replication ended');
       return undefined;
     });
   }
 
-  /** Gives up our seat in the source, and says how that went. Never rejects: clients are at the standby by now. */
+  /**
+   * Removes the learner from the source, and returns the outcome for the report. Never rejects,
+   * because clients already use the standby.
+   */
   async #leave(timeoutMs: number, until: AbortSignal): Promise<string> {
     const { standby, logger } = this.#options;
     try {
-      if (await standby.leave(timeoutMs, until)) return 'given up';
+      if (await standby.leave(timeoutMs, until)) return 'removed from the source';
     } catch (error) {
-      logger.warn({ reason: errorText(error) }, 'the end of the promotion was not noted');
+      logger.warn({ reason: errorText(error) }, 'could not record that the promotion is complete');
     }
-    return 'not seen to go: `etcd-syncer leave` gives it up';
+    return 'removal not confirmed: run `etcd-syncer leave` to remove it from the source';
   }
 
   /**
-   * Waits until the standby has all that the source has, with nobody writing there. Errors: PROMOTE_..., the signal's
-   * reason.
+   * Waits until the standby has everything that the source has committed, and checks that no client
+   * still writes directly to the source. Throws PROMOTE_SOURCE_SILENT, PROMOTE_SOURCE_WRITTEN or
+   * PROMOTE_INCONSISTENT.
    */
   async #level(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
@@ -319,7 +364,7 @@ export class StandbyCutOver implements Promotion {
     const first = await standby.readIndex(ASK_MS, signal);
     this.#isSourceAnswering = first !== undefined;
     if (first === undefined && !acceptLoss) {
-      const text = 'the source does not say where it stands';
+      const text = 'the source did not respond with its commit index';
       throw this.#refused(new SyncerError('PROMOTE_SOURCE_SILENT', text));
     }
     this.#step = 'draining';
@@ -328,38 +373,39 @@ export class StandbyCutOver implements Promotion {
       return;
     }
     await pause(QUIET_MS, signal);
-    // Writes through the standby continue, so its members may never be level with the newest entry.
+    // Forwarded writes continue, so the members may never have the very latest entry.
     const isEnough = (isLate: boolean): boolean => isLate || standby.confirmedByAll >= first;
     await this.#reach(first, STRAGGLER_MS, signal, isEnough);
     const quietUpTo = standby.committed;
     await this.#refuseWritten(first);
     await this.#refuseSourceInUse();
-    // From here on clients of the standby wait.
+    // From here on, writes from the standby's clients are held.
     if (!dryRun) standby.holdWrites();
     const second = await standby.readIndex(ASK_MS, signal);
     if (second !== undefined) await this.#reach(second, HELD_MS, signal);
     const reading = this.#readRevision(() => standby.sourceRevision());
     const last = await standby.readIndex(ASK_MS, signal);
     if (second === undefined || last === undefined) {
-      // The source may have acknowledged writes since its first answer.
+      // The source may have acknowledged more writes since its first response.
       this.#isSourceAnswering = false;
-      const text = 'the source has fallen silent while it was asked where it stands';
+      const text = 'the source stopped responding while its commit index was being read';
       if (!acceptLoss) throw this.#refused(new SyncerError('PROMOTE_SOURCE_SILENT', text));
       await this.#levelAlone(signal);
       return;
     }
     await this.#reach(last, HELD_MS, signal);
     await this.#refuseWritten(quietUpTo);
-    // Clients are waiting: the source's client port may be unreachable while its peer port works.
+    // Clients are waiting, so limit this wait: the source's client port may be unreachable even
+    // though its peer port works.
     await Promise.race([reading, pause(HELD_MS, signal)]);
   }
 
   /**
-   * Errors: PROMOTE_SOURCE_WRITTEN when the source's own clients have written after `index`, unless the loss is
-   * accepted.
+   * Throws PROMOTE_SOURCE_WRITTEN if the source has received direct writes after `index`, unless
+   * the loss is accepted.
    */
   async #refuseWritten(index: number): Promise<void> {
-    // Entries that can't be counted any more were many.
+    // If the entries can no longer be counted, there were many.
     const writes = (await this.#options.standby.writesAfter(index)) ?? 'many';
     if (writes === 0) return;
     this.#isSourceWritten = this.request.acceptLoss;
@@ -369,7 +415,10 @@ export class StandbyCutOver implements Promotion {
     throw this.#refused(new SyncerError('PROMOTE_SOURCE_WRITTEN', text));
   }
 
-  /** Refuses while clients use the source in ways that one second of its log does not show. With --accept-loss it warns. */
+  /**
+   * Looks for clients of the source that one second of its log does not reveal. Throws
+   * PROMOTE_SOURCE_WRITTEN if they block the promotion; with --accept-loss, only warns.
+   */
   async #refuseSourceInUse(): Promise<void> {
     const { standby } = this.#options;
     const [write, streams] = await Promise.all([
@@ -380,7 +429,8 @@ export class StandbyCutOver implements Promotion {
     const agoMs = performance.now() - (write?.atMs ?? Number.NEGATIVE_INFINITY);
     if (agoMs < LOOK_BACK_MS && !this.#isSourceWritten) {
       const text = `a client wrote directly to the source ${Math.round(agoMs / 1_000)} s ago (${describeWrite(write)})`;
-      // Without forwarding, clients have to use the source until just before the promotion, and are down while it waits.
+      // Without forwarding this is only a warning: clients must use the source until just before
+      // the promotion, and any wait is downtime.
       if (!standby.forwardsWrites) this.#notes.push(`${text}: make sure that it has stopped`);
       else
         reasons.push(
@@ -389,16 +439,16 @@ export class StandbyCutOver implements Promotion {
     }
     if (streams.isPartial) {
       this.#notes.push(
-        'a member of the source does not serve /metrics here, so its open client streams are unknown: stop the source after the promotion',
+        'could not read /metrics from a source member, so its open client streams are unknown: stop the source after the promotion',
       );
     }
     if (streams.keepalives > 0) {
       reasons.push(
-        `clients still renew leases at the source (open keepalive streams: ${streams.keepalives}), so a lock could get a second holder: close their connections`,
+        `clients are still renewing leases at the source (open keepalive streams: ${streams.keepalives}), so a lock could end up with two holders: close their connections`,
       );
     } else if (streams.watches > 0) {
       this.#notes.push(
-        `clients still watch the source (open streams: ${streams.watches}), and will miss all later changes: close their connections, or stop the source`,
+        `clients are still watching the source (open streams: ${streams.watches}) and will miss all later changes: close their connections, or stop the source`,
       );
     }
     if (reasons.length === 0) return;
@@ -410,21 +460,25 @@ export class StandbyCutOver implements Promotion {
     this.#isSourceWritten = true;
   }
 
-  /** Brings members level with our log while the source is silent. If we do not lead, that is done after `end`. */
+  /**
+   * Waits for the members to catch up with the local log while the source is unreachable. If
+   * etcd-syncer is not the leader yet, they catch up after `endReplication` instead.
+   */
   async #levelAlone(signal: AbortSignal): Promise<void> {
     const { standby } = this.#options;
     const isEnough = (isLate: boolean): boolean => !standby.isLeading || this.#isLevel(isLate);
     if (standby.isLeading) await this.#reach(standby.committed, STRAGGLER_MS, signal, isEnough);
     if (!(standby.isLeading || standby.isWhole)) {
       const text =
-        'the data directory does not know all that the standby has: make one of its members a cluster of its own, with `etcd --force-new-cluster`';
+        'the data directory is missing entries that the standby may have: restart one standby member as a new cluster with `etcd --force-new-cluster`';
       throw this.#refused(new SyncerError('PROMOTE_INCONSISTENT', text));
     }
   }
 
   /**
-   * Waits until all members have the source's entry `index`. Once a majority has it, the others get no more than
-   * `patienceMs` in all: they may hang, or need a database that nobody can give them.
+   * Waits until all members have source entry `index`. Once a majority has it, the others get at
+   * most `stragglerMs` from the start of the wait: they may hang, or need a snapshot that is not
+   * available.
    */
   async #reach(
     index: number,
@@ -438,7 +492,7 @@ export class StandbyCutOver implements Promotion {
       const waitedMs = performance.now() - startedMs;
       if (standby.confirmed >= index && isEnough(waitedMs >= patienceMs)) return;
       if (waitedMs >= LEVEL_MS) {
-        const text = `members of the standby lack entries that the source had at ${index}`;
+        const text = `the standby members did not catch up with source index ${index} in time`;
         throw this.#refused(new SyncerError('PROMOTE_INCONSISTENT', text));
       }
       await standby.nextStep(LEVEL_MS - waitedMs, signal);
@@ -457,6 +511,6 @@ export class StandbyCutOver implements Promotion {
 }
 
 function describeWrite(write: DirectWrite | undefined): string {
-  if (write?.key === undefined) return write?.kind ?? 'not known';
+  if (write?.key === undefined) return write?.kind ?? 'unknown';
   return `key ${quote(write.key.slice(0, KEY_CHARACTERS))}`;
 }

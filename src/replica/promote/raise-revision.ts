@@ -1,25 +1,33 @@
 import { Writer } from '../../etcd/wire/cursor.ts';
 
-/** Fewest revisions to skip: a source that died silently may have given out this many that never came here. */
+/**
+ * The minimum number of revisions to skip. A source that failed without warning may have issued
+ * this many that were never replicated.
+ */
 const LEAST = 1_000;
-/** Most revisions to skip: members apply this many in some seconds. */
+/** The maximum number of revisions to skip. Members apply this many in a few seconds. */
 export const MOST_SKIPPED = 100_000;
-/** The user of these requests, in case auth is on. The highest auth revision is never refused as too old. */
+/**
+ * The user for the injected requests, in case auth is enabled. The highest possible auth revision
+ * is never rejected as stale.
+ */
 const ROOT = { name: 'root', authRevision: Number.MAX_SAFE_INTEGER };
 
-/** The revisions that a lost source may have given out without us. */
+/** An estimate of the revisions that a lost source issued but never replicated. */
 export interface LostRevisions {
   readonly skipped: number;
-  /** Revisions beyond the most that are skipped, which the standby will give out a second time. */
+  /**
+   * The part of the estimate above MAX_SKIPPED_REVISIONS. The standby will reuse these revisions.
+   */
   readonly beyond: number;
 }
 
 /**
- * Estimates the revisions that a lost source has given out since we last had all its entries: twice what its rate makes
- * in that time.
+ * Estimates the revisions that a lost source has issued since etcd-syncer was last caught up: twice
+ * its write rate multiplied by that time.
  *
- * @param rate entries a second; undefined = not known
- * @param silentSeconds time since we were last known to have all its entries
+ * @param rate entries per second; undefined if unknown
+ * @param silentSeconds the time since etcd-syncer was last known to have all the source's entries
  */
 export function lostRevisions(rate = 0, silentSeconds = 0): LostRevisions {
   const estimate = Math.max(LEAST, Math.ceil(2 * rate * (silentSeconds + 1)));
@@ -30,23 +38,23 @@ export function lostRevisions(rate = 0, silentSeconds = 0): LostRevisions {
 }
 
 export interface SourceAlarms {
-  /** Members of the source, which may have raised a NOSPACE alarm. */
+  /** The source's members, which may have raised a NOSPACE alarm. */
   readonly sourceMembers: readonly bigint[];
   readonly requestId: () => bigint;
 }
 
 export interface SkippedRevisions extends SourceAlarms {
   readonly count: number;
-  /** The standby's revision before the skip, or a little less. */
+  /** The standby's revision before the skip, or slightly less. */
   readonly revision: number;
-  /** The key that is put to raise the revision, and deleted at the end. */
+  /** The key that is written repeatedly to raise the revision, and deleted at the end. */
   readonly key: Uint8Array;
 }
 
 /**
- * Returns requests that raise the standby's revision by `count`, one each, and compact all before: a client that comes
- * with a revision of the source that never was here is told "compacted", and reads anew. No old revision is taken for a
- * new one.
+ * Builds requests that raise the standby's revision by `count`, one revision each, and then compact
+ * it. A client that presents a source revision which was never replicated gets a "compacted" error
+ * and lists again, so an old revision is never mistaken for a new one.
  */
 export function skipRevisions(options: SkippedRevisions): readonly Uint8Array[] {
   const { count, revision, key, requestId } = options;
@@ -63,8 +71,8 @@ export function skipRevisions(options: SkippedRevisions): readonly Uint8Array[] 
 }
 
 /**
- * Returns requests that clear the NOSPACE alarms of the source's members, which would block all writes at the standby too.
- * Members of the standby that lack space raise their own.
+ * Builds requests that clear the NOSPACE alarms of the source's members, which would block all
+ * writes at the standby too. A standby member that is out of space raises its own alarm.
  */
 export function clearNoSpace({ sourceMembers, requestId }: SourceAlarms): readonly Uint8Array[] {
   return sourceMembers.map(id => {

@@ -46,7 +46,7 @@ export class WaitingPromotion implements Promotion {
 
   callOff(): boolean {
     if (this.hasEnded) return false;
-    this.refuse(new SyncerError('PROMOTE_CALLED_OFF', 'cancelled before it had started'));
+    this.refuse(new SyncerError('PROMOTE_CALLED_OFF', 'the promotion was cancelled before it started'));
     return true;
   }
 }

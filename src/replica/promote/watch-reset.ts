@@ -20,7 +20,7 @@ import {
 import { MOST_SKIPPED } from './raise-revision.ts';
 
 const POLL_MS = 50;
-/** A member that applies nothing for this long, or sends nothing of its snapshot, is not waited for. */
+/** Give up on a member that applies no entry, or sends no snapshot data, for this long. */
 const STALLED_MS = 10_000;
 const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
 
@@ -28,19 +28,19 @@ export interface WatchResetOptions {
   readonly clientPorts: ClientPortsOptions;
   /** Where the standby's snapshot is kept until the promotion is complete. */
   readonly file: string;
-  /** The folder for downloads, on the same file system. */
+  /** The directory for downloads. It must be on the same file system as `file`. */
   readonly dir: string;
   readonly sender: SnapshotSender;
   readonly clusterVersion: () => string;
 }
 
 /**
- * Cancels the watches that are open at the standby when writes of the source were lost. Their clients may have seen
- * those writes, and have to list again.
+ * Cancels the watches that are open at the standby after source writes were lost. Their clients may
+ * have seen those writes, and must list again.
  *
- * A compaction cancels only watches that lag. But a member that installs a snapshot checks all its watches against the
- * snapshot's compacted revision (etcd mvcc, watchableStore.Restore). So the members get their own database back, marked as
- * compacted at a higher revision.
+ * A compaction cancels only lagging watches. But a member that installs a snapshot checks all its
+ * watches against the snapshot's compacted revision (etcd mvcc, watchableStore.Restore). So the
+ * members are sent their own database, marked as compacted at a higher revision.
  */
 export class WatchReset {
   readonly #context: Context;
@@ -52,16 +52,17 @@ export class WatchReset {
     this.#options = options;
   }
 
-  /** Why open watches could not be cancelled; undefined = they were, or there were none. */
+  /** Why the open watches could not be cancelled; undefined if they were, or there were none. */
   get failure(): string | undefined {
     return this.#failure;
   }
 
   /**
-   * Saves a snapshot of the standby, unless no member has a watch. Returns true when it is on disk. A failure must not stop a
-   * failover, so it is only kept for the report.
+   * Saves a snapshot of the standby, unless no member has a watch. Returns true once it is on disk.
+   * A failure must not stop a failover, so it is only recorded in `failure`.
    *
-   * @param index the standby's last entry, which compacts it. No write may follow until the snapshot is installed.
+   * @param index the standby's last entry, which is the compaction. No write may follow it until
+   *   the snapshot is installed.
    */
   async prepare(index: number, signal: AbortSignal): Promise<boolean> {
     const { logger } = this.#context;
@@ -73,25 +74,26 @@ export class WatchReset {
       const watchers = await Promise.all(
         members.map((member, i) => this.#countWatches(member, byMember[i]?.[0], index, signal)),
       );
-      // Under a CORRUPT alarm members have refused the entries that raise the revision. The snapshot raises it regardless.
+      // Under a CORRUPT alarm, the members have rejected the entries that raise the revision. The
+      // snapshot raises it anyway, so it is needed even without watches.
       const isIdle = watchers.every(count => count === 0);
       if (isIdle && !(await hasCorruptAlarm(byMember.flat()).catch(() => false))) return false;
-      logger.info({ watchers }, 'saving a snapshot of the standby, to cancel its open watches');
+      logger.info({ watchers }, 'saving a snapshot of the standby to cancel its open watches');
       const current = byMember.filter((_, i) => watchers[i] !== undefined).flat();
       if (current.length === 0 && byMember.flat().length > 0) {
-        throw new SyncerError('STANDBY_UNREACHABLE', `no member has applied entry ${index}`);
+        throw new SyncerError('STANDBY_UNREACHABLE', `no standby member has applied entry ${index}`);
       }
       await atAnyPort(current, client => this.#save(client, index, signal));
       return true;
     } catch (error) {
       signal.throwIfAborted();
       this.#failure = errorText(error);
-      logger.warn({ reason: this.#failure }, 'could not cancel the open watches of the standby');
+      logger.warn({ reason: this.#failure }, "could not cancel the standby's open watches");
       return false;
     }
   }
 
-  /** Sends a member the saved snapshot. */
+  /** Sends the saved snapshot to a member. */
   async send(to: Member, position: Position, term: number): Promise<void> {
     const { file, sender, clusterVersion } = this.#options;
     await using snapshot = await SnapshotFile.open(file, 'known');
@@ -110,7 +112,7 @@ export class WatchReset {
     await this.#options.sender.clear();
   }
 
-  /** undefined = the count is not known, and the reason is logged. */
+  /** Returns undefined, and logs the reason, if the watches cannot be counted. */
   async #countWatches(
     member: Member,
     port: ClientPort | undefined,
@@ -130,7 +132,7 @@ export class WatchReset {
   async #save(client: EtcdClient, index: number, signal: AbortSignal): Promise<void> {
     const { file, dir } = this.#options;
     await requireRoom(dir, 2 * Number((await client.status()).dbSize ?? 0));
-    // The member takes no writes meanwhile, so its quota needs no watching.
+    // The member receives no writes during the download, so there is no need to monitor its quota.
     const sizes = { read: async () => [] };
     const stalled = new AbortController();
     const reason = new SyncerError(
@@ -162,7 +164,7 @@ export class WatchReset {
   }
 }
 
-/** Counts a member's watches once it has applied entry `index`. */
+/** Waits until a member has applied entry `index`, then counts its watches. */
 async function watchersAt(
   port: ClientPort | undefined,
   index: number,
@@ -176,12 +178,14 @@ async function watchersAt(
     const metrics = await port.metrics();
     const applied = metrics.value('etcd_server_proposals_applied_total') ?? 0;
     if (applied >= index) {
-      // One page is not a consistent view: the count has to be read after the index.
+      // A /metrics page is not a consistent view, so fetch it again to get a count from after the
+      // index.
       const count = (await port.metrics()).value(WATCHERS_METRIC);
       if (count !== undefined) return count;
       throw new SyncerError('STANDBY_UNREACHABLE', `its /metrics page has no ${WATCHERS_METRIC}`);
     }
-    // The index moves only after a whole batch of entries, the revision with each.
+    // The applied index moves only after a whole batch of entries, but the revision moves with
+    // each. Either counts as progress.
     const now = applied + (metrics.value('etcd_debugging_mvcc_current_revision') ?? 0);
     if (now > progress) [progress, advancedMs] = [now, performance.now()];
     await pause(POLL_MS, signal);

@@ -11,21 +11,21 @@ import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { requireRoom, type SnapshotSender } from './snapshot-sender.ts';
 
 export interface SeederOptions {
-  /** Client of the source. */
+  /** A client for the source. */
   readonly client: EtcdClient;
   readonly sizes: DatabaseSizes;
-  /** The snapshots that the leader of the source has sent, and those that we have asked for. */
+  /** The snapshots on disk, whether sent by the source's leader or downloaded by `save`. */
   readonly snapshots: PendingSnapshots;
   readonly sender: SnapshotSender;
-  /** All members of the standby, as they are to know each other. */
+  /** The member list to store in the standby's snapshots. */
   readonly members: readonly Member[];
-  /** N.N.0 */
+  /** Returns the standby's cluster version, as major.minor.0. */
   readonly clusterVersion: () => string;
   readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 
-/** Databases for members of the standby: what the source holds, as a member of the standby would have it. */
+/** Downloads snapshots of the source and sends them to the standby's members. */
 export class Seeder {
   readonly #options: SeederOptions;
   #savedBytes = 0;
@@ -39,12 +39,12 @@ export class Seeder {
     return this.#savedBytes;
   }
 
-  /** The source's index of the newest snapshot that we hold. */
+  /** The source index of the newest snapshot on disk. */
   get newest(): number | undefined {
     return this.#options.snapshots.find()?.position.index;
   }
 
-  /** The source's revision in the newest snapshot; 0 = there is no snapshot. Errors: those of SnapshotFile. */
+  /** Returns the revision of the newest snapshot, or 0 if there is none. */
   async newestRevision(): Promise<number> {
     const pending = this.#options.snapshots.find();
     if (pending === undefined) return 0;
@@ -52,11 +52,13 @@ export class Seeder {
     return snapshot.meta.revision;
   }
 
-  /** Saves a snapshot of the source. Errors: those of saveSnapshot and SnapshotFile, DATA_DIR, SNAPSHOT_WRITE without room. */
+  /**
+   * Downloads a snapshot of the source. Throws SNAPSHOT_WRITE if there is not enough disk space.
+   */
   async save(): Promise<void> {
     const { client, sizes, snapshots, logger, signal } = this.#options;
     const { dir } = snapshots;
-    // Check the room first, so that the source is not asked in vain.
+    // Check for space first, to spare the source a useless transfer.
     await requireRoom(dir, 2 * Number((await client.status()).dbSize ?? 0));
     const onProgress = (bytes: number): void => {
       this.#savedBytes = bytes;
@@ -65,10 +67,7 @@ export class Seeder {
     await leaveForRun(snapshots, await checkSnapshot(file, logger, true));
   }
 
-  /**
-   * Sends a member the newest snapshot, which is to stand at `position` in its log. Errors: those of a connection and of the file system,
-   * the signal's reason.
-   */
+  /** Sends the newest snapshot to a member, which installs it at `position` in its log. */
   async send(to: Member, position: Position, term: number): Promise<void> {
     const { snapshots, sender, members, clusterVersion } = this.#options;
     const pending = snapshots.find();
@@ -77,7 +76,7 @@ export class Seeder {
     await sender.send(pending.file, identity, to, term);
   }
 
-  /** Removes all snapshots and the written database, when no member needs them. */
+  /** Deletes all snapshots and the rewritten database. Call it when no member needs them. */
   async clear(): Promise<void> {
     await this.#options.sender.clear();
     await this.#options.snapshots.removeUpTo(Number.POSITIVE_INFINITY);

@@ -15,17 +15,17 @@ export interface SnapshotToSend {
   readonly voters: readonly bigint[];
   /** The v2 store, as JSON. */
   readonly store: string;
-  /** The database, without a hash behind it. */
+  /** The path of the database, which has no trailing hash. */
   readonly file: string;
   readonly bytes: number;
-  /** Called with the bytes of the database that have been sent. */
+  /** Called with the number of database bytes sent so far. */
   readonly onProgress: (bytes: number) => void;
 }
 
 /**
- * Sends a member a MsgSnap with its database (etcd rafthttp/snapshot_sender.go): u64 length, message, database.
- * Resolves when the member has the file and has told its raft. Errors: PEER_UNREACHABLE and others of a connection, the
- * signal's reason.
+ * Sends a MsgSnap and its database to a member (etcd rafthttp/snapshot_sender.go). The body is a
+ * u64 length, the message, and the database. Resolves once the member has stored the file and
+ * passed the message to raft. Throws PEER_UNREACHABLE or another connection error.
  */
 export async function sendSnapshot(
   http: PeerHttp,
@@ -53,10 +53,10 @@ export async function sendSnapshot(
   const { status, body: said } = await http.upload(url, headers, body(), length, signal);
   if (status === 204) return;
   const text = said.toString('utf8').trim().slice(0, 200);
-  throw new SyncerError(refusalCode(status, text), `${url} answers with status ${status}: ${text}`);
+  throw new SyncerError(refusalCode(status, text), `${url} returned status ${status}: ${text}`);
 }
 
-/** Encodes the MsgSnap. Every release accepts it without the fields that are zero. */
+/** Encodes the MsgSnap. Every etcd version accepts it with the zero fields omitted. */
 function encodeSnapshotMessage(snapshot: SnapshotToSend): Uint8Array {
   const { from, to, term, position, voters, store } = snapshot;
   const confState = new Writer();

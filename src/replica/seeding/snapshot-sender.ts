@@ -11,7 +11,7 @@ import { type StandbyIdentity, writeStandbyDatabase } from './standby-database.t
 import { encodeV2Store } from './v2-store.ts';
 
 export interface SnapshotSenderOptions {
-  /** The folder for the rewritten database. */
+  /** The directory for the rewritten database. */
   readonly dir: string;
   readonly http: PeerHttp;
   /** The virtual member that acts as leader. */
@@ -24,22 +24,25 @@ export interface SnapshotSenderOptions {
 export interface Transfer {
   readonly sentBytes: number;
   readonly totalBytes: number;
-  /** At the average rate so far. */
+  /** Estimated from the average rate so far. */
   readonly secondsLeft: number;
 }
 
 /**
- * Rewrites a snapshot for the standby's members and sends it to them. The rewritten database is kept for the next member.
- * Transfers may overlap only if they are of the same snapshot and position.
+ * Rewrites a snapshot for the standby's members and sends it to them. The rewritten database is
+ * kept for the next member. Transfers may overlap only if they use the same snapshot and position.
  */
 export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
-  /** A leftover file with this prefix is removed at the next start. */
+  /** Named with a prefix that makes the next start delete a leftover file. */
   readonly #file: string;
   #written: { readonly key: string; readonly bytes: Promise<number> } | undefined;
   readonly #transfers = new Map<bigint, Transfer>();
 
-  /** @param name of the rewritten database; senders that can be busy at the same time need different ones */
+  /**
+   * @param name names the rewritten database. Senders that can run concurrently need different
+   *   names.
+   */
   constructor(options: SnapshotSenderOptions, name: string) {
     this.#options = options;
     this.#file = join(options.dir, `${RECEIVING}${name}.db`);
@@ -71,7 +74,7 @@ export class SnapshotSender {
     }
   }
 
-  /** Removes the rewritten database. */
+  /** Deletes the rewritten database. */
   async clear(): Promise<void> {
     this.#written = undefined;
     await rm(this.#file, { force: true });
@@ -107,7 +110,10 @@ export class SnapshotSender {
   }
 }
 
-/** Requires free space. The log is on the same disk, and replication stops when that is full. */
+/**
+ * Throws SNAPSHOT_WRITE unless `bytes` are free. The local log is on the same disk, so filling it
+ * would stop replication.
+ */
 export async function requireRoom(dir: string, bytes: number): Promise<void> {
   const lack = await lackOfRoom(dir, bytes);
   if (lack !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${lack}`);

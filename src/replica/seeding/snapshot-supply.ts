@@ -10,56 +10,67 @@ import type { LeaderReady } from '../core/types.ts';
 import type { WatchReset } from '../promote/watch-reset.ts';
 import type { Seeder } from './seeder.ts';
 
-/** Time that the source is given to tell its commit index. */
+/** Timeout for reading the source's commit index. */
 export const READ_MS = 5_000;
-/** The pause between two attempts, at first and at most: a snapshot costs the source more than it costs us. */
+/**
+ * The initial and maximum delay between attempts. The backoff protects the source, for which a
+ * snapshot is expensive.
+ */
 const AGAIN_MS = 1_000;
 const MAX_AGAIN_MS = 60_000;
-/** The revision of an etcd that nothing was written to. */
+/** The revision of an etcd cluster that has never been written to. */
 const EMPTY_REVISION = 1;
-/** A promotion fails after this many attempts to send its snapshot to half of the members. */
+/**
+ * A promotion fails once this many attempts to send the watch-reset snapshot have failed for half
+ * of the members.
+ */
 const RESET_ATTEMPTS = 5;
 
 export interface DatabaseSupplyOptions {
   /** The real members. */
   readonly members: readonly Member[];
-  /** Our copy of the source's log. */
+  /** The local copy of the source's log. */
   readonly log: SegmentedLog;
   readonly source: {
-    /** An index that was committed when this was called; undefined when the source told none in time. */
+    /** Returns the source's commit index as of this call; undefined on timeout. */
     readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined>;
   };
   readonly seeder: Pick<Seeder, 'newest' | 'newestRevision' | 'save' | 'send' | 'clear'>;
   readonly watchReset: Pick<WatchReset, 'prepare' | 'send'>;
-  /** The newest revision that a member of the standby has. */
+  /** Returns the highest revision among the standby's members. */
   readonly highestRevision: () => Promise<number>;
   readonly logger: Logger;
-  /** Keeps an error for `status`. */
+  /** Records an error for `status`. */
   readonly note: (error: SyncerError) => void;
   readonly signal: AbortSignal;
 }
 
-/** The shell that drives the leader. */
+/** The node that drives the leader. */
 interface Host {
   /** Notified after each step of the leader. */
   readonly stepped: Condition;
   readonly take: (ready: LeaderReady) => void;
-  /** Returns true while a change of members may be under way, which a database would not have. */
+  /**
+   * Returns true while a membership change may be in progress, which a snapshot would not include.
+   */
   readonly isChanging: () => boolean;
   readonly fail: (error: SyncerError) => void;
 }
 
-/** Decides when members of the standby get a database of the source, and which: when all begin anew, or one is behind our log. */
+/**
+ * Decides when the standby's members need a snapshot, and which one. All members are seeded when a
+ * new log starts. A single member is reseeded when it falls behind the local log.
+ */
 export class DatabaseSupply {
   readonly #options: DatabaseSupplyOptions;
   readonly #leader: Leader;
   readonly #host: Host;
   #isBusy = false;
-  /** The index of the snapshot that each member was sent, until the member follows. */
+  /** The index of the snapshot last sent to each member, kept until that member is following. */
   readonly #sent = new Map<bigint, number>();
-  /** Snapshots in a row that a member did not install. */
+  /** Consecutive snapshots that a member received but did not install. */
   #rejections = 0;
-  /** By member, the errors in a row of sending it the snapshot that cancels its watches. */
+  /** Each member's consecutive errors from sending it the watch-reset snapshot. */
   readonly #resetErrors = new Map<bigint, readonly SyncerError[]>();
 
   constructor(options: DatabaseSupplyOptions, leader: Leader, host: Host) {
@@ -72,12 +83,15 @@ export class DatabaseSupply {
     return this.#isBusy;
   }
 
-  /** True when members that are behind can still get a snapshot after the end of replication. */
+  /**
+   * True if lagging members can still get a snapshot although replication has ended: the
+   * watch-reset snapshot.
+   */
   get suppliesReset(): boolean {
     return this.#leader.beginsWithReset && this.resetFailure === undefined;
   }
 
-  /** The last error, once no majority can be given that snapshot. */
+  /** The last error, once the watch-reset snapshot can no longer reach a majority. */
   get resetFailure(): SyncerError | undefined {
     const failed = [...this.#resetErrors.values()].filter(({ length }) => length >= RESET_ATTEMPTS);
     return 2 * failed.length >= this.#options.members.length ? failed[0]?.at(-1) : undefined;
@@ -92,7 +106,7 @@ export class DatabaseSupply {
     }
     if (!this.#isBusy && this.#needsDatabase) void this.#seed();
     if (!this.suppliesReset) return;
-    // Clients are waiting, so all members get this one at the same time.
+    // Clients are waiting, so send this snapshot to all members in parallel.
     for (const member of this.#options.members) {
       const position = this.#leader.install(member.id, this.#leader.endedAt ?? 0);
       if (position !== undefined) void this.#sendReset(member, position);
@@ -102,7 +116,7 @@ export class DatabaseSupply {
   async #sendReset(member: Member, position: Position): Promise<void> {
     const { watchReset, logger, note, signal } = this.#options;
     const facts = { member: member.id.toString(16), ...position };
-    logger.info(facts, 'sending a standby member the snapshot that cancels its watches');
+    logger.info(facts, 'sending snapshot to standby member to cancel its watches');
     try {
       await watchReset.send(member, position, this.#leader.term);
       this.#resetErrors.delete(member.id);
@@ -112,14 +126,15 @@ export class DatabaseSupply {
       const before = this.#resetErrors.get(member.id) ?? [];
       this.#resetErrors.set(member.id, [...before, failure].slice(-RESET_ATTEMPTS));
       note(failure);
-      logger.warn({ ...facts, reason: failure.message }, 'could not send the snapshot');
+      logger.warn({ ...facts, reason: failure.message }, 'could not send snapshot to standby member');
       await sleep(AGAIN_MS);
     }
     this.#host.take(this.#leader.installed(member.id));
   }
 
   get #needsDatabase(): boolean {
-    // After the end the source has gone on without the standby: the next leader sends a database of the standby.
+    // Once replication has ended, the source's history diverges from the standby's. The standby's
+    // next leader sends its own snapshot instead.
     if (this.#leader.hasEnded || this.#host.isChanging()) return false;
     return this.#leader.needsBase || this.#leader.members.some(({ state }) => state === 'behind');
   }
@@ -141,7 +156,7 @@ export class DatabaseSupply {
         }
         note(failure);
         const facts = { code: failure.code, reason: failure.message };
-        logger.warn(facts, 'could not give the standby a database, trying again');
+        logger.warn(facts, 'could not seed the standby, trying again');
         await sleep(delayMs, undefined, { signal }).catch(() => undefined);
         delayMs = Math.min(2 * delayMs, MAX_AGAIN_MS);
       }
@@ -151,7 +166,8 @@ export class DatabaseSupply {
 
   async #seedOnce(): Promise<void> {
     const { seeder, source, members, signal, logger } = this.#options;
-    // Members may have shown clients all that the source has committed by now, and must not go back.
+    // Members may have served clients everything that the source has committed so far, so the
+    // snapshot must not be older.
     const floor = await source.readIndex(READ_MS, signal);
     if (floor === undefined) return;
     if (this.#leader.needsBase) {
@@ -160,7 +176,7 @@ export class DatabaseSupply {
       this.#host.take(this.#leader.begin(seeder.newest ?? 0));
       logger.info(
         { source_index: seeder.newest },
-        'the standby begins with a database of the source',
+        'seeding the standby from a snapshot of the source',
       );
       return;
     }
@@ -173,8 +189,9 @@ export class DatabaseSupply {
   }
 
   /**
-   * True when the snapshot that the source's leader has sent to our learner can seed the standby. It is older than what the
-   * source has committed by now, which is safe only for members that have never shown a client anything.
+   * Returns true if the snapshot that the source's leader sent to the learner can seed the standby.
+   * It may be older than the source's commit index, which is safe only if the members have never
+   * served any data.
    */
   async #isHeldSnapshotEnough(): Promise<boolean> {
     const { seeder, log, highestRevision } = this.#options;
@@ -183,7 +200,11 @@ export class DatabaseSupply {
     return areAllKnown && (await highestRevision()) <= EMPTY_REVISION;
   }
 
-  /** A member accepts the transfer before its raft sees the snapshot. A rejection shows only in that it is still behind. */
+  /**
+   * Throws STANDBY_SNAPSHOT_REJECTED if the member did not install its last snapshot. A member
+   * acknowledges the transfer before raft sees the snapshot, so the only sign of a rejection is
+   * that the member is still behind.
+   */
   #checkInstalled(id: bigint, committed: number): void {
     const index = this.#sent.get(id);
     this.#sent.delete(id);
@@ -194,8 +215,8 @@ export class DatabaseSupply {
   }
 
   /**
-   * Ensures that we hold a snapshot that is not older than entry `floor`. Errors: those of Seeder.save,
-   * STANDBY_SNAPSHOT_OLD.
+   * Downloads a snapshot unless one at or after `minIndex` is on disk. Throws STANDBY_SNAPSHOT_OLD
+   * if the download is older.
    */
   async #save(floor: number): Promise<void> {
     const { seeder } = this.#options;
@@ -203,19 +224,20 @@ export class DatabaseSupply {
     await seeder.save();
     const { newest = 0 } = seeder;
     if (newest >= floor) return;
-    const text = `the member of the source that was asked has come to entry ${newest}, and ${floor} is committed`;
+    const text = `the source member sent a snapshot at index ${newest}, but the source has already committed index ${floor}`;
     throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
   }
 
   /**
-   * A standby that has more than the source may be all that is left of it: a source that was restored from a backup must not take that
-   * away. Errors: STANDBY_AHEAD, STANDBY_UNREACHABLE.
+   * Throws STANDBY_AHEAD if the standby has a higher revision than the snapshot. The source may
+   * have been restored from a backup, which leaves the standby with the only copy of the newer
+   * data.
    */
   async #refuseNewer(): Promise<void> {
     const { seeder, highestRevision } = this.#options;
     const [source, standby] = [await seeder.newestRevision(), await highestRevision()];
     if (standby <= source) return;
-    const text = `the standby is at revision ${standby}, the source at ${source}`;
+    const text = `the standby is at revision ${standby}, ahead of the source at revision ${source}`;
     throw new SyncerError('STANDBY_AHEAD', text);
   }
 
@@ -223,21 +245,22 @@ export class DatabaseSupply {
     const { seeder, log, logger } = this.#options;
     const { id } = member;
     const { newest = 0 } = seeder;
-    // Our log has not reached the snapshot yet. A newer snapshot would make the member wait longer.
+    // The local log has not reached the snapshot yet. A newer snapshot would only make the member
+    // wait longer.
     const isAhead = newest > log.lastIndex;
     const joinsOn = newest >= log.base.index && !isAhead;
     const position = joinsOn ? this.#leader.install(id, newest) : undefined;
     if (position === undefined) {
       const isAssigned = (): boolean => this.#leader.isAssigned(newest);
       if (newest < floor && !isAhead) await this.#save(floor);
-      // Each attempt sends the source a request, so one that has no event to wait for pauses.
+      // Each attempt sends a request to the source, so pause if there is no event to wait for.
       else if (isAssigned()) await sleep(AGAIN_MS);
       else await this.#host.stepped.until(isAssigned, { timeoutMs: AGAIN_MS });
       return;
     }
     logger.info(
       { member: id.toString(16), ...position },
-      'sends a member of the standby a database',
+      'sending snapshot to standby member',
     );
     try {
       await seeder.send(member, position, this.#leader.term);

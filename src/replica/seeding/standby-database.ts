@@ -7,22 +7,24 @@ import type { Page } from '../../etcd/bbolt/page.ts';
 import { BucketName, encodeRevision } from '../../storage/snapshot/schema.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 
-/** The facts about the standby that replace those of the source in a database. */
+/** The standby's metadata, which replaces the source's in a snapshot. */
 export interface StandbyIdentity {
   readonly members: readonly Member[];
-  /** N.N.0 */
+  /** As major.minor.0. */
   readonly clusterVersion: string;
-  /** The position of the database in the standby's log. */
+  /** The snapshot's position in the standby's log. */
   readonly position: Position;
-  /** Raises the revision to this one, and marks all earlier ones as compacted. The next compaction removes their rows. */
+  /**
+   * Raises the revision to this value and marks all earlier revisions as compacted. The next
+   * compaction deletes their rows.
+   */
   readonly compactedAt?: number;
 }
 
 /**
- * Writes a database with all that a snapshot of the source holds, row by row as it is, for members of the standby: with their list of
- * members, and their place in the log. Memory: a page for each level of a tree. Returns the bytes of the database.
- *
- * Errors: those of SnapshotFile and the file system, the signal's reason.
+ * Writes a database for the standby's members: a row-by-row copy of the snapshot, with the
+ * standby's member list and log position. Holds only one page per tree level in memory. Returns the
+ * size of the database in bytes.
  */
 export async function writeStandbyDatabase(
   handle: FileHandle,
@@ -88,7 +90,10 @@ async function metaElements(
   return sorted(elements);
 }
 
-/** Encodes members as etcd does (membership.Member); their IDs are too large for JSON.stringify. */
+/**
+ * Encodes members as etcd does (membership.Member). The ID is spliced in, because JSON.stringify
+ * cannot encode 64-bit integers.
+ */
 function memberElements(members: readonly Member[]): readonly Element[] {
   const elements = members.map(({ id, name, peerUrls, clientUrls, isLearner }) => {
     const rest = JSON.stringify({

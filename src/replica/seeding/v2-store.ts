@@ -1,6 +1,9 @@
 import type { Member } from '../../base/model/changes.ts';
 
-/** A node of the v2 store as it is saved (etcdserver/api/v2store, node.go); one with children is a folder. */
+/**
+ * A serialized node of the v2 store (etcdserver/api/v2store, node.go). A node with children is a
+ * directory.
+ */
 interface V2Node {
   readonly Path: string;
   readonly CreatedIndex: number;
@@ -14,8 +17,9 @@ interface V2Node {
 const NEVER = '0001-01-01T00:00:00Z';
 
 /**
- * The v2 store of a cluster, which comes with each MsgSnap: 3.4 and 3.5 take their members and the cluster version from
- * it, and later releases compare it with their own. decodeV2Members reads this text.
+ * Encodes the v2 store that accompanies every MsgSnap. etcd 3.4 and 3.5 restore the members and the
+ * cluster version from it, and later versions compare it with their own. The inverse is
+ * `decodeV2Members`.
  */
 export function encodeV2Store(members: readonly Member[], clusterVersion: string): string {
   const listed = members.map(member => [member.id.toString(16), memberNode(member)] as const);

@@ -11,7 +11,10 @@ import { giveToOwner } from '../../base/util/files.ts';
 import { socketPath } from '../../base/util/socket-path.ts';
 import { ADMIN_SOCKET, type DataDir } from '../../storage/data-dir/data-dir.ts';
 
-/** Served on the socket only. A command uses it to check that its --http-listen does not name another process. */
+/**
+ * Served on the socket only. A command uses it to check that its --http-listen does not select a
+ * different process.
+ */
 export const HTTP_LISTEN_PATH = '/v1/http-listen';
 
 interface AdminSocketOptions {

@@ -3,19 +3,22 @@ import type { Metrics } from '../../base/metrics.ts';
 import { coalesce } from '../../base/util/coalesce.ts';
 import type { Route } from './routes.ts';
 
-/** Rendering the metrics takes about 5 ms, and any client of the port can request it. */
+/**
+ * Minimum time between two renderings of the metrics. Each takes about 5 ms, and any client of the
+ * port can request one.
+ */
 const RENDER_GAP_MS = 50;
 
 interface HealthSource {
-  /** The answer of /status. */
+  /** The body of /status. */
   status(): unknown;
-  /** Caught up once and still replicating. */
+  /** True if replication has caught up at least once and is still running. */
   ready(): boolean;
-  /** Why it is not ready, in one sentence. */
+  /** One sentence on why the process is not ready. */
   reason(): string;
 }
 
-/** /livez, /readyz, /metrics and /status: open, they only read. */
+/** Serves /livez, /readyz, /metrics and /status. They are read-only, and need no credentials. */
 export function healthRoutes(metrics: Metrics, health: HealthSource): readonly Route[] {
   const render = coalesce(() => metrics.text(), RENDER_GAP_MS);
   return [

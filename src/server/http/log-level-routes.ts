@@ -7,7 +7,10 @@ export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error'] as const;
 const PATH = '/v1/log-level';
 const MAX_BYTES = 1_024;
 
-/** Shows the level of the log, `{level}`, and for operators changes it. It lasts until the process ends. */
+/**
+ * GET returns the log level as `{level}`. POST, which needs admin access, changes it until the
+ * process exits.
+ */
 export function logLevelRoutes(logger: Logger): readonly Route[] {
   return [
     {
@@ -24,7 +27,7 @@ export function logLevelRoutes(logger: Logger): readonly Route[] {
         const level = levelOf(await readJson(request, MAX_BYTES));
         const before = logger.level;
         logger.level = level;
-        logger.warn({ before, level }, 'an operator changed the level of the log');
+        logger.warn({ before, level }, 'log level changed by an admin request');
         replyJson(response, { level });
       },
     },

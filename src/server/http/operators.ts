@@ -7,35 +7,42 @@ import { readSecretFile } from '../../base/secret-file.ts';
 const MIN_TOKEN_BYTES = 16;
 const MAX_TOKEN_BYTES = 4_096;
 const USE_SOCKET =
-  'run the command on the host of this etcd-syncer, as root or the user that runs it, with its --data-dir and without --http-url';
+  'run the command on the same host as this etcd-syncer, as root or its service user, with its --data-dir and without --http-url';
 
-/** The ways in which operators authenticate; with neither, nobody is an operator. */
+/**
+ * How admin requests are authenticated. With neither a token nor a client CA, the HTTP port rejects
+ * all of them.
+ */
 interface OperatorAccess {
   readonly tokenFile: string | undefined;
-  /** The port asks for certificates of a CA for clients. */
+  /** True if --http-client-ca-file is set. */
   readonly hasClientCa: boolean;
 }
 
-/** Reads a token from its file. A token has no spaces, so any around it are dropped. Errors never quote the file's contents. */
+/**
+ * Reads and validates the token in a file, ignoring surrounding whitespace. Throws HTTP_TOKEN, and
+ * never quotes the file's contents.
+ */
 export function readToken(path: string): string {
   const token = readSecretFile(path, 'HTTP_TOKEN').trim();
   const bytes = Buffer.byteLength(token);
   if (bytes < MIN_TOKEN_BYTES || bytes > MAX_TOKEN_BYTES) {
-    const text = `${path} must hold ${MIN_TOKEN_BYTES} to ${MAX_TOKEN_BYTES} bytes, it has ${bytes}`;
+    const text = `${path} must contain a token of ${MIN_TOKEN_BYTES} to ${MAX_TOKEN_BYTES} bytes, but it has ${bytes}`;
     throw new SyncerError('HTTP_TOKEN', text);
   }
   if (!/^[\x21-\x7e]+$/.test(token)) {
-    throw new SyncerError('HTTP_TOKEN', `${path} must hold printable ASCII without spaces`);
+    throw new SyncerError('HTTP_TOKEN', `${path} must contain only printable ASCII, without spaces`);
   }
   return token;
 }
 
 /**
- * Lets operators through and nobody else. The token is read whenever somebody shows one: a new one counts at
- * once, a file that is gone lets nobody in.
+ * Authenticates an admin request. The token file is read for every request that presents a token,
+ * so a new token takes effect immediately, and deleting the file revokes it.
  *
- * Errors: HTTP_FORBIDDEN when no way to be an operator is configured, or a browser comes from another page;
- * HTTP_UNAUTHORISED; HTTP_TOKEN.
+ * Throws HTTP_FORBIDDEN if admin requests are disabled or the request is cross-origin,
+ * HTTP_UNAUTHORISED if the credentials are missing or wrong, and HTTP_TOKEN if the token file is
+ * unusable.
  */
 export function requireOperator(request: IncomingMessage, access: OperatorAccess): void {
   const { tokenFile, hasClientCa } = access;
@@ -45,7 +52,7 @@ export function requireOperator(request: IncomingMessage, access: OperatorAccess
   }
   const { origin, host, authorization } = request.headers;
   if (origin !== undefined && hostOf(origin) !== host) {
-    throw new SyncerError('HTTP_FORBIDDEN', 'a page of another origin may not ask for this');
+    throw new SyncerError('HTTP_FORBIDDEN', 'cross-origin admin requests are not allowed');
   }
   if (hasClientCa && hasTrustedCertificate(request)) return;
   if (tokenFile !== undefined && authorization !== undefined) {
@@ -53,19 +60,22 @@ export function requireOperator(request: IncomingMessage, access: OperatorAccess
     if (isSame(authorization, `Bearer ${token}`)) return;
     throw new SyncerError(
       'HTTP_UNAUTHORISED',
-      `the token does not match --http-token-file; without one, ${USE_SOCKET}`,
+      `the token does not match --http-token-file; to do without a token, ${USE_SOCKET}`,
     );
   }
   const ways = [
     ...(tokenFile === undefined
       ? []
-      : ['the token of --http-token-file (`Authorization: Bearer <token>`)']),
-    ...(hasClientCa ? ['a client certificate of the CA of --http-client-ca-file'] : []),
+      : ['the token in --http-token-file (`Authorization: Bearer <token>`)']),
+    ...(hasClientCa ? ['a client certificate signed by --http-client-ca-file'] : []),
   ];
-  throw new SyncerError('HTTP_UNAUTHORISED', `this needs ${ways.join(' or ')}; or ${USE_SOCKET}`);
+  throw new SyncerError('HTTP_UNAUTHORISED', `this request needs ${ways.join(' or ')}; alternatively, ${USE_SOCKET}`);
 }
 
-/** `authorized` alone will not do: Node.js sets it for a resumed TLS 1.3 session without any certificate, too. */
+/**
+ * `authorized` alone is not enough: Node.js also sets it for a resumed TLS 1.3 session that has no
+ * certificate.
+ */
 function hasTrustedCertificate({ socket }: IncomingMessage): boolean {
   return (
     socket instanceof TLSSocket &&
@@ -74,7 +84,10 @@ function hasTrustedCertificate({ socket }: IncomingMessage): boolean {
   );
 }
 
-/** Compares in constant time, wherever the texts differ and whatever their lengths are. */
+/**
+ * Compares digests, so that the time taken reveals neither the length of the secret nor where the
+ * strings differ.
+ */
 function isSame(given: string, wanted: string): boolean {
   return timingSafeEqual(digest(given), digest(wanted));
 }

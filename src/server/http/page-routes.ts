@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Route } from './routes.ts';
 
-/** The page's files, which lie beside the compiled program as they are. */
+/** The page's files are shipped unmodified next to the compiled code. */
 const FOLDER = new URL('../page/', import.meta.url);
 
 const JAVASCRIPT = 'text/javascript; charset=utf-8';
@@ -17,7 +17,10 @@ const FILES = {
   'scale.js': JAVASCRIPT,
 } as const;
 
-/** Nothing from elsewhere, nothing inline, nothing that frames the page or sends anything away. */
+/**
+ * Forbids external resources, inline scripts and styles, framing, and sending data to other
+ * origins.
+ */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -29,7 +32,10 @@ const POLICY = [
   "frame-ancestors 'none'",
 ].join('; ');
 
-/** The status page for people: / and its files under /page/. Read once, when first asked for. */
+/**
+ * Serves the status page at / and its assets under /page/. Each file is read on first use and then
+ * cached.
+ */
 export function pageRoutes(): readonly Route[] {
   return Object.entries(FILES).map(([name, type]) => {
     const load = once(() => readFile(new URL(name, FOLDER)));
@@ -50,7 +56,7 @@ function send(
 ): void {
   const tag = `"${createHash('sha256').update(contents).digest('base64url')}"`;
   const headers = {
-    // Another version may answer here tomorrow: asked each time, sent when it differs.
+    // The files change with an upgrade, so browsers must revalidate the ETag on every request.
     'Cache-Control': 'no-cache',
     ETag: tag,
     'Content-Security-Policy': POLICY,
@@ -61,7 +67,7 @@ function send(
   else response.writeHead(200, { ...headers, 'Content-Type': type }).end(contents);
 }
 
-/** Caches the result of `read`; a read that has failed is tried again. */
+/** Caches the result of `read`. A failed read is retried on the next call. */
 function once(read: () => Promise<Buffer>): () => Promise<Buffer> {
   let contents: Promise<Buffer> | undefined;
   return () => {

@@ -1,19 +1,20 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 
 /**
- * Access level of a route: open = anybody who reaches the port; operator = holders of the token or of a client
- * certificate, and callers on the admin socket. Routes that change state, or stream the log, are for operators.
+ * `open` routes need no credentials. `operator` routes need the admin token, a client certificate
+ * or the admin socket. Every route that changes state or streams the log is an `operator` route.
  */
 type Access = 'open' | 'operator';
 
-/** One method and path that the HTTP port answers. HEAD is answered as GET, without the body. */
+/** One method and path on the HTTP port. HEAD is handled as GET, without the body. */
 export interface Route {
   readonly method: 'GET' | 'POST';
-  /** The whole path, without query. */
+  /** The full path, without the query string. */
   readonly path: string;
   readonly access: Access;
   /**
-   * May answer at any time, or stream. An exception is answered as JSON `{code, message}` if nothing was sent yet.
+   * May respond asynchronously, or stream. If it throws before anything was sent, the error is
+   * returned as JSON `{code, message}`.
    */
   handle(request: IncomingMessage, response: ServerResponse): void | Promise<void>;
 }
@@ -22,15 +23,18 @@ export interface Route {
 export class RouteTable {
   readonly #routes = new Map<string, Map<string, Route>>();
 
-  /** Throws for a route that is there already: two parts want the same path. */
+  /** Throws if the method and path are already registered. */
   add(route: Route): void {
     const byMethod = this.#routes.get(route.path) ?? new Map<string, Route>();
-    if (byMethod.has(route.method)) throw new Error(`${route.method} ${route.path} is taken`);
+    if (byMethod.has(route.method)) throw new Error(`${route.method} ${route.path} is already registered`);
     byMethod.set(route.method, route);
     this.#routes.set(route.path, byMethod);
   }
 
-  /** The route; the methods that the path has instead; undefined when there is no such path. */
+  /**
+   * Returns the route, or the allowed methods if only the method is wrong, or undefined if the path
+   * is unknown.
+   */
   find(method: string, path: string): Route | readonly string[] | undefined {
     const byMethod = this.#routes.get(path);
     return byMethod?.get(method === 'HEAD' ? 'GET' : method) ?? (byMethod && [...byMethod.keys()]);

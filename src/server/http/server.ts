@@ -19,12 +19,15 @@ import { type Route, RouteTable } from './routes.ts';
 export interface HttpOptions {
   /** host:port */
   readonly listen: string;
-  /** With cert and key: https. `ca` vouches for operators' certificates; nobody else needs one. */
+  /**
+   * A cert and key enable HTTPS. `ca` verifies the client certificates of admin requests; other
+   * requests need none.
+   */
   readonly tls: TlsFiles;
   readonly tokenFile: string | undefined;
 }
 
-/** The HTTP port for people, probes and scrapers. Other parts of the program add its routes. */
+/** The HTTP port for operators, probes and scrapers. Other components register its routes. */
 export class HttpServer {
   readonly #options: HttpOptions;
   readonly #logger: Logger;
@@ -41,17 +44,20 @@ export class HttpServer {
     this.#onTlsTrouble = onTlsTrouble;
   }
 
-  /** Adds routes; also works while the server listens. */
+  /** Registers routes. May be called while the server is listening. */
   add(...routes: readonly Route[]): void {
     for (const route of routes) this.#routes.add(route);
   }
 
-  /** The port that it listens on: with port 0, the one that the system has assigned. */
+  /** The bound port, which the system assigns if port 0 was requested. */
   get port(): number {
     return (this.#server?.address() as AddressInfo | null | undefined)?.port ?? 0;
   }
 
-  /** Errors: HTTP_LISTEN, HTTP_TOKEN, TLS_FILES; CONFIG_INVALID for flags that do not fit together. */
+  /**
+   * Throws HTTP_LISTEN, HTTP_TOKEN or TLS_FILES, or CONFIG_INVALID if the TLS flags are
+   * inconsistent.
+   */
   async listen(): Promise<void> {
     const { listen, tls, tokenFile } = this.#options;
     if (tls.ca !== undefined && tls.cert === undefined) {
@@ -64,7 +70,7 @@ export class HttpServer {
     if (tokenFile !== undefined && tls.cert === undefined && !LOOPBACK.test(host)) {
       this.#logger.warn(
         { address: listen },
-        'operators show their token in clear on this port: give it --http-cert-file and --http-key-file',
+        'this port has no TLS, so the admin token is sent in plain text: set --http-cert-file and --http-key-file',
       );
     }
     this.#server = tls.cert === undefined ? createServer(SERVER_OPTIONS) : this.#secureServer();
@@ -73,7 +79,10 @@ export class HttpServer {
     await this.#open(this.#server, Number(listen.slice(at + 1)), host);
   }
 
-  /** Serves the same routes on the admin socket, to callers without credentials. The data directory must be locked. */
+  /**
+   * Serves the same routes on the admin socket, where no credentials are needed. The data directory
+   * must be locked.
+   */
   async listenLocally(dataDir: DataDir): Promise<AsyncDisposable> {
     return await openAdminSocket({
       dataDir,
@@ -100,7 +109,7 @@ export class HttpServer {
       });
       server.listen(port, host, () => {
         server.on('error', error =>
-          this.#logger.error({ code: 'HTTP_LISTEN', error }, 'HTTP port'),
+          this.#logger.error({ code: 'HTTP_LISTEN', error }, 'HTTP server error'),
         );
         resolve();
       });
@@ -113,7 +122,7 @@ export class HttpServer {
       ...SERVER_OPTIONS,
       ...tls.material,
       requestCert: this.#options.tls.ca !== undefined,
-      // Probes and scrapers have no certificate: each route decides whether one is needed.
+      // Probes and scrapers have no certificate, so each route decides whether one is needed.
       rejectUnauthorized: false,
     });
     server.on('tlsClientError', (error, socket) => {
@@ -138,7 +147,7 @@ export class HttpServer {
       await route.handle(request, response);
     } catch (error) {
       const { code } = toSyncerError(error);
-      if (code === 'INTERNAL') this.#logger.error({ code, error }, 'a request failed');
+      if (code === 'INTERNAL') this.#logger.error({ code, error }, 'HTTP request failed');
       if (response.headersSent || response.destroyed) response.destroy();
       else replyError(response, error);
     }
@@ -148,10 +157,10 @@ export class HttpServer {
     const path = pathOf(request);
     const found = this.#routes.find(request.method ?? '', path);
     if (found === undefined) {
-      throw new RequestError(404, `not found; there is ${this.#routes.paths.join(' ')}`);
+      throw new RequestError(404, `not found; available paths: ${this.#routes.paths.join(' ')}`);
     }
     if ('handle' in found) return found;
-    throw new RequestError(405, `${path} takes ${found.join(' and ')}`);
+    throw new RequestError(405, `${path} accepts only ${found.join(' and ')}`);
   }
 
   #admit(request: IncomingMessage): void {
@@ -167,7 +176,7 @@ export class HttpServer {
   #refused(request: IncomingMessage, { code, message }: SyncerError): void {
     const address = request.socket.remoteAddress;
     const facts = { code, address, path: pathOf(request), reason: message };
-    const text = 'refused a request for operators on the HTTP port';
+    const text = 'rejected an admin request on the HTTP port';
     if (this.#refusals.isNews(`${address} ${code}`)) this.#logger.warn(facts, text);
     else this.#logger.debug(facts, text);
   }

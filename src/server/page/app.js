@@ -2,7 +2,7 @@ import { Chart } from './chart.js';
 import { ago, bytes, count, entriesWord, exact, seconds, secondsParts } from './format.js';
 
 const STATUS_MS = 2_000;
-/** While nobody looks at the page its title is still seen. */
+/** A hidden tab still polls, more slowly, because its title shows the verdict. */
 const HIDDEN_MS = 30_000;
 const HISTORY_MS = 5_000;
 const TIMEOUT_MS = 5_000;
@@ -28,14 +28,14 @@ const charts = [
     title: 'Entries confirmed',
     series: [{ name: 'entries_per_second', label: 'entries' }],
     format: perSecond(count),
-    // Less would have ticks between whole numbers.
+    // A smaller range would put ticks between whole numbers.
     least: 4,
   }),
   new Chart(byId('chart-bytes'), {
     title: 'Bytes',
     series: [
       { name: 'received_bytes_per_second', label: 'received' },
-      { name: 'bytes_per_second', label: 'sent on' },
+      { name: 'bytes_per_second', label: 'sent' },
     ],
     format: perSecond(bytes),
     units: [1, 1024, 1024 ** 2, 1024 ** 3, 1024 ** 4],
@@ -46,7 +46,7 @@ const charts = [
 /** @type {import('./chart.js').Point[]} */
 let points = [];
 let answeredMs = Date.now();
-/** What the last answer said. */
+/** The verdict from the last successful poll. */
 let answered = '';
 
 void repeat(showStatus, STATUS_MS);
@@ -76,18 +76,18 @@ async function showStatus() {
     answered = status.verdict?.text ?? status.phase;
   } catch (error) {
     document.body.dataset.stale = '';
-    const last = answered === '' ? '' : `, all below is from then: “${answered}”`;
-    // A TypeError is the browser's word for a connection that did not come about.
+    const last = answered === '' ? '' : `. The figures below are from then, when the status was “${answered}”`;
+    // fetch throws a TypeError if the connection fails, and its message adds nothing.
     const reason =
       error instanceof TypeError ? '' : ` ${error instanceof Error ? error.message : error}`;
     showVerdict({
       state: 'bad',
-      text: 'etcd-syncer does not answer',
-      detail: `Its last answer came at ${timeOf(answeredMs)}${last}.${reason}`,
+      text: 'etcd-syncer is not responding',
+      detail: `Last response at ${timeOf(answeredMs)}${last}.${reason}`,
       action:
-        'Does the process run, and the tunnel to it, if there is one? `systemctl status etcd-syncer`, or `kubectl get pods`. The last line of its log has a code.',
+        'Check that the process is running (`systemctl status etcd-syncer` or `kubectl get pods`), and any tunnel to it. If it has exited, the last line of its log has the error code.',
     });
-    put('phase', 'no answer');
+    put('phase', 'no response');
   }
 }
 
@@ -100,7 +100,7 @@ async function showHistory() {
     points = [...points, ...fresh].filter(({ at }) => at > end - HOUR);
     for (const chart of charts) chart.draw(points, end, answer.interval_seconds);
   } catch {
-    // The verdict says that nobody answers.
+    // `showStatus` already reports that the process is not responding.
   }
 }
 
@@ -116,7 +116,7 @@ function render(status) {
   const { source, destination } = status;
   const verdict = status.verdict ?? { state: 'warning', text: status.phase, detail: '' };
   showVerdict(verdict);
-  // "replicating" would be read as all well.
+  // Showing the phase "replicating" would suggest that all is well.
   put('phase', verdict.state === 'bad' ? 'trouble' : status.phase);
   document.body.dataset.phase = status.phase;
   const from = source.kind === 'zookeeper' ? 'ZooKeeper' : `cluster ${source.cluster_id}`;
@@ -151,23 +151,24 @@ function renderTiles(status, verdict) {
       put(id, 'not replicating');
     return;
   }
-  // Nothing waits of what came; what did not come is not known.
+  // An empty backlog means nothing while the source is unreachable: entries that never arrived
+  // cannot be counted.
   const isUnheard = verdict.state === 'bad' && verdict.side === 'source' && lag.entries === 0;
   if (isUnheard) figure('lag-seconds', 'unknown', '');
   else figure('lag-seconds', ...secondsParts(lag.seconds));
   put(
     'lag-about',
-    isUnheard ? 'nothing is heard of the source' : 'age of the oldest entry that waits',
+    isUnheard ? 'no data from the source' : 'age of the oldest pending entry',
   );
   figure('lag-entries', count(lag.entries), entriesWord(lag.entries));
   put('lag-bytes', bytes(lag.bytes));
   figure('rate-entries', count(throughput.entries_per_second), 'entries/s');
-  put('rate-bytes', `${bytes(throughput.bytes_per_second)}/s, over ten seconds`);
+  put('rate-bytes', `${bytes(throughput.bytes_per_second)}/s, 10 s average`);
   figure('confirmed', exact(positions.confirmed), '');
   // Replica mode polls the revision, so the standby may be past it.
   const orLater = status.mode === 'replica' ? ' or later' : '';
   const revision = `source revision ${exact(positions.source_revision)}${orLater}`;
-  const unit = status.source.kind === 'zookeeper' ? 'zxid' : 'source revision not known';
+  const unit = status.source.kind === 'zookeeper' ? 'zxid' : 'source revision unknown';
   put('revision', has(status, 'positions.source_revision') ? revision : unit);
 }
 
@@ -183,7 +184,7 @@ function showVerdict({ state, text, detail, since, code, action }) {
 }
 
 /**
- * The time of day, with the date when that was another one.
+ * Formats a time of day, with the date unless it is today.
  * @param {number} ms
  */
 function timeOf(ms) {
@@ -199,17 +200,17 @@ function renderPositions(status) {
   const rows = [
     ['received', 'read from the source', received, received],
     ['committed', "by the source's quorum", committed, committed],
-    ['durable', 'on our disk', durable, received],
-    ['resolved', 'outcome known', resolved, committed],
+    ['durable', 'in the local log', durable, received],
+    ['resolved', 'outcome determined', resolved, committed],
     ['confirmed', 'at destination', confirmed, committed],
-    ['checkpoint', 'kept there', checkpoint, 0],
+    ['checkpoint', 'saved at destination', checkpoint, 0],
   ];
   byId('positions').replaceChildren(
     ...rows
       .filter(([name]) => has(status, `positions.${name}`))
       .map(([name, meaning, index, goal]) => {
         const label = node('span', '', name, node('small', '', meaning));
-        // The difference of two zxids is no count when their epochs differ.
+        // Subtracting zxids from different epochs does not give a number of transactions.
         const isCount =
           Math.floor(goal / 2 ** 32) === Math.floor(index / 2 ** 32) ||
           status.source.kind !== 'zookeeper';
@@ -250,9 +251,9 @@ function renderSource(status) {
  */
 function memberFacts({ id, version, msgappStream, messageStream, lastError }, leader) {
   if (msgappStream || messageStream) {
-    return `${id}${id === leader ? ', leads' : ''}, ${version ?? 'version unknown'}, streams up`;
+    return `${id}${id === leader ? ', leader' : ''}, ${version ?? 'version unknown'}, streams up`;
   }
-  // The error begins with the URL that is shown above it.
+  // Strip the URL from the error, since it is already shown above.
   return `${id}, down: ${lastError?.replace(/^https?:\S+: /, '') ?? 'not dialed yet'}`;
 }
 
@@ -274,27 +275,27 @@ function sourceRows({ source, watch, zookeeper }) {
     const { way, nodes, sessions, digests_equal, closed_nodes } = zookeeper;
     const isObserver = way === 'observer';
     return [
-      ['followed as', `ZooKeeper's ${way}`],
+      ['connected as', `ZooKeeper ${way}`],
       ['connection', source.connected ? 'up' : 'none'],
       ['nodes', exact(nodes)],
       ['sessions', exact(sessions)],
-      ['digests equal', isObserver ? exact(digests_equal) : 'clients see none'],
+      ['digests matched', isObserver ? exact(digests_equal) : 'not available to clients'],
       ['ACLs, not replicated', isObserver ? exact(closed_nodes) : 'not counted'],
     ];
   }
   if (watch !== undefined) {
     return [
       ['cluster', source.cluster_id],
-      ['followed by', 'a watch'],
-      ['comparisons of all keys', exact(watch.comparisons)],
+      ['read through', 'a watch'],
+      ['full comparisons', exact(watch.comparisons)],
       ['leases', watch.all_leases ? 'all' : 'only those with keys'],
       ['users and roles', watch.auth ? 'read' : 'not readable'],
     ];
   }
   return [
     ['cluster', source.cluster_id],
-    ['our seat', source.member_id],
-    ['leader', source.leader === '0' ? 'none known' : source.leader],
+    ['learner', source.member_id],
+    ['leader', source.leader === '0' ? 'unknown' : source.leader],
     ['term', exact(source.term)],
   ];
 }
@@ -308,7 +309,7 @@ function memberRows({ members, compared_at, last_direct_write_at: written }) {
   const agoSeconds = (Date.now() - Date.parse(compared_at ?? '')) / 1_000;
   return [
     ['mode', 'replica'],
-    ['hashes equal', compared_at === undefined ? 'not compared yet' : ago(agoSeconds)],
+    ['hashes matched', compared_at === undefined ? 'not compared yet' : ago(agoSeconds)],
     ['last direct write', written === undefined ? 'none seen' : ago(writtenSeconds)],
     ...members.map(({ id, state, snapshot }) => {
       const sent =
@@ -345,7 +346,7 @@ function renderDestination(status) {
     ...writerRows(ha),
     ...row('destination.leases', 'leases kept alive', exact(destination.leases)),
     ...row('destination.batches', 'transactions', exact(destination.batches)),
-    ...row('destination.operations', 'operations in them', exact(destination.operations)),
+    ...row('destination.operations', 'operations', exact(destination.operations)),
     ...row('destination.retries', 'retries', exact(destination.retries)),
     ...row('destination.guard_failures', 'guard failures', exact(destination.guard_failures)),
     ...log,
@@ -360,14 +361,14 @@ function renderDestination(status) {
  */
 function writerRows(ha) {
   if (ha === undefined) return [];
-  const writer = ha.writer === undefined ? 'nobody, as far as is known' : linkTo(ha.writer);
+  const writer = ha.writer === undefined ? 'none known' : linkTo(ha.writer);
   return [
-    ['this replica', `${ha.replica}, ${ha.role}`],
+    ['this instance', `${ha.replica}, ${ha.role}`],
     ['writer', writer],
     .../** @type {[string, string][]} */ (
       ha.standby === undefined
         ? []
-        : [['behind it', `${count(ha.standby.lag_entries)} ${entriesWord(ha.standby.lag_entries)}`]]
+        : [['behind active', `${count(ha.standby.lag_entries)} ${entriesWord(ha.standby.lag_entries)}`]]
     ),
   ];
 }
@@ -381,7 +382,7 @@ function checkRows(check) {
   const found = check.differences === 0 ? 'nothing' : `${exact(check.differences)} differences`;
   return [
     ['last check', ago((Date.now() - Date.parse(check.at)) / 1_000)],
-    ['it found', `${found} in ${count(check.keys)} keys`],
+    ['check found', `${found} in ${count(check.keys)} keys`],
   ];
 }
 
@@ -441,12 +442,12 @@ function figure(id, value, unit) {
  */
 function put(id, words) {
   const target = byId(id);
-  // What has not changed is not read out again.
+  // Skip unchanged text, which screen readers would announce again.
   if (target.textContent !== words) target.textContent = words;
 }
 
 /**
- * Words in which `...` is code.
+ * Sets an element's text, rendering parts in backticks as code.
  * @param {string} id
  * @param {string} words
  */
@@ -459,7 +460,7 @@ function say(id, words) {
 }
 
 /**
- * The page of another replica.
+ * Returns a link to the status page of another instance.
  * @param {{ readonly name: string, readonly url: string }} replica
  */
 function linkTo({ name, url }) {
@@ -470,7 +471,7 @@ function linkTo({ name, url }) {
 }
 
 /**
- * An element. What comes from elsewhere only ever becomes text.
+ * Creates an element. Strings become text nodes, so data from the server is never parsed as HTML.
  * @param {string} name
  * @param {string} className
  * @param {...(string | Node)} content

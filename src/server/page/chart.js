@@ -2,11 +2,11 @@ import { nearest, runs, ticks, windowFor } from './scale.js';
 
 const SVG = 'http://www.w3.org/2000/svg';
 const HEIGHT = 190;
-/** Before the page is laid out. */
+/** The width used until the page has been laid out. */
 const FIRST_WIDTH = 360;
 const EDGE = { left: 74, right: 10, top: 8, bottom: 22 };
 const HOUR = 3_600;
-/** Points that are missing for longer than this leave a hole. */
+/** Points that are more than this many intervals apart are not joined. */
 const GAP_INTERVALS = 3;
 
 /**
@@ -14,7 +14,10 @@ const GAP_INTERVALS = 3;
  * @typedef {{ title: string, series: { name: keyof Point, label: string }[], format: (value: number) => string, units?: readonly number[], least?: number }} Options
  */
 
-/** A chart of the last hour, or of as much of it as there is. Pointer and arrow keys read it; its label says it in words. */
+/**
+ * An SVG chart of up to the last hour. The pointer or the arrow keys select a point, and an ARIA
+ * label summarizes the chart.
+ */
 export class Chart {
   /** @type {Options} */
   #options;
@@ -50,7 +53,8 @@ export class Chart {
       return reading;
     });
     this.#figure.append(caption, this.#svg);
-    // Drawn in pixels of the page, so that its text has the size of all text.
+    // Draw in CSS pixels instead of scaling, so that labels are the same size as the rest of the
+    // page's text.
     new ResizeObserver(([entry]) => {
       this.#width = Math.max(200, entry?.contentRect.width ?? FIRST_WIDTH);
       this.#render();
@@ -122,7 +126,7 @@ export class Chart {
       const ground = this.#y(0);
       const area = `M${this.#x(first.at)},${ground}L${at.join('L')}L${this.#x(last.at)},${ground}Z`;
       const curve = element('path', { class: `curve series-${number}`, d: `M${at.join('L')}` });
-      // Areas that lie over each other could not be told apart.
+      // Fill the area only for a single series, because overlapping areas are hard to tell apart.
       if (this.#options.series.length > 1) return [curve];
       return [element('path', { class: `area series-${number}`, d: area }), curve];
     });
@@ -139,7 +143,10 @@ export class Chart {
     return [element('line', line), ...dots];
   }
 
-  /** Says what is read, in the caption, and the whole in words for who cannot see it. */
+  /**
+   * Updates the caption with the selected point, and the ARIA label with a summary for screen
+   * readers.
+   */
   #tell() {
     const { series, format, title } = this.#options;
     const read =
@@ -147,15 +154,15 @@ export class Chart {
     const when =
       this.#cursor === undefined || read === undefined ? '' : `, ${clock(read.at, true)}`;
     const words = series.map(({ name, label }, i) => {
-      const now = read === undefined ? 'nothing yet' : format(read[name] ?? 0);
+      const now = read === undefined ? 'no data yet' : format(read[name] ?? 0);
       const reading = this.#readings[i];
       if (reading !== undefined) reading.textContent = `${label} ${now}${i === 0 ? when : ''}`;
       const highest = Math.max(0, ...this.#points.map(point => point[name] ?? 0));
-      return `${label} ${now}, at most ${format(highest)} in the last hour`;
+      return `${label} ${now}, peak ${format(highest)} in the last hour`;
     });
     this.#svg.setAttribute(
       'aria-label',
-      `${title}: ${words.join('; ')}. Arrow keys read single points.`,
+      `${title}: ${words.join('; ')}. Use the arrow keys to read individual points.`,
     );
   }
 

@@ -1,10 +1,10 @@
-/** How numbers are written for people. All of it is pure. */
+/** Pure functions that format numbers for display. */
 
 const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
 const COUNT_UNITS = ['', 'k', 'M', 'G', 'T', 'P', 'E'];
 
 /**
- * Three digits and a unit: [1.23, 'MiB'].
+ * Scales a value to three significant digits and a unit, such as ['1.23', 'MiB'].
  * @param {number} value
  * @param {number} base
  * @param {readonly string[]} units
@@ -40,7 +40,7 @@ export function entriesWord(value) {
 }
 
 /**
- * Whole below ten thousand, then 12.3k.
+ * Formats a count in full below 10,000, and abbreviated (12.3k) from there on.
  * @param {number} value
  */
 export function count(value) {
@@ -53,7 +53,7 @@ export function count(value) {
 }
 
 /**
- * All digits, in groups.
+ * Formats a number in full, with thousands separators.
  * @param {number} value
  */
 export function exact(value) {
@@ -79,7 +79,7 @@ export function seconds(value) {
 }
 
 /**
- * "3 min ago", for a time in the past.
+ * Formats an elapsed time, such as "3 min ago".
  * @param {number} pastSeconds
  */
 export function ago(pastSeconds) {

@@ -1,8 +1,8 @@
-/** Where things lie in a chart. All of it is pure. */
+/** Pure functions for chart axes and point lookup. */
 
 /**
- * Ticks from 0 to at least `max` in steps that people count in: 1, 2 or 5 times a power of ten of one of `units`,
- * which ascend (1, 60, 3600 for seconds).
+ * Returns axis ticks from 0 to at least `max`. The step is 1, 2 or 5 times a power of ten times one
+ * of `units`, which must be ascending (1, 60, 3600 for seconds).
  * @param {number} max
  * @param {readonly number[]} [units]
  * @returns {number[]}
@@ -18,7 +18,7 @@ export function ticks(max, units = [1]) {
   return Array.from({ length: steps + 1 }, (_, i) => i * step);
 }
 
-/** How much a chart shows, and how far apart its times stand, in seconds. */
+/** The time spans that a chart can show, each with the distance between its labels, in seconds. */
 const WINDOWS = [
   { span: 300, step: 60 },
   { span: 900, step: 300 },
@@ -27,7 +27,8 @@ const WINDOWS = [
 ];
 
 /**
- * The smallest window that all fits into: an hour with the first minute at its edge would show a line.
+ * Returns the smallest window that fits the data. In a one-hour window, the first minute would be
+ * only a sliver.
  * @param {number} seconds since the first point
  */
 export function windowFor(seconds) {
@@ -35,7 +36,8 @@ export function windowFor(seconds) {
 }
 
 /**
- * Points in runs: a hole longer than `gap` is not drawn over.
+ * Splits points into runs wherever two of them are more than `gap` apart, so that no line is drawn
+ * across missing data.
  * @template {{ at: number }} T
  * @param {readonly T[]} points
  * @param {number} gap
@@ -54,7 +56,7 @@ export function runs(points, gap) {
 }
 
 /**
- * The point nearest to a time, by bisection; undefined when there is none.
+ * Finds the point nearest to a time by binary search. Returns undefined if there are no points.
  * @template {{ at: number }} T
  * @param {readonly T[]} points
  * @param {number} at

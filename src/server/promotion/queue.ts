@@ -7,7 +7,10 @@ import {
   type PromotionStatus,
 } from './types.ts';
 
-/** The request that finishes the promotion of an earlier process, whose options are stored with it. */
+/**
+ * A placeholder request for finishing a promotion that an earlier process started. The real options
+ * are stored with that promotion.
+ */
 export const FINISH: PromotionRequest = {
   dryRun: false,
   acceptLoss: true,
@@ -23,17 +26,17 @@ export interface Promotion {
   readonly request: PromotionRequest;
   /** undefined = it has not started yet. */
   readonly status: PromotionStatus | undefined;
-  /** The phase to report for the process; undefined = that of the replication. */
+  /** The phase to report for the process; undefined = report the replication's phase. */
   readonly phase: Phase | undefined;
-  /** True once it is done, or was refused. */
+  /** True once the promotion has finished or was refused. */
   readonly hasEnded: boolean;
-  /** True once it is recorded, and cannot be undone. */
+  /** True once the promotion has been recorded, after which it cannot be undone. */
   readonly isMarked: boolean;
-  /** Cancels it. Returns false when that is too late. */
+  /** Cancels the promotion. Returns false if it is too late. */
   callOff(): boolean;
 }
 
-/** Admits one promotion at a time, and remembers the latest for the status. */
+/** Allows one promotion at a time, and keeps the latest one for /status. */
 export class PromotionQueue {
   readonly #start: (request: PromotionRequest) => void;
   #current: Promotion | undefined;
@@ -48,19 +51,27 @@ export class PromotionQueue {
     return this.#current;
   }
 
-  /** Starts a promotion, or joins the one in progress if it has the same options. Returns at once. */
+  /**
+   * Starts a promotion, or joins the one in progress if it has the same options. Returns
+   * immediately. Throws PROMOTE_UNDER_WAY if it conflicts with the one in progress.
+   */
   begin(request: PromotionRequest): PromotionStatus | undefined {
     if (!this.#isInProgress(request)) this.#start(request);
     return this.#current?.status;
   }
 
-  /** Makes a promotion the current one. `run`, if given, is called at once and must not reject. */
+  /**
+   * Makes a promotion the current one. `run`, if given, is called immediately and must not reject.
+   */
   add(promotion: Promotion, run?: () => Promise<void>): void {
     this.#current = promotion;
     if (run !== undefined) this.#running = run();
   }
 
-  /** Cancels the promotion with these options if it still can, and waits for its end. undefined = none was requested. */
+  /**
+   * Cancels the promotion with these options, if that is still possible, and waits for it to stop.
+   * Returns undefined if no promotion was requested.
+   */
   async callOff(request: PromotionRequest): Promise<PromotionStatus | undefined> {
     const current = this.#current;
     if (current === undefined) return undefined;
@@ -80,11 +91,11 @@ export class PromotionQueue {
   #isInProgress(request: PromotionRequest): boolean {
     const current = this.#current;
     if (current === undefined) return false;
-    // A dry run blocks nothing, and only the same one joins it.
+    // A dry run does not block other requests, and only an identical request joins it.
     if (current.request.dryRun) {
       return !current.hasEnded && commandOf(current.request) === commandOf(request);
     }
-    // The remaining steps follow the recorded request, whatever is asked now.
+    // The remaining steps use the recorded options, so any request joins.
     if (current.isMarked) return true;
     if (current.hasEnded) return false;
     requireSame(current.request, request);

@@ -12,7 +12,7 @@ const body = z.strictObject({
   dry_run: z.boolean().default(false),
   accept_loss: z.boolean().default(false),
   check: z.boolean().default(false),
-  /** Absent: the revision is raised where that is quick. */
+  /** If absent, the revision is raised only if that is quick. */
   bump_margin: count.optional(),
   bump_limit: count.optional(),
   lease_grace: count.default(0),
@@ -23,8 +23,8 @@ export const PROMOTE_PATH = '/v1/promote';
 export const CALL_OFF_PATH = '/v1/promote/call-off';
 
 /**
- * POST /v1/promote begins a promotion, or joins the one under way; /status shows its progress. With the same body
- * /v1/promote/call-off calls it off, and answers with its status.
+ * POST /v1/promote starts a promotion or joins the one in progress, and /status shows its progress.
+ * POST /v1/promote/call-off with the same body cancels it and returns its status.
  */
 export function promotionRoutes(promotions: PromotionQueue): readonly Route[] {
   return [
@@ -45,7 +45,6 @@ export function promotionRoutes(promotions: PromotionQueue): readonly Route[] {
   ];
 }
 
-/** Errors: HTTP_REQUEST. */
 async function requestOf(request: IncomingMessage): Promise<PromotionRequest> {
   const parsed = body.safeParse(await readJson(request));
   if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
@@ -71,7 +70,7 @@ export function promotionBody(request: PromotionRequest): z.input<typeof body> {
     ...(request.bumpMargin === undefined ? {} : { bump_margin: request.bumpMargin }),
     bump_limit: request.bumpLimit,
     lease_grace: request.leaseGrace,
-    // An etcd-syncer of an earlier release refuses a field that it does not know.
+    // Omit the default, because an older etcd-syncer rejects unknown fields.
     ...(request.leaseLimit === LEASE_LIMIT_SECONDS ? {} : { lease_limit: request.leaseLimit }),
   };
 }

@@ -2,38 +2,50 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { formatCount } from '../../base/util/units.ts';
 
-/** How long leases may keep clients out, unless --lease-limit says otherwise. */
+/** Default for --lease-limit: how long restoring lease TTLs may delay clients. */
 export const LEASE_LIMIT_SECONDS = 30;
 /**
- * How long the raising of the revision may keep clients out, unless --bump-limit says otherwise: a cut-over stays below the ten
- * seconds after which Patroni's leader steps back and Kubernetes' controllers end. Most clients have no use for the revision.
+ * Default for --bump-limit: how long raising the revision may delay clients. It keeps a switchover
+ * under ten seconds, after which Patroni's leader steps down and Kubernetes controllers exit. Most
+ * clients ignore revisions, so they should not wait longer.
  */
 export const BUMP_LIMIT_SECONDS = 5;
-/** The limit with --bump-revision, which has the promotion refused when it would take longer. */
+/**
+ * Default for --bump-limit with --bump-revision, which refuses the promotion if raising the
+ * revision would take longer.
+ */
 export const ASKED_BUMP_LIMIT_SECONDS = 60;
 
-/** The options that an operator gives for a promotion. */
+/** The operator's options for a promotion. */
 export interface PromotionRequest {
-  /** Only says whether it could be done. */
+  /** Only report whether the promotion is possible. */
   readonly dryRun: boolean;
-  /** Accept that the last acknowledged writes may be missing, because the source is dead or still written to. */
+  /**
+   * Accept that the last acknowledged writes may be lost, because the source is down or still
+   * receiving writes.
+   */
   readonly acceptLoss: boolean;
   /** Compare with the source before replication ends. */
   readonly check: boolean;
   /**
-   * Raise the destination's revision above the source's by this much, or refuse; undefined = above it, unless that takes too
-   * long.
+   * Raise the destination's revision above the source's by this margin, or refuse to promote;
+   * undefined = raise it above the source's unless that takes too long.
    */
   readonly bumpMargin: number | undefined;
   /** Time limit for raising the revision, in seconds. */
   readonly bumpLimit: number;
-  /** Seconds that leases are given beyond their TTLs. */
+  /** Extra seconds that leases get beyond their TTLs. */
   readonly leaseGrace: number;
-  /** Seconds that clients may be kept out for while leases get their own TTLs. */
+  /**
+   * Time limit for restoring the leases' original TTLs, in seconds. Clients wait during that time.
+   */
   readonly leaseLimit: number;
 }
 
-/** Steps, in their order. `refused`: replication goes on as before. */
+/**
+ * The steps of a promotion, in order, as reported in /status. After `refused`, replication
+ * continues as before.
+ */
 const STEPS = [
   'asking the source',
   'draining',
@@ -50,121 +62,163 @@ const STEPS = [
 ] as const;
 export type Step = (typeof STEPS)[number];
 
-/** A hindrance or a warning, with advice on what to do. */
+/** A blocker or a warning, with advice on what to do. */
 export interface Remark {
-  /** undefined = no error of the catalogue. */
+  /** undefined = the issue has no code in the error catalogue. */
   readonly code?: ErrorCode;
   readonly text: string;
 }
 
 export interface Verdict {
   readonly ready: boolean;
-  /** The reasons why the cut-over can't be done. */
+  /**
+   * The blockers: reasons why the promotion cannot proceed. The field name is part of the JSON
+   * output.
+   */
   readonly hindrances: readonly Remark[];
-  /** Remarks that don't block the cut-over. */
+  /** Issues that do not block the promotion. */
   readonly warnings: readonly Remark[];
 }
 
 /** The destination's write rates, per second. */
 export interface Rates {
-  /** Single writes. */
+  /** Single writes, each of which creates one revision. */
   readonly revisions: number;
-  /** Keys that are written together. */
+  /** Keys written in batches. */
   readonly keys: number;
 }
 
-/** The work needed so that no client mistakes a revision of the source for one of the destination. */
+/** The work needed so that no client mistakes a source revision for a destination revision. */
 export interface RevisionWork {
-  /** Revisions to be written, one each. */
+  /** Revisions to advance by, at one write each. */
   readonly revisions: number;
-  /** Keys that are written once more after that, at the most. */
+  /** Upper bound on the keys that must then be rewritten. */
   readonly keys: number;
-  /** The destination can still be read at revisions that the source may have given out. */
+  /**
+   * True if the destination can still be read at revisions that the source may have used, and so
+   * needs compacting.
+   */
   readonly isPastKept: boolean;
-  /** undefined = not measured, since there is next to nothing to do. */
+  /** undefined = not measured, because there is almost no work. */
   readonly rates: Rates | undefined;
 }
 
-/** Where both sides stand. */
+/**
+ * What is known about the source and the destination, from which a promotion's blockers and
+ * warnings are derived.
+ */
 export interface Standing {
   readonly isSourceAnswering: boolean;
-  /** The fixable reason why there is no seat to ask the source by; undefined = there is a seat, or the source is silent. */
+  /**
+   * A fixable reason why there is no learner through which to query the source; undefined = there
+   * is one, or the source is not responding.
+   */
   readonly seatless?: Remark | undefined;
-  /** Why the source is known to have another history than the destination, as after a restore; undefined = it has not. */
+  /**
+   * Evidence that the source's history has diverged from the destination's, as after a restore;
+   * undefined = there is none.
+   */
   readonly diverged?: string | undefined;
   /**
-   * True when a replication is running. Otherwise only the local data can reach the destination, unless a seat is taken
-   * first.
+   * True if replication is running. Otherwise only local data can reach the destination, unless
+   * etcd-syncer first rejoins the source.
    */
   readonly isWriting: boolean;
-  /** Entries with which clients wrote to the source while it was looked at. */
+  /** Client writes that the source committed while the promotion was checking that it is idle. */
   readonly lateWrites: number;
-  /** Some of the keys that they changed, where that is known. */
+  /** A sample of the keys that those writes changed, if known. */
   readonly lateKeys?: readonly ByteString[];
-  /** Milliseconds since anything was heard of the source; undefined = not in this process. */
+  /**
+   * Milliseconds since the last message from the source; undefined = this process has received
+   * none.
+   */
   readonly silentMs: number | undefined;
-  /** Milliseconds since all that the source had committed was known to be here; undefined = not known. */
+  /**
+   * Milliseconds since etcd-syncer was last known to have everything that the source had committed;
+   * undefined = unknown.
+   */
   readonly sinceLevelMs: number | undefined;
-  /** Entries a second that the source has committed recently; undefined = not known. */
+  /** The source's recent commit rate, in entries per second; undefined = unknown. */
   readonly sourceRate?: number | undefined;
-  /** Last index that the source said to have committed when it was asked, or before it fell silent; 0 = it said none. */
+  /**
+   * The commit index that the source reported when queried, or before it stopped responding; 0 = it
+   * reported none.
+   */
   readonly sourceCommitted: number;
-  /** Last index read from the wire, known committed, and at the destination. */
+  /**
+   * The last index received from the source, known to be committed, and confirmed by the
+   * destination.
+   */
   readonly received: number;
   readonly committed: number;
   readonly confirmed: number;
-  /** The highest revision as the mark has it; undefined = there is no mark yet. */
+  /**
+   * The highest source revision according to the promotion record; undefined = there is no record
+   * yet.
+   */
   readonly markedHighest?: number | undefined;
-  /** The index at which replication has ended; undefined = it has not. */
+  /** The index at which replication ended; undefined = it has not ended. */
   readonly endedAt: number | undefined;
-  /** Writes that the source took after that and before the seat was given up; undefined = not known. */
+  /**
+   * Writes that the source accepted between the end of replication and the learner's removal;
+   * undefined = unknown.
+   */
   readonly missed: number | undefined;
-  /** The source's revision that the destination stands at. */
+  /** The source revision that the destination's data corresponds to. */
   readonly revision: number;
-  /** False for a source without revisions: the destination's is then raised only on request. */
+  /**
+   * False for a source without revisions, in which case the destination's revision is raised only
+   * on request.
+   */
   readonly hasRevisions?: boolean;
-  /** The destination's own revision; 0 = it was not asked yet. */
+  /** The destination's own revision; 0 = not read yet. */
   readonly destinationRevision: number;
-  /** False while nothing of the source is there, or a snapshot or an entry only in part. */
+  /**
+   * False while the destination has no data from the source, or only part of a snapshot or an
+   * entry.
+   */
   readonly isWhole: boolean;
   /** The work needed to raise the destination's revision above the source's; undefined = not estimated. */
   readonly work?: RevisionWork | undefined;
-  /** Set after replication has ended: true when the revision is being raised, or was. */
+  /** Set after replication has ended: true if the revision is being raised or has been. */
   readonly isRaised?: boolean;
-  /** True when our user may compact the destination; undefined = it was not asked. */
+  /** True if the destination user may compact; undefined = not checked. */
   readonly mayCompact?: boolean | undefined;
-  /** Differences that the comparison found; undefined = nothing was compared. */
+  /** The number of differences that the comparison found; undefined = no comparison was made. */
   readonly differences: number | undefined;
-  /** Changes of users, roles and auth that were not carried over, each with its error code. */
+  /** Auth changes that were not applied to the destination, each with its error code. */
   readonly held: readonly { readonly code: ErrorCode; readonly what: string }[];
-  /** Leases that live longer at the destination than they do at the source. */
+  /** The number of leases whose TTL is higher at the destination than at the source. */
   readonly leasesRaised: number;
   /** The destination's write rates; undefined = not measured. */
   readonly rates?: Rates | undefined;
-  /** Leases that the destination ends before --lease-grace is over. */
+  /** The number of leases that will expire at the destination before --lease-grace has elapsed. */
   readonly leasesCutShort: number;
 }
 
-/** Counts of the outcomes of leases after the promotion. */
+/** What happened to leases after the promotion. */
 export interface LeaseCounts {
-  /** Number of leases with a raised TTL that are looked at. */
+  /** Leases with a raised TTL that are being tracked. The other counts are subsets of this one. */
   readonly watched: number;
-  /** Refreshed by their owners: they live on. */
+  /** Refreshed by their owners, and so kept. */
   readonly alive: number;
-  /** Not refreshed: revoked with their keys. */
+  /** Not refreshed, and so revoked with their keys. */
   readonly revoked: number;
-  /** Gone by themselves, or made anew by a client. */
+  /** Already gone, or recreated by a client. */
   readonly gone: number;
-  /** Left to expire by themselves: they carry foreign keys, or a new leader of the destination has restarted all TTLs. */
+  /**
+   * Left to expire, because they have another writer's keys attached, or because a leader change at
+   * the destination reset all TTLs.
+   */
   readonly unknown: number;
 }
 
-/** How far a promotion is, for /status and reports. */
+/** The state of a promotion, as shown in /status and by `promote --json`. */
 export interface PromotionStatus extends Verdict {
   readonly step: Step;
   readonly progress?: StepProgress | undefined;
   readonly dry_run: boolean;
-  /** The source's ID, in hex. */
+  /** The source's cluster ID, in hex. */
   readonly cluster_id: string;
   /** The destination's endpoints, separated by commas. */
   readonly destination: string;
@@ -173,20 +227,29 @@ export interface PromotionStatus extends Verdict {
   readonly received: number;
   readonly committed: number;
   readonly confirmed: number;
-  /** Received and not applied: not known committed, or past the end of replication. */
+  /**
+   * Entries received but not applied: they are not known to be committed, or came after replication
+   * ended.
+   */
   readonly unapplied: number;
   readonly revision: number;
   readonly highest_revision: number;
   readonly destination_revision: number;
   /** ISO 8601. */
   readonly promoted_at?: string | undefined;
-  /** Nothing that the source acknowledged until the seat was given up is missing; said when clients may come. */
+  /**
+   * True if no write that the source acknowledged before the learner's removal is missing. Unset
+   * until clients can switch, so its presence signals that they can.
+   */
   readonly complete?: boolean | undefined;
-  /** Clients were let in before this was asked for: nothing has been replicated since then. */
+  /**
+   * True if the promotion had completed before this request. Nothing has been replicated since
+   * then.
+   */
   readonly promoted_before?: boolean | undefined;
-  /** The seat in the source: given up, or what is left to do. */
+  /** What became of the learner: it was removed, or the operator still has to remove it. */
   readonly seat?: string | undefined;
-  /** How long it took until clients could come. */
+  /** The time from the start of the promotion until clients could switch. */
   readonly seconds?: number | undefined;
   readonly leases?: LeaseCounts | undefined;
   readonly error?: { readonly code: string; readonly message: string } | undefined;
@@ -200,25 +263,27 @@ export interface StepProgress {
   readonly seconds_left?: number;
 }
 
-/** Estimates the time left from the rate so far. Pure. */
+/** Estimates the remaining time from the rate so far. */
 export function stepProgress(done: number, total: number, seconds: number): StepProgress {
   if (done === 0) return { done, total };
   const left = Math.max(0, total - done);
   return { done, total, seconds_left: Math.ceil((left * seconds) / done) };
 }
 
-/** "40,000 of 100,000, 6 s left". Pure. */
+/** Formats progress as "40,000 of 100,000, 6 s left". */
 export function describeStep({ done, total, seconds_left: left }: StepProgress): string {
   const text = `${formatCount(done)} of ${formatCount(total)}`;
   return left === undefined ? text : `${text}, ${left} s left`;
 }
 
-/** Returns the default of --bump-limit. Pure. */
+/** Returns the default for --bump-limit. */
 export function bumpLimitOf(bumpMargin: number | undefined): number {
   return bumpMargin === undefined ? BUMP_LIMIT_SECONDS : ASKED_BUMP_LIMIT_SECONDS;
 }
 
-/** Returns the command line for a request. Two requests with the same command line are equivalent. Pure. */
+/**
+ * Returns the command line for a request. Two requests with the same command line are equivalent.
+ */
 export function commandOf(request: PromotionRequest): string {
   const { dryRun, acceptLoss, check, bumpMargin, bumpLimit, leaseGrace, leaseLimit } = request;
   return [

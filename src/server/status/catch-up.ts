@@ -1,8 +1,9 @@
 import type { Logger } from '../../base/logger.ts';
 
 /**
- * Tracks whether the destination has caught up with the source: it has once the first index that the source reported is
- * confirmed. When committed entries fail to arrive, it has to catch up again, to the source's index at that time.
+ * Tracks whether the destination has caught up with the source, which it has once it confirms the
+ * first commit index that the source reported. If committed entries later stop arriving, it must
+ * catch up again, to the source's commit index at that time.
  */
 export class CatchUp {
   readonly #logger: Logger;
@@ -19,21 +20,24 @@ export class CatchUp {
     return this.#isDone;
   }
 
-  /** The index that has to be confirmed; undefined until the leader has told it. */
+  /** The index that the destination must confirm; undefined until the leader has reported one. */
   get barrier(): number | undefined {
     return this.#barrier;
   }
 
-  /** Notes that the leader has committed `index`. `isMissing`: entries that it committed some seconds ago have not come. */
+  /**
+   * Records the leader's commit index. `isMissing` is true if entries that it committed several
+   * seconds ago have still not arrived.
+   */
   told(index: number, isMissing: boolean): void {
     if (this.#isDone && isMissing) {
       this.#isDone = false;
-      this.#logger.warn({ index }, 'entries that the source has committed do not come');
+      this.#logger.warn({ index }, 'entries that the source has committed are not arriving');
     }
     if (isMissing || this.#barrier === undefined) this.#barrier = index;
   }
 
-  /** The destination has entries up to `index`. */
+  /** Records that the destination has confirmed all entries up to `index`. */
   confirmed(index: number): void {
     if (this.#isDone || this.#barrier === undefined || index < this.#barrier) return;
     this.#isDone = true;

@@ -18,14 +18,16 @@ import type { SourceConfig } from '../../config/options/source.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
 import { httpOptionsOf } from '../admin-client.ts';
 
-/** Files are read this often: an alert is to end soon after a renewal. */
+/**
+ * How often certificate files are read. It is short so that an alert clears soon after a renewal.
+ */
 const LOOK_MS = 30_000;
 const SERVER_MS = 3_600_000;
-/** The delay before a server that was not reached is asked again. */
+/** The delay before retrying a server that could not be reached. */
 const AGAIN_MS = 60_000;
 const WARN_MS = 86_400_000;
 
-/** All options that name certificates, and the servers that show us theirs. */
+/** All options that name certificate files or TLS servers. */
 export type CertificateConfig = SourceConfig &
   SeatConfig &
   DestinationConfig &
@@ -34,21 +36,27 @@ export type CertificateConfig = SourceConfig &
 
 interface CertificateWatchOptions {
   readonly config: CertificateConfig;
-  /** Peer URLs of the source's members, as far as they are known. */
+  /** The known peer URLs of the source's members. */
   readonly members: () => readonly string[];
   readonly metrics: Metrics;
   readonly logger: Logger;
 }
 
-/** Exports the expiry of each certificate that `run` depends on as a metric, and logs once a day those that expire soon. */
+/**
+ * Exports the expiry time of each certificate that `run` depends on as a metric, and warns once a
+ * day about those that expire soon.
+ */
 export class CertificateWatch {
   readonly #options: CertificateWatchOptions;
-  /** By server URL: the expiry that was seen last, and when to look again. */
+  /** By server URL: the last known expiry, and when to check again. */
   readonly #servers = new Map<string, { end: CertificateEnd | undefined; againMs: number }>();
-  /** The expiry of our certificate files, as of the last time that all could be read. */
+  /**
+   * The expiry times of the local certificate files, from the last time that all of them were
+   * readable.
+   */
   #files: readonly CertificateEnd[] = [];
   #timer: NodeJS.Timeout | undefined;
-  /** Time of the next warning. The preflight checks give the first one, at the start. */
+  /** When the next warning is due. The preflight checks give the first one at start-up. */
   #warnMs = Date.now() + WARN_MS;
 
   constructor(options: CertificateWatchOptions) {
@@ -65,7 +73,7 @@ export class CertificateWatch {
     clearInterval(this.#timer);
   }
 
-  /** Never rejects. */
+  /** Updates the metrics, and logs any warnings that are due. Never rejects. */
   async look(nowMs: number): Promise<void> {
     const { metrics, logger } = this.#options;
     const [ours, theirs] = [await this.#ofFiles(), await this.#ofServers(nowMs)];
@@ -106,7 +114,7 @@ export class CertificateWatch {
       servers.map(async ({ url, files }) => {
         const last = this.#servers.get(url);
         if (last !== undefined && nowMs < last.againMs) return;
-        // Set first, so that a slow server is not asked twice at once.
+        // Set this first, so that a slow server does not get overlapping checks.
         this.#servers.set(url, { end: last?.end, againMs: nowMs + AGAIN_MS });
         try {
           const end = await endOfServer(url, files);
@@ -122,17 +130,17 @@ export class CertificateWatch {
   /** Logs at debug level only: the code that uses the files reports the same problem as an error. */
   #say(cause: unknown): void {
     const { code, message } = toSyncerError(cause);
-    this.#options.logger.debug({ code }, `when certificates end can't be told: ${message}`);
+    this.#options.logger.debug({ code }, `could not determine when certificates expire: ${message}`);
   }
 }
 
-/** A server that shows us a certificate, and the TLS files with which we connect to it. */
+/** A TLS server, and the files that etcd-syncer uses to connect to it. */
 export interface SecureServer {
   readonly url: string;
   readonly files: TlsFiles;
 }
 
-/** All certificate files of `run`. */
+/** Returns all certificate files that `run` uses. */
 export function filesInUse(config: CertificateConfig): readonly TlsFiles[] {
   return [
     tlsFilesOf('source', config),

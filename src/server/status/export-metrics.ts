@@ -9,10 +9,11 @@ import type { Status } from './status.ts';
 
 const OUTCOMES: readonly Outcome['kind'][] = ['applied', 'refused', 'none', 'ambiguous'];
 
-/** Fills in the metrics from the status whenever they are scraped. */
+/** Derives the metrics from the status on every scrape. */
 export function exportMetrics(metrics: Metrics, status: () => Status): void {
   metrics.set('etcd_syncer_build_info', 1, { version: VERSION });
-  // Prometheus sees no increase in a series that begins with its first event.
+  // Start counters at 0: Prometheus sees no increase in a series that first appears with its first
+  // event.
   for (const granted of ['true', 'false']) metrics.add('etcd_syncer_votes_total', 0, { granted });
   for (const outcome of OUTCOMES) metrics.add('etcd_syncer_entries_total', 0, { outcome });
   metrics.collect(() => exportStatus(metrics, status()));
@@ -53,7 +54,7 @@ function exportStatus(metrics: Metrics, now: Status): void {
   });
 }
 
-/** Sets the gauges that have no series while their figure is a placeholder. */
+/** Sets the gauges that must have no series while their status field is a placeholder. */
 function exportFigures(metrics: Metrics, now: Status): void {
   const { positions, destination, lag } = now;
   const real = realFigures(now);

@@ -2,14 +2,15 @@ import { APPLIES, type Configuration, configurationOf } from '../../base/model/c
 import type { Figure, Status } from './status.ts';
 
 /*
- * Says what a status means in its configuration. `etcd-syncer status` may ask a process of an older release, so these
+ * Interprets a status for its source and mode. A "figure" is a status field that may hold a
+ * placeholder instead of a real value. `etcd-syncer status` may query an older process, so these
  * functions also work without the fields `mode`, `source.kind` and `source.connected`.
  */
 
-/** Leaders send heartbeats several times a second. */
+/** The source counts as silent after this long. Leaders send heartbeats several times a second. */
 const SILENT_SECONDS = 10;
 
-/** The positions that an entry passes, in order. */
+/** The stages that an entry passes through, in order. */
 export const POSITIONS = [
   'received',
   'committed',
@@ -19,7 +20,7 @@ export const POSITIONS = [
   'checkpoint',
 ] as const;
 
-/** The figures that a configuration does not have. */
+/** The figures that do not apply to each configuration. */
 const NOT_APPLICABLE: Readonly<Record<Configuration, readonly Figure[]>> = {
   raft: [],
   watch: [],
@@ -36,7 +37,7 @@ const NOT_APPLICABLE: Readonly<Record<Configuration, readonly Figure[]>> = {
   ],
 };
 
-/** The figures that only exist while this process replicates. */
+/** The figures that exist only while this process is replicating. */
 const OF_REPLICATION: readonly Figure[] = [
   ...NOT_APPLICABLE.replica,
   'positions.received',
@@ -74,7 +75,10 @@ export function isConnected({ source }: Status): boolean {
   return source.connected ?? source.peers.some(peer => peer.msgappStream);
 }
 
-/** True when the source's heartbeats are overdue. A connection proves nothing: it may be to a member that does not lead. */
+/**
+ * True when the source's heartbeats are overdue. An open connection is not enough, since it may be
+ * to a follower.
+ */
 export function isSilent({ source }: Status): boolean {
   return source.silent_seconds > Math.max(SILENT_SECONDS, 2 * (source.heartbeat_seconds ?? 0));
 }
@@ -90,7 +94,10 @@ export function unavailableFigures(status: Status): readonly Figure[] {
   return [...figures];
 }
 
-/** Returns a filter that passes the value of a figure, or undefined in place of a placeholder. */
+/**
+ * Returns a function that passes a figure's value through, or returns undefined if the figure is a
+ * placeholder.
+ */
 export function realFigures(status: Status): <T>(figure: Figure, value: T) => T | undefined {
   const unavailable = unavailableFigures(status);
   return (figure, value) => (unavailable.includes(figure) ? undefined : value);

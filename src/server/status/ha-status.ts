@@ -1,31 +1,43 @@
-/** A replica's roles: a writer writes, a standby follows the writer, a candidate wants to write while nobody does. */
+/**
+ * The roles of an instance under --ha, by their names in /status and the metrics. `writer` is the
+ * active instance, `standby` is a passive instance that follows it, and `candidate` is trying to
+ * become active while no instance is.
+ */
 export const ROLES = ['candidate', 'standby', 'writer'] as const;
 export type Role = (typeof ROLES)[number];
 
-/** A replica's role, and which replica writes. */
+/**
+ * The --ha section of /status. In its field names, `replica` is this instance, `writer` is the
+ * active instance, and `standby` is a passive one.
+ */
 export interface HaStatus {
   readonly role: Role;
   readonly replica: string;
-  /** undefined = nobody, as far as is known. */
+  /** undefined = no instance is known to be active. */
   readonly writer?: { readonly name: string; readonly url: string };
-  /** How often this process began to write. */
+  /** How many times this process has become active. */
   readonly takeovers: number;
-  /** Why nobody writes until an operator has decided how to go on: `resync`, or `promote --accept-loss`. */
+  /**
+   * Why no instance can become active until an operator runs `resync` or `promote --accept-loss`.
+   */
   readonly halted?: string;
-  /** Present while the replica stands by. */
+  /** Present while this instance is passive. */
   readonly standby?: StandbyStatus;
-  /** How many standbys follow this replica; present while it writes. */
+  /** The number of passive instances that follow this one. Present while it is active. */
   readonly standbys?: number;
 }
 
-/** The status of a standby. */
+/** The status of a passive instance. */
 export interface StandbyStatus {
-  /** True when the standby follows the writer and has its state: a takeover goes on from here. */
+  /**
+   * True if it follows the active instance and has its state, so that a takeover can continue from
+   * there.
+   */
   readonly warm: boolean;
-  /** Last entry in its log, durable. */
+  /** The last durable entry in its log. */
   readonly durable: number;
-  /** Last entry in its state. */
+  /** The last entry applied to its state. */
   readonly confirmed: number;
-  /** Committed entries that the writer has and it has not. */
+  /** Committed entries that the active instance has and this one lacks. */
   readonly lag_entries: number;
 }

@@ -1,4 +1,4 @@
-/** Running totals. They start from zero again whenever the source is opened. */
+/** Running totals. They are reset whenever the source is reopened. */
 export interface Traffic {
   /** Entries that the destination has confirmed, and bytes sent to it. */
   readonly entries: number;
@@ -16,14 +16,14 @@ export interface Reading extends Traffic {
   readonly lagSeconds: number;
 }
 
-/** Mean rates over the last seconds. */
+/** Average rates over a recent interval. */
 export interface Throughput {
   readonly entries_per_second: number;
   readonly bytes_per_second: number;
   readonly received_bytes_per_second: number;
 }
 
-/** The summary of one interval: the worst lag, the mean throughput. */
+/** The summary of one interval: its maximum lag and average throughput. */
 export interface Point extends Throughput {
   /** The end of the interval, as Unix time. */
   readonly at: number;
@@ -32,7 +32,7 @@ export interface Point extends Throughput {
   readonly lag_seconds: number;
 }
 
-/** The answer of /v1/history. */
+/** The body of /v1/history. */
 export interface HistoryAnswer {
   readonly interval_seconds: number;
   readonly points: readonly Point[];
@@ -53,11 +53,12 @@ interface Timed {
 }
 
 /**
- * Lag and throughput of the last hour, one point for five seconds: a reading a second goes in. Times are
- * of a clock that only goes forward; the points carry the time of day.
+ * Keeps an hour of lag and throughput, condensing one reading per second into one point per five
+ * seconds. Intervals are measured on a monotonic clock, while points are stamped with wall-clock
+ * time.
  */
 export class History {
-  /** Readings of the last WINDOW_MS and one before them. */
+  /** The readings of the last WINDOW_MS, plus the one before them. */
   readonly #recent: Timed[] = [];
   readonly #points: Point[] = [];
   #interval: { readonly begin: Timed; worst: Reading } | undefined;
@@ -65,7 +66,7 @@ export class History {
   note(reading: Reading, atMs: number, unixSeconds: number): void {
     const now = { atMs, reading };
     const before = this.#recent.at(-1);
-    // The totals start from zero again on another seat.
+    // The totals are reset when the source is reopened, for example with a new learner.
     if (before !== undefined && isReset(before.reading, reading)) this.#forget();
     this.#recent.push(now);
     while ((this.#recent[1]?.atMs ?? atMs) <= atMs - WINDOW_MS) this.#recent.shift();
@@ -80,7 +81,7 @@ export class History {
     return first === undefined || last === undefined ? NO_THROUGHPUT : throughputOf(first, last);
   }
 
-  /** Points behind that Unix time, oldest first. */
+  /** Returns the points after a Unix time, oldest first. */
   since(unixSeconds: number): HistoryAnswer {
     const points = this.#points.filter(({ at }) => at > unixSeconds);
     return { interval_seconds: INTERVAL_MS / 1_000, points };

@@ -1,17 +1,20 @@
 /**
- * How far behind the destination is, in time: the age of the oldest committed entry that is not
- * confirmed. Truly zero when everything committed is confirmed, however long ago that was.
+ * Measures lag as the age of the oldest committed entry that the destination has not confirmed. The
+ * lag is exactly zero while everything committed is confirmed, however long the source has been
+ * idle.
  */
 export class LagClock {
   readonly #samples: { readonly index: number; readonly atMs: number }[] = [];
   #head = 0;
   #confirmed = 0;
 
-  /** Notes that entries up to `index` were known committed at `atMs`, on a monotonic clock. */
+  /**
+   * Records that entries up to `index` were known to be committed at `atMs`, on a monotonic clock.
+   */
   committed(index: number, atMs: number): void {
     const last = this.#samples.at(-1);
     if (index <= this.#confirmed || (last !== undefined && last.index >= index)) return;
-    // One sample a millisecond is finer than anybody reads; it bounds memory under load.
+    // One sample per millisecond is precise enough, and bounds memory use under load.
     if (last !== undefined && last.atMs === atMs && this.#samples.length - this.#head > 1) {
       this.#samples[this.#samples.length - 1] = { index, atMs };
       return;
@@ -20,7 +23,7 @@ export class LagClock {
     this.#samples.push({ index, atMs });
   }
 
-  /** Notes that entries up to `index` are confirmed. */
+  /** Records that entries up to `index` are confirmed. */
   confirmed(index: number): void {
     this.#confirmed = Math.max(this.#confirmed, index);
     let sample = this.#samples[this.#head];
@@ -40,7 +43,10 @@ export class LagClock {
     return oldest === undefined ? 0 : Math.max(0, nowMs - oldest.atMs);
   }
 
-  /** Halves the resolution of a long backlog; the oldest sample stays, so the lag stays true. */
+  /**
+   * Halves the resolution of a long backlog. The oldest sample is kept, so the current lag does not
+   * change.
+   */
   #thin(): void {
     const live = this.#samples.slice(this.#head);
     this.#samples.length = 0;

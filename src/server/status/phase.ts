@@ -1,4 +1,7 @@
-/** The phases of the replicator. */
+/**
+ * The phases of the process, as reported in /status and the metrics. `standby` means a passive
+ * instance under --ha, and `seating` means connecting to the source.
+ */
 export const PHASES = [
   'starting',
   'standby',
@@ -16,8 +19,8 @@ export const PHASES = [
 export type Phase = (typeof PHASES)[number];
 
 /**
- * The progress of a bootstrap or a check. A bootstrap first loads the snapshot into a new state, then brings the
- * destination to it; a watch reads all keys of the source before that.
+ * The progress of a bootstrap or a check. A bootstrap first loads the snapshot into a new local
+ * state, then makes the destination match it. The watch source reads all source keys before that.
  */
 export interface Progress {
   readonly step:
@@ -28,7 +31,7 @@ export interface Progress {
     | 'checking leases'
     | 'writing'
     | 'saving';
-  /** Index of the snapshot. */
+  /** The index of the snapshot. */
   readonly index: number;
   /** Rows read, keys compared, or bytes saved. */
   readonly done: number;
@@ -39,7 +42,7 @@ export interface Progress {
   readonly seconds: number;
 }
 
-/** "comparing 120000 of 1000000, 12.0 %, 24000/s, 37 s left, 300 writes". */
+/** Formats progress as "comparing 120000 of 1000000, 12.0 %, 24000/s, 37 s left, 300 writes". */
 export function describeProgress({ step, done, total, writes, seconds }: Progress): string {
   const rate = seconds > 0 ? done / seconds : 0;
   const parts = [total > 0 ? `${step} ${done} of ${total}` : `${step} ${done}`];

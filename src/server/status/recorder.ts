@@ -7,7 +7,10 @@ import type { Status, Verdict } from './status.ts';
 
 const EVERY_MS = 1_000;
 
-/** Samples the replicator once a second, keeps the last hour for /v1/history, and logs trouble. */
+/**
+ * Samples the status once a second, keeps the last hour for /v1/history, and logs when problems
+ * start and end.
+ */
 export class Recorder {
   readonly #history = new History();
   readonly #log: VerdictLog;
@@ -63,19 +66,22 @@ export class Recorder {
   }
 }
 
-/** Trouble that ends sooner is not worth a line: a member of the source is restarted, say. */
+/** Problems that clear sooner than this, such as the restart of a source member, are not logged. */
 const SHORT_MS = 5_000;
-/** How often a line says that the process lives. */
+/** The interval between "still running" log lines. */
 const ALIVE_MS = 3_600_000;
 
-/** Logs when trouble begins and ends, and once an hour that the process lives. Call `note` with every sample. */
+/**
+ * Logs when a problem starts and ends, and once an hour that the process is still running. Call
+ * `record` with every sample.
+ */
 export class VerdictLog {
   readonly #logger: Logger;
-  /** Start time of the trouble that was logged last; undefined while all is well. */
+  /** The start time of the most recently logged problem; undefined while replication is healthy. */
   #told: string | undefined;
-  /** Start time of the first trouble since the state was last good. */
+  /** The start time of the first problem since replication was last healthy. */
   #beganMs = 0;
-  /** Time and confirmed index at the last "still here" line. */
+  /** The time and confirmed index at the last "still running" line. */
   #alive: { readonly ms: number; readonly confirmed: number } | undefined;
 
   constructor(logger: Logger) {
@@ -89,7 +95,7 @@ export class VerdictLog {
     this.#alive ??= { ms: nowMs, confirmed };
     if (nowMs - this.#alive.ms < ALIVE_MS) return;
     const entries = confirmed - this.#alive.confirmed;
-    this.#logger.info({ entries, lag_seconds: lag.seconds }, `still here: ${verdict.text}`);
+    this.#logger.info({ entries, lag_seconds: lag.seconds }, `still running: ${verdict.text}`);
     this.#alive = { ms: nowMs, confirmed };
   }
 
@@ -104,7 +110,7 @@ export class VerdictLog {
   #calm({ text }: Verdict, nowMs: number): void {
     if (this.#told === undefined) return;
     const seconds = Math.round((nowMs - this.#beganMs) / 1_000);
-    this.#logger.info({ seconds }, `all is well again, after ${formatSeconds(seconds)}: ${text}`);
+    this.#logger.info({ seconds }, `recovered after ${formatSeconds(seconds)}: ${text}`);
     this.#told = undefined;
   }
 }

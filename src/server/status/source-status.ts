@@ -10,26 +10,29 @@ export interface SourceStatus {
   readonly member_id: string;
   readonly leader: string;
   readonly term: number;
-  /** Seconds since the source's leader was heard; 0 when nothing is followed. */
+  /** Seconds since the last message from the source's leader; 0 while no source is open. */
   readonly silent_seconds: number;
-  /** The interval at which an idle source sends something, if its configuration decides that. */
+  /** The interval at which an idle source sends a message, if that depends on its configuration. */
   readonly heartbeat_seconds?: number;
   readonly peers: readonly SourcePeer[];
 }
 
-/** A member of the source, and the streams between it and us. */
+/** A member of the source, and the raft streams between it and the learner. */
 export interface SourcePeer {
   readonly id: string;
   readonly url: string;
   /** undefined = not known yet. */
   readonly version: string | undefined;
-  /** Entries come by a stream that we have dialed. */
+  /** True if the stream that carries entries is open. The learner dials it. */
   readonly msgappStream: boolean;
-  /** All other messages come by a second stream that we have dialed. */
+  /** True if the stream that carries all other messages is open. The learner dials this one too. */
   readonly messageStream: boolean;
-  /** The member has dialed us, and is answered on that stream. */
+  /** True if the member has dialed the learner, which sends its replies on that stream. */
   readonly servedMessageStream: boolean;
-  /** Seconds since anything came from the member, heartbeats of the connection included; undefined = never. */
+  /**
+   * Seconds since the last data from the member, including link heartbeats; undefined = none so
+   * far.
+   */
   readonly secondsSinceHeard: number | undefined;
   readonly lastError: string | undefined;
 }
@@ -37,58 +40,64 @@ export interface SourcePeer {
 /** The outcome of --publish-name. */
 export interface PublishStatus {
   readonly state: 'waiting' | 'refused' | 'proposed' | 'published';
-  /** The reason of a refusal. */
+  /** Why it was refused. */
   readonly reason?: string;
 }
 
-/** Parts of /status that some kinds of sources have. */
+/** The sections of /status that depend on the kind of source. */
 export interface SourceSections {
   /** With --publish-name. */
   readonly publish?: PublishStatus;
   /**
-   * The source has keys of the v2 API, which are not replicated; with how many entries that change some were passed over
-   * since the start. undefined = none are known.
+   * Present if the source is known to have v2 API keys, which are not replicated. `writes` counts
+   * the v2 writes skipped since the process started.
    */
   readonly v2_keys?: { readonly writes: number };
   /** With --source=watch. */
   readonly watch?: WatchStatus;
-  /** Present with --source=zookeeper. */
+  /** With --source=zookeeper. */
   readonly zookeeper?: ZooKeeperStatus;
 }
 
-/** The status of a watch: how often it lost events, and what our user may see. */
+/** The status of the watch source: how often it lost events, and what the source user may read. */
 export interface WatchStatus {
-  /** How often all keys were compared since the start because events were missing. */
+  /** How many times since the process started all keys were compared because events were lost. */
   readonly comparisons: number;
-  /** Our user may see all leases: those without keys, too. */
+  /** True if the source user can list all leases, including those without keys. */
   readonly all_leases: boolean;
-  /** Our user may read users and roles. */
+  /** True if the source user can read users and roles. */
   readonly auth: boolean;
 }
 
-/** The status of our copy of a ZooKeeper ensemble. */
+/** The status of the local copy of a ZooKeeper ensemble's data. */
 export interface ZooKeeperStatus {
-  /** A client sees no digests and no ACLs, and counts only the nodes that are replicated. */
+  /**
+   * How etcd-syncer is connected. A client sees no digests or ACLs, and counts only the replicated
+   * nodes.
+   */
   readonly way: 'observer' | 'client';
   readonly nodes: number;
   readonly sessions: number;
-  /** Nodes that not everybody may read and write: who may do what is not replicated. */
+  /** Nodes whose ACL restricts reading or writing. ACLs are not replicated. */
   readonly closed_nodes: number;
-  /** Transactions after which our copy had the digest that the leader sent with them. */
+  /** Transactions after which the local copy's digest matched the leader's. */
   readonly digests_equal: number;
-  /** Transactions after which the leader's digest differed from ours. */
+  /** Transactions after which the local copy's digest differed from the leader's. */
   readonly digest_mismatches: number;
-  /** The digests differed after the last transaction: the copy is not proven at the moment. */
+  /**
+   * True if the digests differed after the last transaction, so the copy is currently unverified.
+   */
   readonly digest_differs: boolean;
-  /** Transactions that came without one. */
+  /** Transactions that arrived without a digest. */
   readonly without_digest: number;
-  /** How many snapshots the ensemble has sent us. */
+  /** The number of snapshots received from the ensemble. */
   readonly snapshots: number;
 }
 
 /**
- * Describes the one server that a watch or a ZooKeeper session is connected to. The JSON fields are named after raft's
- * streams, and all tell the state of that connection. They are kept for tools that do not read `connected`.
+ * Describes the one server that a watch or a ZooKeeper session is connected to. The JSON fields are
+ * named after raft's streams, and all report the state of that one connection. They are kept for
+ * tools that do not read `connected`.
  */
 export function singlePeer(
   server: Pick<SourcePeer, 'id' | 'url' | 'version' | 'secondsSinceHeard'>,

@@ -4,7 +4,7 @@ import { type Stall, StallDetector, type StallSample, stallError } from './stall
 
 const SAMPLE_MS = 1_000;
 
-/** Samples a replication, and logs when a stall begins and ends. */
+/** Samples the progress of replication, and logs when a stall begins and ends. */
 export class StallMonitor {
   readonly #detector = new StallDetector();
   readonly #sample: () => StallSample;

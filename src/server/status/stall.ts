@@ -2,15 +2,21 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { formatSeconds } from '../../base/util/units.ts';
 
 const STALL_MS = 20_000;
-/** Copying a snapshot has steps that report no progress, such as verifying a large file. */
+/**
+ * A longer limit applies while a snapshot is copied, because some steps, such as verifying a large
+ * file, report no progress.
+ */
 const SNAPSHOT_STALL_MS = 120_000;
 
-/** Where a stall is. `source` = the entries do not arrive; `destination` = they are here, and are not written. */
+/**
+ * Where replication is stuck: `source` = entries are not arriving; `destination` = they have
+ * arrived but are not being written.
+ */
 export type StallSide = 'source' | 'destination';
 
-/** The source is ahead, and the destination makes no progress. */
+/** A period in which the source is ahead and the destination makes no progress. */
 export interface Stall {
-  /** Since the last progress. */
+  /** Seconds since the last progress. */
   readonly seconds: number;
   readonly side: StallSide;
 }
@@ -20,9 +26,12 @@ export interface StallSample {
   readonly waitingFor: StallSide | undefined;
   /** The last entry that the destination has. */
   readonly confirmed: number;
-  /** Changes with any other work that the destination has confirmed, such as one part of a large entry. */
+  /**
+   * A value that changes whenever the destination confirms other work, such as one part of a large
+   * entry.
+   */
   readonly work: number;
-  /** The current step of a snapshot that is being copied, and how far it has got. */
+  /** The current step and progress of a snapshot that is being copied. */
   readonly snapshot: { readonly step: string; readonly done: number } | undefined;
 }
 
@@ -31,7 +40,10 @@ export class StallDetector {
   #last: StallSample | undefined;
   #progressMs = 0;
   #stall: Stall | undefined;
-  /** The furthest point of each snapshot step. A copy that keeps starting over makes progress only beyond it. */
+  /**
+   * The furthest point reached in each snapshot step. A copy that keeps restarting counts as
+   * progress only once it gets further.
+   */
   readonly #furthest = new Map<string, number>();
 
   /** undefined = replication is not stalled. */
@@ -67,8 +79,8 @@ export class StallDetector {
 export function describeStall({ seconds, side }: Stall): string {
   const why =
     side === 'source'
-      ? 'the source is ahead, but its changes do not arrive'
-      : 'changes have arrived, but the destination does not confirm them';
+      ? 'the source is ahead, but its changes are not arriving'
+      : 'changes have arrived, but the destination is not confirming them';
   return `Replication has been stalled for ${formatSeconds(seconds)}: ${why}`;
 }
 

@@ -19,7 +19,7 @@ type ServerField =
 /** A mode's part of /status. Until the source is open, that is little more than the phase. */
 export type ModeStatus = Pick<Status, 'phase'> & Partial<Omit<Status, ServerField | 'promotion'>>;
 
-/** Builds the answer of /status, without its verdict. */
+/** Builds the body of /status, without its verdict. */
 export function statusOf(
   phase: Phase,
   uptimeSeconds: number,
@@ -38,7 +38,7 @@ export function statusOf(
   };
 }
 
-/** Adds the configuration to a status, and lists the figures that are placeholders in it. */
+/** Adds the source kind and mode to a status, and lists the fields that hold placeholders. */
 export function withConfiguration(
   status: Status,
   { mode, source: kind }: { readonly mode: ModeName; readonly source: SourceKind },
@@ -48,7 +48,10 @@ export function withConfiguration(
   return { ...configured, unavailable: unavailableFigures(configured) };
 }
 
-/** The fields that every release has sent from its start on. */
+/**
+ * Placeholders for the fields that /status always includes, even before the source is open. API
+ * clients rely on their presence.
+ */
 export const EMPTY_STATUS: Omit<Status, ServerField | 'phase'> = {
   source: { cluster_id: '0', member_id: '0', leader: '0', term: 0, silent_seconds: 0, peers: [] },
   positions: {

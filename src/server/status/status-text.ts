@@ -8,13 +8,16 @@ import type { PublishStatus, WatchStatus, ZooKeeperStatus } from './source-statu
 import type { CheckStatus, Status } from './status.ts';
 import { describeSnapshot } from './verdict.ts';
 
-/** The terminal that the status is shown on; both fields are undefined for a file or another program. */
+/**
+ * The terminal that the status is shown on. Both fields are undefined when the output goes to a
+ * file or a pipe.
+ */
 export interface Paper {
   readonly columns?: number;
   readonly isColoured?: boolean;
 }
 
-/** For people: what is wrong and what to do, then a table. */
+/** Formats the output of `etcd-syncer status`: the verdict and what to do, then a table. */
 export function formatStatus(status: Status, paper: Paper = {}): string {
   const verdict = describeVerdict(status.verdict, paper);
   return [...verdict, ...(verdict.length === 0 ? [] : ['']), formatTable(status, paper)].join('\n');
@@ -41,7 +44,7 @@ function describeVerdict(verdict: Status['verdict'], { columns, isColoured }: Pa
   ];
 }
 
-/** The words in lines of that many columns, each behind `margin`. */
+/** Wraps text to `columns`, starting each line with `margin`. */
 function wrapped(text: string, margin: string, columns = Number.POSITIVE_INFINITY): string[] {
   const lines: string[] = [];
   const room = Math.max(20, columns - margin.length - 1);
@@ -55,7 +58,7 @@ function wrapped(text: string, margin: string, columns = Number.POSITIVE_INFINIT
   return [...lines, line].filter(each => each !== '').map(each => margin + each);
 }
 
-/** A line of the table; undefined = there is nothing to say. */
+/** A row of the table. It is omitted if its value is undefined. */
 type Row = readonly [name: string, value: string | undefined];
 
 function formatTable(status: Status, { columns }: Paper): string {
@@ -85,7 +88,7 @@ function formatTable(status: Status, { columns }: Paper): string {
       replica &&
         (replica.compared_at === undefined
           ? 'not compared yet'
-          : `equal at ${replica.compared_at}`),
+          : `matched at ${replica.compared_at}`),
     ],
     ['name', publish && describePublish(publish)],
     ['leases', real('destination.leases', String(destination.leases))],
@@ -105,7 +108,7 @@ function formatTable(status: Status, { columns }: Paper): string {
     ],
     ['watch', watch && describeWatch(watch)],
     ['zookeeper', zookeeper && describeZooKeeper(zookeeper)],
-    ['v2 keys', v2_keys && `NOT replicated; ${v2_keys.writes} writes since the start`],
+    ['v2 keys', v2_keys && `NOT replicated; ${v2_keys.writes} writes skipped since start-up`],
     ...status.last_errors
       .slice(-3)
       .map(({ at, code, message }): Row => ['error', `${at} ${code} ${message}`]),
@@ -145,7 +148,7 @@ function sourceRows(status: Status): readonly Row[] {
   return [
     ['source', describeSource(status)],
     ...peers,
-    ['', isDialed(status) ? undefined : 'NO member reaches our peer URL: no snapshot can come'],
+    ['', isDialed(status) ? undefined : 'NO source member reaches the advertised peer URL, so snapshots cannot be received'],
     ['', describeSilence(status)[0]],
   ];
 }
@@ -153,15 +156,15 @@ function sourceRows(status: Status): readonly Row[] {
 function describeDestination({ destination }: Status): string | undefined {
   const parts = [
     ...(destination.endpoint === '' ? [] : [destination.endpoint]),
-    ...(destination.blocked ? ['takes NO writes'] : []),
-    ...(destination.consistent ? [] : ['NOT consistent: an entry is half done']),
+    ...(destination.blocked ? ['NOT accepting writes'] : []),
+    ...(destination.consistent ? [] : ['NOT consistent: an entry is partly applied']),
   ];
   return parts.length === 0 ? undefined : parts.join(', ');
 }
 
 /**
- * One line, for a log of them: "replicating  lag 0 entries, 0 B, 0.000 s  812 entries/s, 1.2 MiB/s  confirmed 90112
- * ...".
+ * Formats the status as one line for a log, such as "replicating lag 0 entries, 0 B, 0.000 s 812
+ * entries/s, 1.2 MiB/s confirmed 90112".
  */
 export function formatStatusLine(status: Status): string {
   const { positions, destination, ha } = status;
@@ -176,9 +179,9 @@ export function formatStatusLine(status: Status): string {
     real('lag', `lag ${describeLag(status)}`),
     real('throughput', describeThroughput(status)),
     real('positions.confirmed', `confirmed ${positions.confirmed}`),
-    ...(isConnected(status) ? describeSilence(status) : ['no stream from the source']),
-    ...(isDialed(status) ? [] : ['not reached by the source']),
-    ...(destination.blocked ? ['NO writes to the destination'] : []),
+    ...(isConnected(status) ? describeSilence(status) : ['NOT connected to the source']),
+    ...(isDialed(status) ? [] : ['peer URL not reached by the source']),
+    ...(destination.blocked ? ['destination NOT accepting writes'] : []),
     ...(destination.consistent ? [] : ['NOT consistent']),
     ...(status.auth_held.length === 0 ? [] : [`auth held ${status.auth_held.length}`]),
     ...(error === undefined ? [] : [`last error ${error.code} ${error.at}`]),
@@ -189,10 +192,12 @@ export function formatStatusLine(status: Status): string {
 
 function describeSilence(status: Status): string[] {
   const seconds = status.source.silent_seconds.toFixed(0);
-  return isSilent(status) ? [`NOTHING heard of the source for ${seconds} s`] : [];
+  return isSilent(status) ? [`NO messages from the source for ${seconds} s`] : [];
 }
 
-/** Returns false when the learner reaches the source, but no member has opened a stream to the learner. */
+/**
+ * Returns false if the learner can reach the source, but no member has opened a stream back to it.
+ */
 function isDialed(status: Status): boolean {
   if (!hasLearner(status) || !isConnected(status)) return true;
   return status.source.peers.some(peer => peer.servedMessageStream);
@@ -213,34 +218,34 @@ function describeThroughput({ throughput }: Status): string {
 function describeWatch({ comparisons, all_leases, auth }: WatchStatus): string {
   return [
     `all keys compared ${comparisons} times`,
-    ...(all_leases ? [] : ['leases without keys NOT seen']),
-    ...(auth ? [] : ['users and roles NOT replicated: our user may not read them']),
+    ...(all_leases ? [] : ['leases without keys are NOT visible']),
+    ...(auth ? [] : ['users and roles are NOT replicated: the source user cannot read them']),
   ].join('; ');
 }
 
 function describeSource({ source, watch, zookeeper }: Status): string {
   const { cluster_id, member_id, leader, term } = source;
-  if (zookeeper !== undefined) return `ZooKeeper, epoch ${term}, followed as its ${zookeeper.way}`;
+  if (zookeeper !== undefined) return `ZooKeeper, epoch ${term}, connected as ${zookeeper.way}`;
   if (watch !== undefined) {
-    return `cluster ${cluster_id}, watched${leader === '0' ? '' : ` at member ${leader}`}`;
+    return `cluster ${cluster_id}, watched${leader === '0' ? '' : ` through member ${leader}`}`;
   }
-  return `cluster ${cluster_id}, our seat ${member_id}, leader ${leader}, term ${term}`;
+  return `cluster ${cluster_id}, learner ${member_id}, leader ${leader}, term ${term}`;
 }
 
 function describeZooKeeper(ensemble: ZooKeeperStatus): string {
   const { way, nodes, sessions, closed_nodes, digests_equal, without_digest } = ensemble;
   if (way === 'client') {
-    return `${nodes} nodes, ${sessions} sessions, followed as a client: NO digest proves the copy`;
+    return `${nodes} nodes, ${sessions} sessions, connected as a client: the copy is NOT verified by digests`;
   }
-  const unproven = without_digest === 0 ? '' : `, ${without_digest} came without one`;
-  const differs = ensemble.digest_differs ? ', DIFFERS now: the copy is not proven' : '';
-  const closed = closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, NOT replicated`;
-  return `${nodes} nodes, ${sessions} sessions, digest equal after ${digests_equal} transactions${unproven}${differs}${closed}`;
+  const unproven = without_digest === 0 ? '' : `, ${without_digest} had no digest`;
+  const differs = ensemble.digest_differs ? ', currently DIFFERS: the copy is unverified' : '';
+  const closed = closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, which are NOT replicated`;
+  return `${nodes} nodes, ${sessions} sessions, digest matched for ${digests_equal} transactions${unproven}${differs}${closed}`;
 }
 
 function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus): string {
-  const found = differences === 0 ? 'nothing differs' : `${differences} DIFFERENCES`;
-  const later = failed === undefined ? '' : `; the one of ${failed} failed`;
+  const found = differences === 0 ? 'no differences' : `${differences} DIFFERENCES`;
+  const later = failed === undefined ? '' : `; a later check failed at ${failed}`;
   return `${at}, ${formatCount(keys)} keys: ${found}${later}`;
 }
 
@@ -258,13 +263,13 @@ function describePromotion(promotion: PromotionStatus): string {
 
 function describeReplica({ role, replica, writer, standby, standbys }: HaStatus): string {
   if (role === 'writer') {
-    const followed = standbys === undefined ? '' : `; followed by ${standbys}`;
-    return `${replica}, which writes${followed}`;
+    const followed = standbys === undefined ? '' : `; passive instances following: ${standbys}`;
+    return `${replica}, active${followed}`;
   }
-  const who = writer === undefined ? 'nobody writes' : `${writer.name} writes (${writer.url})`;
+  const who = writer === undefined ? 'no instance is active' : `${writer.name} is active (${writer.url})`;
   if (standby === undefined) return `${replica}, ${role}: ${who}`;
   const { warm, durable, lag_entries } = standby;
-  const held = warm ? `${formatEntries(lag_entries)} behind it` : 'does not follow it';
+  const held = warm ? `${formatEntries(lag_entries)} behind it` : 'not following it';
   return `${replica}, ${role}: ${who}, ${held}, log up to ${durable}`;
 }
 

@@ -7,19 +7,21 @@ import type { SourceSections, SourceStatus } from './source-status.ts';
 import type { Stall } from './stall.ts';
 
 /*
- * The view of a running process for people and their tools. Read this file, then verdict.ts.
+ * The JSON of /status, from which the `status` command, the page and most metrics are derived. Its
+ * field names are a public interface. Read this file, then verdict.ts.
  */
 
 /**
- * How the destination's revision stands to the source's.
+ * The destination's revision relative to the source's.
  *
- * high: it gives out none that the source has given out, or will in years;
- * overtaken: the source will come to those that it has given out;
- * low: it will give out those that the source has given out.
+ * - high: above any revision that the source has used, or will use for years.
+ * - overtaken: above the source's for now, but the source will reach revisions that the destination
+ *   has used.
+ * - low: not above the source's, so the destination will reuse revisions that the source has used.
  */
 export type RevisionState = 'high' | 'overtaken' | 'low';
 
-/** How a check ended; times are ISO 8601. */
+/** The result of a check; times are ISO 8601. */
 export interface CheckStatus {
   readonly at: string;
   readonly keys: number;
@@ -29,42 +31,54 @@ export interface CheckStatus {
   readonly failed_at?: string;
 }
 
-/** The state of the replication at a glance. */
+/** A summary of replication health for operators. */
 export interface Verdict {
   readonly state: 'good' | 'warning' | 'bad';
   readonly text: string;
   /** Empty when there is nothing to add. */
   readonly detail: string;
-  /** Where the trouble is, if there is any and it is known. */
+  /** Where the problem is, if there is one and that is known. `here` is etcd-syncer itself. */
   readonly side?: 'source' | 'destination' | 'here';
-  /** Unless all is good: when it began, ISO 8601. */
+  /** When the problem began, in ISO 8601. Absent if the state is `good`. */
   readonly since?: string;
-  /** Code of the error behind it, if there is one. */
+  /** The code of the underlying error, if there is one. */
   readonly code?: string;
   /** Advice on what to do, if any. */
   readonly action?: string;
 }
 
-/** With --mode=replica: the standby's own raft, which we lead. */
+/** With --mode=replica: the standby's raft group, which etcd-syncer leads. */
 interface ReplicaStatus {
   readonly leading: boolean;
   readonly term: number;
   /** The standby's last entry, and the last entry that a majority of its real members has. */
   readonly index: number;
   readonly committed: number;
-  /** How often the hashes of both sides were compared, and found equal; when last, ISO 8601. */
+  /**
+   * How many hash comparisons between the source and the standby have matched, and when the last
+   * one did (ISO 8601).
+   */
   readonly compared: number;
   readonly compared_at?: string;
-  /** When a client last wrote to the source's own endpoints, ISO 8601; undefined = not since we caught up. */
+  /**
+   * When a client last wrote directly to the source's endpoints (ISO 8601); undefined = not since
+   * replication caught up.
+   */
   readonly last_direct_write_at?: string;
-  /** The number of leases at the standby, up to ten seconds ago; undefined = the source has not listed them. */
+  /**
+   * The number of leases at the standby, up to ten seconds old; undefined = the source has not
+   * listed them.
+   */
   readonly leases?: number;
   readonly members: readonly {
     readonly id: string;
-    /** following, behind, away ... */
+    /**
+     * A `ProgressState`, such as `following`, `behind` (needs a snapshot) or `away` (not
+     * connected).
+     */
     readonly state: string;
     readonly index: number;
-    /** While a snapshot is being sent to it. */
+    /** Present while a snapshot is being sent to the member. */
     readonly snapshot?: SnapshotProgress;
   }[];
 }
@@ -75,7 +89,7 @@ export interface SnapshotProgress {
   readonly seconds_left: number;
 }
 
-/** The path of a field of the status that can hold a placeholder. */
+/** The path of a status field that can hold a placeholder. */
 export type Figure =
   | `positions.${keyof Status['positions']}`
   | `destination.${'revision' | 'leases' | 'batches' | 'operations' | 'guard_failures' | 'retries' | 'consistent'}`
@@ -84,7 +98,7 @@ export type Figure =
   | 'log_bytes'
   | 'auth_held';
 
-/** The answer of /status; IDs are hex strings. */
+/** The body of /status; IDs are hex strings. */
 export interface Status extends SourceSections {
   readonly version: string;
   /** undefined = the process runs an older release. */
@@ -98,11 +112,11 @@ export interface Status extends SourceSections {
   /** With --ha. */
   readonly ha?: HaStatus;
   readonly replica?: ReplicaStatus;
-  /** The last promotion that was asked for. */
+  /** The most recently requested promotion. */
   readonly promotion?: PromotionStatus;
-  /** While a snapshot is being brought to the destination. */
+  /** Present while a snapshot is being copied to the destination. */
   readonly bootstrap?: Progress;
-  /** While the phase is `stalled`. */
+  /** Present while the phase is `stalled`. */
   readonly stall?: Stall;
   readonly source: SourceStatus;
   readonly positions: {
@@ -115,22 +129,19 @@ export interface Status extends SourceSections {
     readonly source_revision: number;
   };
   /**
-   * All zero when everything that is known committed is confirmed, however long ago. `bytes` are those of entries that
-   * have come.
+   * All zero while every entry known to be committed is confirmed, however long the source has been
+   * idle. `bytes` counts only entries that have been received.
    */
   readonly lag: { readonly entries: number; readonly bytes: number; readonly seconds: number };
-  /** Over the last ten seconds. */
+  /** Averaged over the last ten seconds. */
   readonly throughput: Throughput;
   readonly destination: {
-    /** undefined until it is written to. */
+    /** undefined until the first write to the destination. */
     readonly cluster_id: string | undefined;
     readonly endpoint: string;
-    /** 0 until it is written to. */
+    /** 0 until the first write to the destination. */
     readonly revision: number;
-    /**
-     * The destination's revision relative to the source's. Anything but `high` affects clients that keep revisions over a
-     * cut-over.
-     */
+    /** Anything other than `high` affects clients that keep revisions across a promotion. */
     readonly revision_state: RevisionState | undefined;
     readonly leases: number;
     readonly batches: number;
@@ -138,18 +149,24 @@ export interface Status extends SourceSections {
     readonly guard_failures: number;
     readonly retries: number;
     readonly consistent: boolean;
-    /** Nothing can be written there: the last attempt has failed, or its checkpoint is not claimed yet. */
+    /**
+     * True while nothing can be written: the last attempt failed, or the checkpoint has not been
+     * claimed yet.
+     */
     readonly blocked: boolean;
   };
   readonly log_bytes: number;
-  /** True while no new changes are accepted, because those that wait fill the log or, with ZooKeeper, the queue. */
+  /**
+   * True while new changes are refused because the backlog has filled the local log or, with
+   * ZooKeeper, the in-memory queue.
+   */
   readonly log_full?: boolean;
   /** The last check made by --check-interval. */
   readonly check?: CheckStatus;
   readonly auth_held: readonly {
     readonly code: string;
     readonly what: string;
-    /** The name to give to `auth settle`. */
+    /** The argument for `auth settle`. */
     readonly subject: string;
     /** ISO 8601. */
     readonly since: string;

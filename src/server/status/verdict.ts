@@ -7,41 +7,53 @@ import type { Phase } from './phase.ts';
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
 
-/** A lag that nobody has to look at. */
+/** Lag up to this is normal. */
 const FINE_SECONDS = 5;
 /** The threshold of the alert EtcdSyncerLagging. */
 const BAD_SECONDS = 30;
-/** Time to connect to both sides after replication starts. Until then a missing connection is no fault. */
+/**
+ * The time allowed for connecting to both clusters after replication starts. Until then, a missing
+ * connection is not a fault.
+ */
 const CONNECT_MS = 10_000;
 const REPLICATION_PHASES: readonly Phase[] = ['catching-up', 'replicating', 'stalled'];
-/** An error that came this long before its trouble was noticed may be the cause. */
+/** An error up to this long before a problem was noticed may be its cause. */
 const BEFORE_MS = 15_000;
 
 type Side = NonNullable<Verdict['side']>;
 
-/** A verdict from a single status, which can't tell since when it holds. */
+/** A verdict derived from a single status, which cannot tell when the problem began. */
 interface Judgement extends Omit<Verdict, 'since'> {
-  /** Identifies the trouble. The text can't, since its numbers change while the trouble lasts. */
+  /**
+   * Identifies the problem across samples. The text cannot, because the numbers in it keep
+   * changing.
+   */
   readonly kind: string;
-  /** How long the trouble had lasted before it became visible. */
+  /** How long the problem had already lasted when it was detected. */
   readonly seconds?: number;
-  /** Follows the action, also when the advice of an error replaces that. */
+  /** Appended to the action, even if an error's advice replaces that action. */
   readonly hint?: string;
 }
 
-/** Without endpoints, etcdctl would ask the cluster on this host, which is usually the standby. */
+/**
+ * The advice includes --endpoints because etcdctl would otherwise query the local cluster, which is
+ * usually the standby.
+ */
 const CHECK_ETCD =
-  '`etcdctl --endpoints=SOURCE endpoint status --cluster` shows the state of the source.';
+  'Check the source: `etcdctl --endpoints=SOURCE endpoint status --cluster`.';
 const CHECK_ZOOKEEPER =
-  'The command `srvr` at the client port of each ZooKeeper server shows whether it runs and leads.';
+  "Send `srvr` to each ZooKeeper server's client port to see whether it is running and which one is the leader.";
 const FAILOVER_HINT =
-  'If the source is lost for good, `etcd-syncer promote --accept-loss --dry-run` says whether the destination can take over.';
+  'If the source is permanently lost, run `etcd-syncer promote --accept-loss --dry-run` to see whether you can fail over.';
 
-/** Says what is wrong in one sentence, since when, and what to do. Call `verdictOf` about once a second. */
+/**
+ * Turns status samples into a verdict: what is wrong, since when, and what to do. Call `verdictOf`
+ * about once a second.
+ */
 export class VerdictWatch {
   #kind = '';
   #sinceMs = 0;
-  /** Until then, replication that is catching up may still be connecting. */
+  /** Until this time, the `catching-up` phase may still be establishing connections. */
   #connectingUntilMs: number | undefined;
 
   verdictOf(status: Status, nowMs: number): Verdict {
@@ -68,7 +80,7 @@ export class VerdictWatch {
   }
 }
 
-/** The newest error of that side which is no older than the trouble, with what the catalogue says of it. */
+/** Returns the code and advice of the newest error on that side since `fromMs`. */
 function errorOf(
   status: Status,
   side: Side,
@@ -82,7 +94,10 @@ function errorOf(
   return isErrorCode(code) ? { code, action: actionOf(code, configurationIn(status)) } : { code };
 }
 
-/** Returns true when an error may be the cause of trouble on that side. Certificate errors occur on all sides. */
+/**
+ * Returns true if an error could explain a problem on that side. Connection errors, such as a bad
+ * certificate, can occur on any side.
+ */
 function isAbout(code: string, side: Side): boolean {
   if (!isErrorCode(code)) return side === 'here';
   const { about } = ERROR_CODES[code];
@@ -118,7 +133,7 @@ function judge(status: Status, isConnecting: boolean): Judgement {
       state: lag.seconds > BAD_SECONDS ? 'bad' : 'warning',
       text: `The destination is ${formatSeconds(lag.seconds)} behind the source`,
       detail: `${formatEntries(lag.entries)} ${lag.entries === 1 ? 'waits' : 'wait'}, ${formatBytes(lag.bytes)}.`,
-      action: 'Wait if it is catching up. Else: EtcdSyncerLagging in docs/runbooks.md.',
+      action: 'If the lag is shrinking, wait. Otherwise see EtcdSyncerLagging in docs/runbooks.md.',
     };
   }
   return following(status);
@@ -126,11 +141,12 @@ function judge(status: Status, isConnecting: boolean): Judgement {
 
 type Fault = Omit<Judgement, 'state' | 'detail'>;
 
-/** Finds the most specific reason why changes do not reach the destination. */
+/** Finds the most specific reason why changes are not reaching the destination. */
 function faultOf(status: Status): Fault | undefined {
   const { stall, destination, log_full: isFull = false } = status;
   const configuration = configurationIn(status);
-  // With a full queue, etcd-syncer itself disconnects from ZooKeeper.
+  // When the queue is full, etcd-syncer disconnects from ZooKeeper on purpose, so the source is not
+  // at fault.
   const ofSource = isFull && configuration === 'zookeeper' ? undefined : sourceFault(status);
   if (ofSource !== undefined) return ofSource;
   if (isFull) return logFull(status, configuration);
@@ -145,13 +161,13 @@ function sourceFault(status: Status): Fault | undefined {
   const action = configuration === 'zookeeper' ? CHECK_ZOOKEEPER : CHECK_ETCD;
   const advice = { side: 'source', action, hint: FAILOVER_HINT } as const;
   if (!isConnected(status)) {
-    const text = 'No member of the source answers: new entries do not arrive';
+    const text = 'No source member is responding: new entries are not arriving';
     return { kind: 'no stream', text, ...advice };
   }
   if (!isSilent(status)) return undefined;
   const seconds = status.source.silent_seconds;
   const speaker = configuration === 'watch' ? 'The source' : "The source's leader";
-  const text = `${speaker} was not heard for ${formatSeconds(seconds)}: new entries do not arrive`;
+  const text = `${speaker} has been silent for ${formatSeconds(seconds)}: new entries are not arriving`;
   return { kind: 'silent', seconds, text, ...advice };
 }
 
@@ -162,7 +178,7 @@ function logFull(status: Status, configuration: Configuration): Fault {
   return {
     kind: 'log full',
     side: 'destination',
-    text: `${cause}, and the ${isQueue ? 'queue in memory' : 'local log'} is full: new entries stay at the source`,
+    text: `${cause}, and the ${isQueue ? 'in-memory queue' : 'local log'} is full: no new entries are accepted from the source`,
     code,
     action: actionOf(code, configuration),
   };
@@ -173,8 +189,8 @@ function blocked({ destination, replica }: Status): Fault {
   if (replica === undefined) {
     return {
       ...fault,
-      text: 'The destination takes no writes',
-      action: `Check the destination: \`etcdctl --endpoints=${destination.endpoint || 'DESTINATION'} endpoint status --cluster\`. Replication continues by itself.`,
+      text: 'The destination is not accepting writes',
+      action: `Check the destination: \`etcdctl --endpoints=${destination.endpoint || 'DESTINATION'} endpoint status --cluster\`. Replication resumes automatically.`,
     };
   }
   const { members } = replica;
@@ -182,42 +198,42 @@ function blocked({ destination, replica }: Status): Fault {
   return 2 * away.length >= members.length
     ? {
         ...fault,
-        text: 'No majority of the standby is connected',
-        action: `Start these members of the standby, or check that they reach --standby-listen-peer-urls: ${away.map(({ id }) => id).join(', ')}. Replication continues by itself.`,
+        text: 'The standby has no quorum: too few members are connected',
+        action: `Start these standby members, or check that they can reach --standby-listen-peer-urls: ${away.map(({ id }) => id).join(', ')}. Replication resumes automatically.`,
       }
     : {
         ...fault,
         text: 'The standby has not elected etcd-syncer as its leader',
         action:
-          'Wait for the election. If it does not end, check that no second etcd-syncer leads this standby.',
+          'Wait for the election. If it does not finish, check that no other etcd-syncer is leading this standby.',
       };
 }
 
-/** Judges a replication whose entries arrive in time, listing any remaining problems. */
+/** Assesses replication that is keeping up, and lists any remaining problems. */
 function following(status: Status): Judgement {
   const { lag, destination, auth_held, check, v2_keys, replica } = status;
   const doubts: { readonly text: string; readonly action: string }[] = [];
   if (!destination.consistent) {
-    doubts.push({ text: 'a source transaction is only partly there', action: 'Wait a moment.' });
+    doubts.push({ text: 'a source transaction is only partly applied', action: 'Wait a moment.' });
   }
   const absent = replica?.members.find(({ state }) => state !== 'following');
   if (absent !== undefined) {
     doubts.push({
-      text: `member ${absent.id} of the standby is ${absent.state}`,
-      action: 'Start it if it is away; it gets what it lacks by itself.',
+      text: `standby member ${absent.id} is not in sync (${absent.state})`,
+      action: 'If the member is down, start it. It catches up automatically.',
     });
   }
   if (check !== undefined && check.differences > 0) {
     doubts.push({
       text: `the last check found ${formatCount(check.differences)} differences`,
-      action: '`etcd-syncer check` lists them, and `--repair` mends them.',
+      action: 'Run `etcd-syncer check` to list them, and add `--repair` to fix them.',
     });
   }
   // This comes last because it is routine: with a root user on both sides, its password is always held.
   if (auth_held.length > 0) {
     doubts.push({
-      text: `${auth_held.length} changes of users and roles are held`,
-      action: '`etcd-syncer auth held` lists them, with what each needs.',
+      text: `${auth_held.length} user and role changes have not been applied`,
+      action: 'Run `etcd-syncer auth held` to list them and see what each one needs.',
     });
   }
   const { revision_state = 'high' } = destination;
@@ -233,11 +249,11 @@ function following(status: Status): Judgement {
     ...notes,
   ].join(' ');
   return first === undefined
-    ? { kind: 'fine', state: 'good', text: 'The destination follows the source', detail }
+    ? { kind: 'fine', state: 'good', text: 'The destination is keeping up with the source', detail }
     : {
         kind: first.action,
         state: 'warning',
-        text: `It follows, but ${first.text}`,
+        text: `Replicating, but ${first.text}`,
         detail,
         action: first.action,
       };
@@ -255,7 +271,10 @@ function awaitsDatabase({ state }: { readonly state: string }): boolean {
   return state === 'behind' || state === 'installing';
 }
 
-/** A process that still answers in this phase waits for an operator after an error at the source. */
+/**
+ * A process that still serves its status in this phase is waiting for an operator after an error at
+ * the source.
+ */
 const STOPPED: Judgement = {
   kind: 'stopped',
   side: 'source',
@@ -264,23 +283,23 @@ const STOPPED: Judgement = {
   detail: '',
 };
 
-const SEEDING = 'A database of the source is being brought to the members of the standby';
+const SEEDING = "Sending a snapshot of the source to the standby's members";
 
 const DIGEST_DIFFERS =
-  "The leader's digest differs, so the copy is not proven: `etcd-syncer explain ZOOKEEPER_DIGEST_MISMATCH`.";
+  "The local copy's digest differs from the leader's, so the copy is unverified: `etcd-syncer explain ZOOKEEPER_DIGEST_MISMATCH`.";
 
 const LOW_REVISION =
-  'Its revision is low for clients that keep revisions, as Kubernetes: `etcd-syncer explain DEST_REVISION_LOW`.';
+  "The destination's revision is too low for clients that keep revisions, such as Kubernetes: `etcd-syncer explain DEST_REVISION_LOW`.";
 
 const PHASE_TEXT = {
   starting: 'Starting',
   seating: 'Connecting to the source',
   'catching-up': 'Catching up with the source',
-  draining: 'Stopping: what is under way is being confirmed',
+  draining: 'Stopping: waiting for writes in flight',
 } as const;
 
 function bootstrapping(progress: Status['bootstrap']): Judgement {
-  const text = 'A snapshot of the source is being brought to the destination';
+  const text = 'Copying a snapshot of the source to the destination';
   const judged = { kind: 'snapshot', state: 'warning', text } as const;
   if (progress === undefined) return { ...judged, detail: '' };
   const { step, done, total, writes } = progress;
@@ -298,23 +317,23 @@ function standby(ha: Status['ha']): Judgement {
       kind: 'nobody writes',
       side: 'destination',
       state: 'bad',
-      text: 'Nobody writes to the destination',
-      detail: halted ?? 'This replica tries to.',
+      text: 'No instance is active: nothing is being replicated',
+      detail: halted ?? 'This instance is trying to take over.',
     };
   }
-  const detail = `${writer.name} replicates: ${writer.url}.`;
+  const detail = `${writer.name} is active: ${writer.url}.`;
   return ha?.standby?.warm === true
     ? {
         kind: 'stands by',
         state: 'good',
-        text: 'This replica stands by',
-        detail: `${detail} This one takes over when that is gone.`,
+        text: 'This instance is passive and ready to take over',
+        detail: `${detail} This instance takes over if that one stops.`,
       }
     : {
         kind: 'cold',
         side: 'here',
         state: 'warning',
-        text: 'This replica does not follow the writer yet',
+        text: 'This instance is passive and not yet following the active one',
         detail,
       };
 }
@@ -322,7 +341,7 @@ function standby(ha: Status['ha']): Judgement {
 function promoting(promotion: Status['promotion']): Judgement {
   const { step = 'asking the source', progress } = promotion ?? {};
   const far = progress === undefined ? '' : `: ${describeStep(progress)}`;
-  const text = 'Cutting over to the destination: clients must not come yet';
+  const text = 'Promotion in progress: do not switch clients yet';
   return {
     kind: 'promoting',
     state: 'warning',
@@ -332,13 +351,16 @@ function promoting(promotion: Status['promotion']): Judgement {
   };
 }
 
-/** A process that was started to replicate may have met the mark of a promotion of long ago. */
+/**
+ * A process that was started to replicate may instead have found the record of an old promotion,
+ * which deserves a warning.
+ */
 function promoted(promotion: Status['promotion']): Judgement {
   if (promotion?.promoted_before === true && promotion.step === 'done') {
     return {
       kind: 'promoted before',
       state: 'warning',
-      text: 'The destination was promoted before: nothing is replicated',
+      text: 'The destination was already promoted: nothing is being replicated',
       detail: '',
       action: ERROR_CODES.DEST_PROMOTED.action,
     };
@@ -347,17 +369,17 @@ function promoted(promotion: Status['promotion']): Judgement {
   return {
     kind: 'promoted',
     state: 'good',
-    text: 'The destination has taken over: clients may come',
-    detail: 'Replication has ended for good.',
+    text: 'Promotion complete: switch clients to the destination',
+    detail: 'Replication has ended permanently.',
     action: isSettling
       ? 'Leave etcd-syncer running until the leases are settled.'
-      : 'Stop etcd-syncer, and keep it from starting again.',
+      : 'Stop etcd-syncer and disable it, so that it does not restart.',
   };
 }
 
 function behind({ entries, seconds }: Status['lag']): string {
-  if (entries === 0) return 'all that the source is known to have committed is at the destination';
-  return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} on the way, the oldest for ${formatSeconds(seconds)}`;
+  if (entries === 0) return 'the destination has every entry that the source is known to have committed';
+  return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} pending, the oldest for ${formatSeconds(seconds)}`;
 }
 
 function capital(words: string): string {

@@ -11,15 +11,19 @@ import type { SourceAccess } from './source-access.ts';
 interface TakeSeatOptions {
   readonly signal: AbortSignal;
   readonly onRetry: (error: SyncerError) => void;
-  /** Called with the cluster ID before a learner is added to the source. Rejects when a seat would be of no use. */
+  /**
+   * Called with the cluster ID before a learner is added to the source. Rejects if replication
+   * could not start anyway.
+   */
   readonly ready: (clusterId: bigint) => Promise<void>;
 }
 
 /**
- * Takes the seat, or resumes it: the data directory remembers which one it belongs to. A new seat of
- * the same source (removed and added again) is taken with the log that is there.
+ * Finds or adds the learner, and records it in the data directory. If the learner was removed from
+ * the same source and added again, it continues with the existing log.
  *
- * Errors: those of findSeat, SEAT_REMOVED; with --join SEAT_LEFT and SEAT_PROMOTED. Unreachable is retried.
+ * Retries while the source is unreachable. With --join, throws SEAT_LEFT or SEAT_PROMOTED rather
+ * than replace a learner that was removed by `leave` or promoted to voter.
  */
 export async function takeSeat(
   { config, logger }: Context,
@@ -48,14 +52,14 @@ export async function takeSeat(
   const seat = await retry(() => findSeat(options), {
     logger,
     signal,
-    what: 'find our seat',
+    what: 'find the learner in the source',
     maxDelayMs: 2_000,
     onRetry,
   });
   if (before !== undefined && before.memberId !== seat.memberId) {
     logger.warn(
       { before: before.memberId.toString(16), now: seat.memberId.toString(16) },
-      'the seat is a new one',
+      'the learner has a new member ID',
     );
   }
   await config.dataDir.identity.write(identityOf(seat));

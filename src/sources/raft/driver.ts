@@ -10,7 +10,10 @@ import { Standby } from './ha/passive-follower.ts';
 import { LearnerSession } from './learner-session.ts';
 import { meetLeader } from './source-access.ts';
 
-/** The driver of the raft source. Under --ha only the active instance is a learner, and the others follow its log. */
+/**
+ * Drives the raft source. Under --ha only the active instance is a learner; passive instances
+ * follow its log.
+ */
 export class RaftDriver implements SourceDriver<Storage> {
   readonly routes: readonly Route[] = feedRoutes(() => this.#session?.feed);
   readonly #context: RunContext;

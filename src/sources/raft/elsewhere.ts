@@ -7,23 +7,25 @@ import type { ClusterView } from '../../transport/discovery.ts';
 const HOST = /\/\/(\[[^\]]*\]|[^:/]+)/;
 
 interface Sides {
-  /** The source, as its client API lists it. */
+  /** The member list returned by the source's client API. */
   readonly listed: ClusterView;
-  /** The source, as listed by each server that answers at its peer URLs; at least one view. */
+  /** The member list of each server that answered at the source's peer URLs. Never empty. */
   readonly views: readonly ClusterView[];
-  /** The client URLs at which that API was asked. */
+  /** The client URLs that `listed` was read from. */
   readonly endpoints: readonly string[];
-  /** Peer URLs from --source-peers; empty = the URLs that the members advertise are used. */
+  /** Peer URLs from --source-peers. If empty, the members' advertised URLs are used. */
   readonly sourcePeers: readonly string[];
 }
 
 /**
- * Returns an error when the source's peer URLs lead to another server than its client URLs; undefined = no sign of it.
+ * Returns PEER_ELSEWHERE if the source's peer URLs lead to a different server than its client URLs,
+ * and undefined if there is no sign of that. Performs no I/O.
  *
- * A member that was started with etcd's defaults names http://localhost:2380, which on the standby's host is the standby.
- * Both clusters then have the same cluster ID and member ID, since IDs are derived from the URL: only the members' names
- * and client URLs tell them apart. Where those are equal too, loopback peer URLs beside client URLs that are not loopback
- * are evidence enough, unless the peer URLs were given to us on purpose, as for a tunnel. Pure.
+ * A member started with etcd's defaults advertises http://localhost:2380, which on the standby's
+ * host is the standby itself. IDs are derived from that URL, so both clusters have the same cluster
+ * ID and member ID, and only member names and client URLs distinguish them. If those match too,
+ * loopback peer URLs combined with non-loopback client URLs are enough evidence, unless the
+ * operator set --source-peers explicitly, for example for a tunnel.
  */
 export function elsewhere(sides: Sides): SyncerError | undefined {
   const { listed, views, endpoints, sourcePeers } = sides;
@@ -34,23 +36,32 @@ export function elsewhere(sides: Sides): SyncerError | undefined {
   const urls = (sourcePeers.length > 0 ? sourcePeers : wrong.peerUrls).join(', ');
   const reachable = wrong.peerUrls.map(url => url.replace(HOST, '//HOST')).join(',');
   const command = `etcdctl member update ${id} --peer-urls=${reachable} --endpoints=${endpoints.join(',')}`;
-  const text = `${urls}, said to be the peer URL of member ${id} of the source, leads from this host to another server, as an address such as localhost does. Have the member listen where it is reached from everywhere, and run: ${command}; or name with --source-peers what leads there from here`;
+  const text = `peer URL ${urls} of source member ${id} leads to a different server from this host, as a localhost address would. Make the member listen on an address that all hosts can reach and run: ${command}; or set --source-peers to addresses that reach the source from here`;
   return new SyncerError('PEER_ELSEWHERE', text, { command });
 }
 
-/** The member in whose place another server answers; undefined unless every view shows such a member. */
+/**
+ * Returns a member whose peer URL is answered by a different server, provided that every view shows
+ * such a member.
+ */
 function impostor(listed: ClusterView, views: readonly ClusterView[]): Member | undefined {
   const found = views.map(view => contradicted(listed, view));
   return found.includes(undefined) ? undefined : found[0];
 }
 
-/** The first voter, if all voters advertise only loopback addresses, which mean a different host everywhere. */
+/**
+ * Returns the first voter if all voters advertise only loopback addresses, which point to a
+ * different machine on every host.
+ */
 function onLoopback({ members }: ClusterView): Member | undefined {
   const voters = members.filter(({ isLearner }) => !isLearner);
   return voters.every(({ peerUrls }) => peerUrls.every(isLoopback)) ? voters[0] : undefined;
 }
 
-/** The member whose name or client URLs differ in `view`. Attributes that are not published yet do not count. */
+/**
+ * Returns the member whose name or client URLs differ in `view`. Attributes that are not published
+ * yet are ignored.
+ */
 function contradicted(listed: ClusterView, view: ClusterView): Member | undefined {
   return listed.members.find(member => {
     const other = view.members.find(({ id }) => id === member.id);

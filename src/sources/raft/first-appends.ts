@@ -6,11 +6,17 @@ import type { Learner } from '../../raft/learner.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 
 const READ_BYTES = 1024 * 1024;
-/** Entries read at a time when searching backwards for one with an ID. Those without are rare, and never many in a row. */
+/**
+ * Batch size when scanning backwards for an entry with an ID. Entries without one are rare and
+ * never come in long runs.
+ */
 const STEP = 16;
-/** A leader sends one append at first, and again with each heartbeat that is answered. */
+/** A new leader sends one append, and repeats it for each heartbeat response. */
 const MAX_WAITING = 16;
-/** How long a destination may take to tell its checkpoint: one that is away must not keep entries from our disk. */
+/**
+ * How long to wait for the destination's checkpoint. An unreachable destination must not stop
+ * entries from reaching the local log.
+ */
 const CLAIM_MS = 5_000;
 
 export interface FirstAppendsOptions {
@@ -18,14 +24,15 @@ export interface FirstAppendsOptions {
   readonly log: SegmentedLog;
   /** The destination's checkpoint; undefined until it is claimed. */
   readonly checkpoint: () => Checkpoint | undefined;
-  /** Receives the messages that were held back, in their order. */
+  /** Receives the held messages in their original order. */
   readonly deliver: (message: Message) => void;
   readonly onFailed: (error: unknown) => void;
 }
 
 /**
- * Holds back the first appends of each leader until the end of our log has been read from disk. The leader must show that
- * it has those entries before anything is taken from it: see HistoryProof.
+ * Holds back each new leader's first appends until the tail of the local log has been read from
+ * disk. The leader must prove that it has those entries before the learner accepts anything from
+ * it; see `HistoryProof`.
  */
 export class FirstAppends {
   readonly #options: FirstAppendsOptions;
@@ -38,7 +45,10 @@ export class FirstAppends {
     this.#options = options;
   }
 
-  /** True when the append is held back for later delivery (or dropped, if too many wait). */
+  /**
+   * Returns true if the append was held for later delivery, or dropped because too many are
+   * waiting.
+   */
   holds(message: Message): boolean {
     if (!this.#isOfNewLeader(message)) return false;
     if (this.#options.log.lastIndex === 0) {
@@ -50,18 +60,18 @@ export class FirstAppends {
     return true;
   }
 
-  /** Notes that the leader has sent a snapshot, after which it has no history to prove. */
+  /** Records that the leader sent a snapshot, which leaves no local history to compare. */
   tookSnapshot(): void {
     const { leader, term } = this.#options.learner;
     this.#met = { from: leader, term };
   }
 
-  /** Ends the wait for the destination's checkpoint. */
+  /** Wakes the wait for the destination's checkpoint. */
   checkpointClaimed(): void {
     this.#claim.notify();
   }
 
-  /** Resolves when the log is no longer being read. */
+  /** Resolves once no log read is in flight. */
   async idle(): Promise<void> {
     await this.#reading;
   }
@@ -80,7 +90,7 @@ export class FirstAppends {
       for (const message of messages) {
         if (this.#isOfNewLeader(message)) {
           this.#met = { from: message.from, term: message.term };
-          // A snapshot may have taken the place of the log meanwhile.
+          // A snapshot may have replaced the log during the read.
           learner.compare(end.last === log.lastIndex ? end.held : []);
         }
         deliver(message);
@@ -90,7 +100,10 @@ export class FirstAppends {
     }
   }
 
-  /** Reads our log from the last committed entry that has an ID of its own; `held` is empty if no such entry is known. */
+  /**
+   * Reads the log from the last committed entry that has a unique ID. `tail` is empty if no such
+   * entry is known.
+   */
   async #endOfLog(): Promise<{ readonly last: number; readonly held: readonly Entry[] }> {
     const { learner, log } = this.#options;
     const { commit } = learner;
@@ -106,8 +119,9 @@ export class FirstAppends {
   }
 
   /**
-   * The last entry that the destination is known to have, if our log begins after a copy of the state. undefined if the
-   * log begins after a snapshot that the destination still lacks: the leader may have dropped entries that old.
+   * Returns the last entry that the destination is known to have, for a log that starts after a
+   * copy of the state. Returns undefined if the log starts after a snapshot that the destination
+   * still lacks, because the leader may have discarded entries that old.
    */
   async #knownThere(): Promise<KnownEntry | undefined> {
     const { checkpoint, log } = this.#options;

@@ -1,4 +1,5 @@
-// The process of hash-passwords.ts: reads passwords, each behind its length in four bytes, and prints their hashes as JSON.
+// Child process of hash-passwords.ts. Reads passwords from stdin, each prefixed with a 4-byte
+// length, and prints their hashes as JSON.
 import { buffer } from 'node:stream/consumers';
 import bcrypt from 'bcryptjs';
 
@@ -7,7 +8,7 @@ const COST = 10;
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** undefined for bytes that are no text: the library hashes text only. */
+/** Returns undefined for invalid UTF-8, because the library can only hash strings. */
 function hashOf(password: Uint8Array): string | undefined {
   try {
     return bcrypt.hashSync(utf8.decode(password), COST);
@@ -18,7 +19,7 @@ function hashOf(password: Uint8Array): string | undefined {
   }
 }
 
-// Signals for the whole service are meant for its parent, which still needs the answer while it drains.
+// Ignore signals sent to the whole service: the parent still needs the result while it drains.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => undefined);
 
 const input = await buffer(process.stdin);

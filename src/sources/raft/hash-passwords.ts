@@ -5,11 +5,13 @@ import { promisify } from 'node:util';
 const PROGRAM = fileURLToPath(new URL('./hash-passwords-process.js', import.meta.url));
 
 /**
- * A bcrypt hash for each password, as members make them (etcd server/auth/store.go UserAdd, bcrypt cost 10);
- * undefined where none can be made. A process of its own makes them, since each takes long on purpose, and since its memory
- * goes with it: that of a thread stays in a pool from Node.js 24 on. Wipes the passwords; never rejects.
+ * Hashes each password as etcd does (server/auth/store.go UserAdd, bcrypt cost 10). A password that
+ * cannot be hashed yields undefined. Wipes the passwords and never rejects.
  *
- * @param passwords bytes in UTF-8
+ * bcrypt is slow by design, so it runs in a child process. Unlike a worker thread, whose memory
+ * stays pooled from Node.js 24 on, a process returns its memory when it exits.
+ *
+ * @param passwords UTF-8 bytes
  */
 export async function hashPasswords(
   passwords: readonly Uint8Array[],
@@ -18,7 +20,7 @@ export async function hashPasswords(
     const env = { ...process.env, NODE_OPTIONS: '' };
     const running = promisify(execFile)(process.execPath, [PROGRAM], { env });
     const { stdin } = running.child;
-    // A process that ends before it has read all says so by its exit code.
+    // If the child exits before reading everything, its exit code reports the failure.
     stdin?.on('error', () => undefined);
     for (const password of passwords) {
       const length = Buffer.alloc(4);
@@ -30,7 +32,7 @@ export async function hashPasswords(
     const hashes = JSON.parse((await running).stdout) as (string | null)[];
     return hashes.map(hash => hash ?? undefined);
   } catch {
-    // Hashing failed: these users are held, and reported as held, as if no password had come.
+    // Without hashes these users are put on hold and reported, as if their passwords were unknown.
     return [];
   } finally {
     for (const password of passwords) password.fill(0);

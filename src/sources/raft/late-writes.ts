@@ -4,7 +4,7 @@ import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { isRequestOf } from './request-id.ts';
 
 const READ_BYTES = 256 * 1024;
-/** The kinds of requests that count as writes. A transaction that only reads makes no entry. */
+/** Request kinds that count as writes. Read-only transactions never enter the log. */
 export const WRITES: ReadonlySet<Request['kind']> = new Set([
   'put',
   'delete-range',
@@ -23,10 +23,10 @@ export const WRITES: ReadonlySet<Request['kind']> = new Set([
 ]);
 
 /**
- * Counts the entries behind `index` with which clients wrote to the source; undefined when a snapshot has taken
- * their place. Errors: WireError, those of the log's read.
+ * Counts the client writes in the log after `index`. Returns undefined if a snapshot has replaced
+ * those entries.
  *
- * @param except members whose requests are left out
+ * @param except members whose requests are not counted
  */
 export async function countWrites(
   log: Pick<SegmentedLog, 'base' | 'lastIndex' | 'read'>,
@@ -42,7 +42,10 @@ export async function countWrites(
   return writes;
 }
 
-/** Yields the requests of the entries after `index` up to `last`, without those that the members `except` proposed. */
+/**
+ * Yields the requests in the entries after `index` up to `last`, skipping those proposed by the
+ * members in `except`.
+ */
 export async function* requestsAfter(
   log: Pick<SegmentedLog, 'read'>,
   index: number,

@@ -16,42 +16,44 @@ import { addCommand, addLearner, listMembers, notListed, ownMember } from './sou
 const AGAIN_MS = 5_000;
 const ANY_KEY = new Uint8Array([1]);
 
-/** Our learner membership in the source, and who else is there. */
+/** etcd-syncer's learner in the source, and the source's other members. */
 export interface Seat {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly peerUrls: readonly string[];
-  /** All other members. */
   readonly others: readonly Member[];
-  /** True when somebody has already promoted the seat. */
+  /** True if the learner has already been promoted to voter. */
   readonly isVoter: boolean;
 }
 
 export interface SeatOptions {
   readonly http: PeerHttp;
-  /** Client of the source; undefined when only peer URLs are known. */
+  /** Client for the source; undefined if only peer URLs are known. */
   readonly source: EtcdClient | undefined;
   readonly sourcePeers: readonly string[];
-  /** Peer URLs of the source when we had a seat there last. */
+  /** The source's peer URLs as of the last time the learner was connected. */
   readonly knownPeers?: readonly string[] | undefined;
   readonly advertiseUrls: readonly string[];
   readonly name: string;
   readonly join: boolean;
   /** Called with the cluster ID before a learner is added to the source. Rejects to prevent the addition. */
   readonly beforeAdding?: ((clusterId: bigint) => Promise<void>) | undefined;
-  /** The source that we followed so far; undefined = none yet. */
+  /** The cluster replicated so far; undefined on the first start. */
   readonly clusterId?: bigint | undefined;
-  /** ID of our seat, for when its peer URL may have been another member's; undefined = whichever member has the URL. */
+  /**
+   * The learner's ID, if another member may have had the same peer URL. By default, any member with
+   * the URL matches.
+   */
   readonly memberId?: bigint;
   readonly signal: AbortSignal;
   readonly logger: Logger;
 }
 
 /**
- * Finds the member whose peer URL is ours; with `join`, adds it when there is none.
+ * Finds the member that has this instance's peer URL. If there is none, adds a learner when `join`
+ * is set, and otherwise throws SEAT_MISSING with the command that adds one.
  *
- * Errors: SEAT_MISSING with the command to type, SEAT_SLOT_TAKEN, SOURCE_CLUSTER_MISMATCH, PEER_ELSEWHERE, those of
- * refuseServer, of `beforeAdding` and of a client of the source.
+ * Also throws SEAT_SLOT_TAKEN, SOURCE_CLUSTER_MISMATCH or PEER_ELSEWHERE.
  */
 export async function findSeat(options: SeatOptions): Promise<Seat> {
   const { source, advertiseUrls } = options;
@@ -68,18 +70,19 @@ export async function findSeat(options: SeatOptions): Promise<Seat> {
   await refuseUnreached(options, views);
   await options.beforeAdding?.(clusterOf(views));
   const id = await addLearner(source, advertiseUrls);
-  options.logger.info({ member_id: formatId(id) }, 'added our seat to the source');
+  options.logger.info({ member_id: formatId(id) }, 'added a learner to the source');
   const added = seatIn(options, await discover(options.http, peers));
   if (added === undefined) throw notListed();
   return added;
 }
 
 /**
- * Waits until the members' lists are current: a member that has just started lists the members of its last snapshot until
- * it has replayed its log. A linearizable read is answered only after that. Without a client, and if we had a seat in
- * this source, only pauses, so that the caller can ask a second time.
+ * Waits until the source's member lists are current. A member that has just started lists the
+ * membership of its last snapshot until it has replayed its log, and answers a linearizable read
+ * only after that. Without a client, and if the source is already known, this just pauses so that
+ * the caller can check again.
  *
- * Errors: SOURCE_UNREACHABLE, as while the source has no leader; the signal's reason.
+ * Throws SOURCE_UNREACHABLE, for example while the source has no leader.
  */
 export async function untilMembersAreCurrent({
   source,
@@ -93,15 +96,17 @@ export async function untilMembersAreCurrent({
   try {
     await source.range({ key: ANY_KEY });
   } catch (error) {
-    // A refusal is good enough: etcd checks permissions only after the same wait.
+    // A permission error is good enough, because etcd checks permissions after the same wait.
     if (isRetried(toSyncerError(error).code)) throw error;
   }
 }
 
 /**
- * Makes sure that client URLs and peer URLs lead to one cluster, as far as the client API tells: a learner would be added
- * to one, and looked for in the other. Returns whether the client API lists our seat. Errors: SOURCE_CLUSTER_MISMATCH,
- * PEER_ELSEWHERE.
+ * Verifies, as far as the client API allows, that the client URLs and peer URLs lead to the same
+ * cluster. Otherwise a learner would be added to one cluster and looked up in the other. Returns
+ * whether the client API lists the learner.
+ *
+ * Throws SOURCE_CLUSTER_MISMATCH or PEER_ELSEWHERE.
  */
 export async function refuseElsewhere(
   {
@@ -111,13 +116,14 @@ export async function refuseElsewhere(
   }: Pick<SeatOptions, 'source' | 'sourcePeers' | 'advertiseUrls'>,
   views: readonly ClusterView[],
 ): Promise<boolean> {
-  // The source may have no leader, or demand rights that replication does not need: a failure proves nothing.
+  // A failure proves nothing: the source may have no leader, or require permissions that
+  // replication does not need.
   const listed = source && (await listMembers(source).catch(() => undefined));
   if (source === undefined || listed === undefined) return false;
   const other = views.find(({ clusterId }) => clusterId !== listed.clusterId)?.clusterId;
-  // A grpc-proxy names no cluster.
+  // A grpc-proxy reports cluster ID 0.
   if (other !== undefined && listed.clusterId !== 0n) {
-    const text = `--source-endpoints are of cluster ${formatId(listed.clusterId)}, its peer URLs lead to ${formatId(other)}`;
+    const text = `--source-endpoints lead to cluster ${formatId(listed.clusterId)}, but the peer URLs lead to cluster ${formatId(other)}`;
     throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
   }
   const found = elsewhere({ listed, views, endpoints: source.endpoints, sourcePeers });
@@ -126,8 +132,8 @@ export async function refuseElsewhere(
 }
 
 /**
- * Makes sure that a member answers where the seat will dial it: at its advertised URLs, not only at --source-peers.
- * Errors: SOURCE_UNREACHABLE.
+ * Throws SOURCE_UNREACHABLE unless some member answers at the URLs that the learner will dial.
+ * Those are the advertised URLs, so an answer at --source-peers is not enough.
  */
 async function refuseUnreached(
   { http, sourcePeers }: SeatOptions,
@@ -141,28 +147,25 @@ async function refuseUnreached(
     await Promise.any([...new Set(urls)].map(url => fetchMembers(http, url)));
   } catch (cause) {
     const reasons = cause instanceof AggregateError ? cause.errors.map(errorText) : [];
-    const text = `--source-peers answers, but no member where the seat would dial it: ${reasons.join('; ')}. Names of its own network have to lead there from this host, too, as by /etc/hosts`;
+    const text = `the source answers at --source-peers, but no member answers at the URLs that the learner would dial: ${reasons.join('; ')}. The members' advertised host names must also resolve from this host, for example through /etc/hosts`;
     throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
   }
 }
 
-/**
- * Returns the source's cluster ID and members, for callers that take no seat. Errors: SOURCE_UNREACHABLE, CONFIG_INVALID,
- * those of the client.
- */
+/** Returns the source's cluster ID and members, without looking for a learner. */
 export async function findCluster(
   options: Pick<SeatOptions, 'http' | 'source' | 'sourcePeers'>,
 ): Promise<ClusterView> {
   const [view] = await discover(options.http, await peersOf(options));
   if (view === undefined)
-    throw new SyncerError('SOURCE_UNREACHABLE', 'no peer of the source answers');
+    throw new SyncerError('SOURCE_UNREACHABLE', 'no source member answers at its peer URL');
   return view;
 }
 
-/** All views are of one cluster. */
+/** All views belong to the same cluster. */
 function clusterOf([view]: readonly ClusterView[]): bigint {
   if (view === undefined)
-    throw new SyncerError('SOURCE_UNREACHABLE', 'no peer of the source answers');
+    throw new SyncerError('SOURCE_UNREACHABLE', 'no source member answers at its peer URL');
   return view.clusterId;
 }
 
@@ -184,7 +187,10 @@ function seatIn(options: SeatOptions, views: readonly ClusterView[]): Seat | und
   return undefined;
 }
 
-/** Refuses a source other than the known one; call before changing anything there. Errors: SOURCE_CLUSTER_MISMATCH. */
+/**
+ * Throws SOURCE_CLUSTER_MISMATCH if the source is not the known cluster. Call before changing
+ * anything in the source.
+ */
 export function refuseOtherSource(
   { clusterId: known }: Pick<SeatOptions, 'clusterId'>,
   clusterId: bigint,
@@ -192,11 +198,13 @@ export function refuseOtherSource(
   if (known === undefined || known === clusterId) return;
   throw new SyncerError(
     'SOURCE_CLUSTER_MISMATCH',
-    `the data directory belongs to cluster ${formatId(known)}, the source is ${formatId(clusterId)}`,
+    `the data directory belongs to cluster ${formatId(known)}, but the source is cluster ${formatId(clusterId)}`,
   );
 }
 
-/** Peer URLs of the source: those given, else what its client API says. Errors: CONFIG_INVALID, those of the client. */
+/**
+ * Returns the source's peer URLs: --source-peers if set, otherwise those that its client API lists.
+ */
 export async function peersOf({
   source,
   sourcePeers,
@@ -206,7 +214,7 @@ export async function peersOf({
   if (source === undefined) {
     throw new SyncerError(
       'CONFIG_INVALID',
-      'name the source with --source-endpoints or --source-peers',
+      'no source is configured: set --source-endpoints or --source-peers',
     );
   }
   try {
@@ -217,10 +225,11 @@ export async function peersOf({
     if (urls.length > 0) return urls;
     throw new SyncerError(
       'CONFIG_INVALID',
-      `${source.endpoints.join(', ')} list no peer URLs, as a grpc-proxy does: name those of the members with --source-peers`,
+      `no peer URLs are listed by ${source.endpoints.join(', ')}, which may be a grpc-proxy: set --source-peers to the members' peer URLs`,
     );
   } catch (error) {
-    // Somebody may have promoted our seat: without our vote the source may then lack the leader that this call needs.
+    // If the learner was promoted to voter, the source may need its vote to elect the leader that
+    // this call requires.
     if (knownPeers.length > 0 && toSyncerError(error).code === 'SOURCE_UNREACHABLE')
       return knownPeers;
     throw error;
@@ -231,7 +240,7 @@ function seatMissing({ name, advertiseUrls, source }: SeatOptions): SyncerError 
   const command = addCommand(name, advertiseUrls, source?.endpoints);
   return new SyncerError(
     'SEAT_MISSING',
-    `the source has no member with our peer URL; run: ${command}`,
+    `the source has no member with this instance's peer URL; run: ${command}`,
     {
       command,
     },

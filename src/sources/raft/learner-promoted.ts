@@ -6,14 +6,20 @@ import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { addCommand } from './source-members.ts';
 
-/** Programs that promote every learner of the etcd they manage, each with the prefix of the keys it keeps there. */
+/**
+ * Programs that promote every learner in the etcd they manage, each with the key prefix that
+ * identifies it.
+ */
 const MANAGERS = [
-  ['k3s/', 'k3s, which makes every learner a voter within 15 s'],
-  ['rke2/', 'RKE2, which makes every learner a voter within 15 s'],
-  ['openshift.io/', 'OpenShift, whose etcd operator makes learners voters'],
+  ['k3s/', 'k3s, which promotes every learner to voter within 15 s'],
+  ['rke2/', 'RKE2, which promotes every learner to voter within 15 s'],
+  ['openshift.io/', 'OpenShift, whose etcd operator promotes learners to voters'],
 ] as const;
 
-/** Names the program that manages the source's members, judging by its keys; undefined = unknown. Errors: the client's. */
+/**
+ * Identifies the program that manages the source's membership by its keys. Returns undefined if
+ * none is recognized.
+ */
 export async function managerOf(client: Pick<EtcdClient, 'range'>): Promise<string | undefined> {
   for (const [prefix, manager] of MANAGERS) {
     const key = utf8ToByteString(prefix);
@@ -25,19 +31,22 @@ export async function managerOf(client: Pick<EtcdClient, 'range'>): Promise<stri
   return undefined;
 }
 
-/** The error that explains why no seat is added after one was promoted, and how to go on. */
+/**
+ * Builds the error that explains why a learner that was promoted to voter is not replaced, and how
+ * to continue.
+ */
 export async function promotedSeat(
   config: SourceConfig & SeatConfig,
   source: EtcdClient | undefined,
   memberId: bigint,
 ): Promise<SyncerError> {
-  // Our user may lack the right to read those keys: then no manager is named.
+  // The source user may not be allowed to read those keys. The message then names no manager.
   const manager = source && (await managerOf(source).catch(() => undefined));
   const who =
     manager === undefined
-      ? 'Somebody ran `member promote`, or what manages the members does so with every learner, as k3s, RKE2 and operators do'
-      : `Its keys are those of ${manager}`;
+      ? 'Either `member promote` was run, or a cluster manager such as k3s, RKE2 or an operator promotes every learner'
+      : `The source appears to be managed by ${manager}`;
   const command = addCommand(config.name, advertiseUrls(config), config.sourceEndpoints);
-  const text = `the seat ${memberId.toString(16)} was made a voter of the source, and has removed itself: --join adds no other. ${who}. When nothing does so any more, run: ${command}`;
+  const text = `learner ${memberId.toString(16)} was promoted to voter and has removed itself from the source; --join will not add another. ${who}. Once learners are no longer promoted, run: ${command}`;
   return new SyncerError('SEAT_PROMOTED', text, { command });
 }

@@ -2,24 +2,25 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Seat } from './learner-member.ts';
 
-/** How often a silent source is asked for our seat. */
+/** How often a silent source is polled for the learner. */
 const ASK_MS = 10_000;
 
 interface SeatLossOptions {
   readonly memberId: bigint;
-  /** Errors: those of findSeat. */
   readonly find: () => Promise<Seat>;
-  /** Milliseconds since anything was heard of the source; undefined = nothing yet. */
+  /** Milliseconds since the last message from the source; undefined before the first. */
   readonly silentMs: () => number | undefined;
   readonly signal: AbortSignal;
 }
 
 /**
- * Waits until the source does not know our seat any more without having removed it, as when it was restored from a backup:
- * its members then refuse our streams as those of any stranger, and nothing else tells. Asks only while the source is
- * silent, and believes the second answer: a member that has just started may list the members of before.
+ * Waits until the source has forgotten the learner without removing it, as happens after a restore
+ * from backup. The members then reject its streams like those of any unknown peer, and there is no
+ * other signal. Polls only while the source is silent, and requires two results in a row, because a
+ * member that has just started may list an outdated membership.
  *
- * Resolves with SEAT_REMOVED or SOURCE_CLUSTER_MISMATCH; with undefined when the signal is aborted before.
+ * Resolves with a SEAT_REMOVED or SOURCE_CLUSTER_MISMATCH error, or with undefined if the signal is
+ * aborted first.
  */
 export async function seatLost(options: SeatLossOptions): Promise<SyncerError | undefined> {
   const { silentMs, signal } = options;
@@ -38,15 +39,15 @@ export async function seatLost(options: SeatLossOptions): Promise<SyncerError | 
 async function lossOf({ memberId, find }: SeatLossOptions): Promise<SyncerError | undefined> {
   try {
     const seat = await find();
-    return seat.memberId === memberId ? undefined : gone('it has another one with our peer URL');
+    return seat.memberId === memberId ? undefined : gone('a different member has its peer URL');
   } catch (cause) {
     const error = toSyncerError(cause);
-    if (error.code === 'SEAT_MISSING') return gone('no member has our peer URL');
+    if (error.code === 'SEAT_MISSING') return gone('no member has its peer URL');
     return error.code === 'SOURCE_CLUSTER_MISMATCH' ? error : undefined;
   }
 }
 
 function gone(reason: string): SyncerError {
-  const text = `the source does not know our seat any more, as after a restore from a backup: ${reason}`;
+  const text = `the source no longer knows the learner, and may have been restored from a backup: ${reason}`;
   return new SyncerError('SEAT_REMOVED', text);
 }

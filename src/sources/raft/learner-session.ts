@@ -18,14 +18,14 @@ import { leaveSeat } from './remove-learner.ts';
 import { openSource, type SourceAccess } from './source-access.ts';
 
 const RETRY_MS = 2_000;
-/** Replacing the learner changes the source's membership, so each time waits longer. */
+/** Replacing the learner changes the source's membership, so repeated replacements back off. */
 const REPLACE_DELAY_MS = { first: 100, last: 60_000 };
 
 export interface LearnerSessionOptions {
   /** undefined without --ha. */
   readonly lead: SeatLead | undefined;
   readonly snapshotOut: string | undefined;
-  /** Aborted when the process stops, or the term ends. */
+  /** Aborted when the process stops or the instance is no longer active. */
   readonly signal: AbortSignal;
   readonly openStorage: (clusterId: bigint) => Promise<Storage>;
 }
@@ -37,7 +37,7 @@ export class LearnerSession implements SourceSession {
   readonly #context: RunContext;
   readonly #options: LearnerSessionOptions;
   #feed: LogFeed | undefined;
-  /** The learner that cannot be resumed, because its log is lost. */
+  /** A learner that cannot be resumed because its log is lost. */
   #lostLearner: bigint | undefined;
   #replaceDelayMs = REPLACE_DELAY_MS.first;
 
@@ -92,15 +92,16 @@ export class LearnerSession implements SourceSession {
     const { memberId } = await retry(() => leaveSeat(this.#context), {
       logger,
       signal: this.#options.signal,
-      what: 'give up the seat',
+      what: 'remove the learner',
       maxDelayMs: RETRY_MS,
     });
-    logger.warn({ member_id: memberId.toString(16) }, 'gave up the seat, to take a new one');
+    logger.warn({ member_id: memberId.toString(16) }, 'removed the learner in order to add a new one');
   }
 
   /**
-   * Opens the data directory before it joins the source. A large log takes long to open, which must not count against the
-   * source's deadline, and a damaged one must not leave a learner behind.
+   * Opens the data directory, then joins the source. In that order, the time to open a large log
+   * does not count against the source's deadline, and a damaged log does not leave a learner
+   * behind.
    */
   async #acquire(start: SourceStart, source: SourceAccess): Promise<Learner> {
     const { config } = this.#context;
@@ -133,7 +134,8 @@ export class LearnerSession implements SourceSession {
     const onRetry = this.#note;
     const ready = async (clusterId: bigint): Promise<void> => {
       await readyForSeat(this.#context, { source, storage, signal, onRetry, clusterId });
-      // One of the clusters may not have answered before.
+      // Repeat the loop check, because one of the clusters may have been unreachable the first
+      // time.
       await start.refuseReversed();
     };
     if (lead === undefined || storage === undefined) {
@@ -143,7 +145,10 @@ export class LearnerSession implements SourceSession {
     return lead.takeSeat({ signal, onRetry, ready, source, storage, lostSeat, isHurried });
   }
 
-  /** Checks that the source knows a former learner of ours, before any entry is accepted. Retries until it answers. */
+  /**
+   * Checks that the source knows a former learner before any entry is accepted. Retries until the
+   * source answers.
+   */
   async #verifyHistory(
     former: bigint,
     seat: Seat,
@@ -156,7 +161,7 @@ export class LearnerSession implements SourceSession {
     await retry(() => expectFormerSeat({ http, sourcePeers, seat, former, signal }), {
       logger,
       signal,
-      what: 'ask whether the source had our former seat',
+      what: 'check whether the source knows the former learner',
       maxDelayMs: RETRY_MS,
       onRetry: this.#note,
     });
@@ -180,7 +185,8 @@ export class LearnerSession implements SourceSession {
         const { sourcePeers } = config;
         const { http } = source;
         await expectFormerSeat({ http, sourcePeers, seat, former, signal }).catch(error => {
-          // A source that has died meanwhile sends nothing, and the entries already here must not wait for it.
+          // If the source has died it sends nothing more, and the entries already received must not
+          // wait for it.
           if (!isRetried(toSyncerError(error).code)) throw error;
         });
       },
@@ -208,7 +214,7 @@ export class LearnerSession implements SourceSession {
     try {
       await (lead?.notePromoted(memberId) ?? config.dataDir.seatsPromoted.add(memberId));
     } catch (error) {
-      logger.error({ reason: errorText(error) }, 'could not note that the seat was promoted');
+      logger.error({ reason: errorText(error) }, 'could not record that the learner was promoted to voter');
     }
   }
 

@@ -2,7 +2,7 @@ import type { SourceStats } from '../../mirror/source/stream.ts';
 import type { Seat } from './learner-member.ts';
 import type { SourceLink } from './source-link.ts';
 
-/** The figures of the learner's connection, in both modes. */
+/** Returns the status fields and counters of the learner's connection. Used in both modes. */
 export function learnerStats(
   { learner, node, transport, waitingMs }: SourceLink,
   { clusterId, memberId }: Seat,

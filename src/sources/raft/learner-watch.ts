@@ -6,7 +6,7 @@ import type { Learner } from '../../raft/learner.ts';
 import type { Membership } from './membership.ts';
 import { requestId } from './request-id.ts';
 
-/** Interval at which the proposal to leave is repeated, since it may be lost with a leader. */
+/** How often the removal proposal is repeated, since a leader change can drop it. */
 const LEAVE_MS = 500;
 
 interface SeatWatchOptions {
@@ -15,14 +15,15 @@ interface SeatWatchOptions {
   readonly membership: Membership;
   readonly propose: (message: Message | undefined) => void;
   readonly report: (error: SyncerError) => void;
-  /** The seat is gone; nothing more will come. */
+  /** Called when the learner has been removed. No more entries will arrive. */
   readonly onEnd: (error: SyncerError) => void;
   readonly onPeers: () => void;
 }
 
 /**
- * Acts on committed membership entries that concern our seat. A seat that somebody promotes counts for the source's
- * quorum, so it removes itself at once (invariant 7 of docs/internals/way-of-the-data.md).
+ * Reacts to membership changes that affect the learner. A learner that is promoted to voter counts
+ * towards the source's quorum, so it removes itself immediately (invariant 7 of
+ * docs/internals/way-of-the-data.md).
  */
 export class SeatWatch {
   readonly #options: SeatWatchOptions;
@@ -35,23 +36,24 @@ export class SeatWatch {
     this.#options = options;
   }
 
-  /** The seat is a voter, about to remove itself. */
+  /** True if the learner has become a voter and is removing itself. */
   get isPromoted(): boolean {
     return this.#promoted;
   }
 
-  /** Takes a committed conf change. */
+  /** Handles a committed conf change. */
   committed(entry: Entry): void {
     const { membership, onPeers } = this.#options;
     const news = membership.apply(entry);
-    if (news === 'removed') this.#removed('our seat was removed from the source');
+    if (news === 'removed') this.#removed('the learner was removed from the source');
     else if (news === 'promoted') this.promoted();
     else if (news === 'peers') onPeers();
   }
 
   /**
-   * Takes the source's members, as one of them lists them. The entry that promotes us may never reach us: it stands
-   * behind a log that is full, or lies within a snapshot. An old list is as good, for no voter becomes a learner again.
+   * Handles a member list reported by a source member. The entry that promotes the learner may
+   * never arrive, because the local log is full or a snapshot covers it. A stale list is safe to
+   * use, since a voter never becomes a learner again.
    */
   listed(members: readonly Member[]): void {
     const { memberId, membership, onPeers } = this.#options;
@@ -59,9 +61,9 @@ export class SeatWatch {
     if (members.some(({ id, isLearner }) => id === memberId && !isLearner)) this.promoted();
   }
 
-  /** A member says on its stream that we are removed. */
+  /** Handles a member's report, on its stream, that the learner was removed. */
   removedBy(member: bigint): void {
-    this.#removed(`member ${member.toString(16)} says that our seat is removed`);
+    this.#removed(`member ${member.toString(16)} reports that the learner was removed`);
   }
 
   promoted(): void {
@@ -69,22 +71,22 @@ export class SeatWatch {
     this.#promoted = true;
     this.#options.learner.promoted();
     this.#options.report(
-      new SyncerError('SEAT_PROMOTED', 'somebody has promoted our seat: removing it'),
+      new SyncerError('SEAT_PROMOTED', 'the learner was promoted to voter; removing it from the source'),
     );
     this.#leave();
   }
 
-  /** Removes the seat on purpose; false when that was not seen in time. */
+  /** Proposes the learner's removal. Returns false if the removal was not observed in time. */
   async leave(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
     if (this.#isRemoved) return true;
     this.#leave();
     try {
-      // A caller that is stopping gets the answer at once.
+      // An aborted signal counts as a timeout.
       return await this.#removal
         .until(() => this.#isRemoved, { signal, timeoutMs })
         .catch(() => false);
     } finally {
-      // A voter has to go in any case.
+      // A voter must keep trying to leave.
       if (!this.#promoted) this.stop();
     }
   }
@@ -98,14 +100,14 @@ export class SeatWatch {
     this.#removal.notify();
     this.#options.onEnd(
       this.#promoted
-        ? new SyncerError('SEAT_PROMOTED', 'the seat was promoted and has removed itself')
+        ? new SyncerError('SEAT_PROMOTED', 'the learner was promoted to voter and has removed itself')
         : new SyncerError('SEAT_REMOVED', text),
     );
   }
 
   #leave(): void {
     const { learner, memberId, propose } = this.#options;
-    // A promoted seat may be told to leave as well, and `stop` clears only one timer.
+    // `leave` may be called while a voter is already leaving, and `stop` clears only one timer.
     clearTimeout(this.#timer);
     propose(learner.proposals.leave(requestId(memberId)));
     this.#timer = setTimeout(() => this.#leave(), LEAVE_MS);

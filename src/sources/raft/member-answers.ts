@@ -3,24 +3,27 @@ import type { Member } from '../../base/model/changes.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 
-/** A member's current statement about itself and the cluster. */
+/** What a member currently reports about itself and the cluster. */
 export interface MemberAnswer {
-  /** The member's etcdserver version, word for word. */
+  /** The member's etcdserver version, verbatim. */
   readonly server: string;
-  /** The cluster version as it knows it. */
+  /** The cluster version according to this member. */
   readonly cluster: string;
-  /** Members by ID, as it knows them; true = learner. */
+  /** Its member list, by ID. The value is true for learners. */
   readonly members: ReadonlyMap<bigint, boolean>;
-  /** A downgrade was enabled. 3.4 knows of none, and learners are not asked. */
+  /**
+   * True if a downgrade is enabled. Always false for learners, which are not asked, and for 3.4,
+   * which has no downgrades.
+   */
   readonly downgrade: boolean;
 }
 
-/** No answer, or none that can be relied on. */
+/** The member did not answer, or its answer cannot be trusted. */
 export interface NoAnswer {
   readonly failure: string;
 }
 
-/** Asks one member, by whichever of its peer URLs answers. */
+/** Queries one member, trying each of its peer URLs in turn. */
 export async function askMember(
   http: PeerHttp,
   clusterId: bigint,
@@ -44,7 +47,7 @@ async function ask(
   url: string,
 ): Promise<MemberAnswer> {
   const view = await fetchMembers(http, url);
-  // /version does not name its cluster, and an address may have gone over to another one.
+  // /version does not include a cluster ID, and the address may now belong to another cluster.
   if (view.clusterId !== clusterId) throw new Error(`${url} belongs to another cluster`);
   const { server, cluster } = versionsOf(await text(http, peerUrl(url, '/version')));
   const asksDowngrade = !member.isLearner && !server.startsWith('3.4.');
@@ -58,21 +61,21 @@ async function ask(
 
 async function isDowngrading(http: PeerHttp, url: string): Promise<boolean> {
   const said = (await text(http, peerUrl(url, '/downgrade/enabled'))).trim();
-  if (said !== 'true' && said !== 'false') throw new Error(`${url} does not say if it downgrades`);
+  if (said !== 'true' && said !== 'false') throw new Error(`${url} returned an invalid downgrade status`);
   return said === 'true';
 }
 
 async function text(http: PeerHttp, url: string): Promise<string> {
   const { status, body } = await http.get(url);
-  if (status !== 200) throw new Error(`${url} answers with status ${status}`);
+  if (status !== 200) throw new Error(`${url} returned HTTP status ${status}`);
   return body.toString('utf8');
 }
 
-/** The two versions of a /version answer. Throws when it is none. */
+/** Parses a /version response. Throws if it is malformed. */
 export function versionsOf(body: string): { readonly server: string; readonly cluster: string } {
   const { etcdserver, etcdcluster } = JSON.parse(body) as Record<string, unknown>;
   if (typeof etcdserver !== 'string' || typeof etcdcluster !== 'string') {
-    throw new Error('/version without versions');
+    throw new Error('/version did not return the server and cluster versions');
   }
   return { server: etcdserver, cluster: etcdcluster };
 }

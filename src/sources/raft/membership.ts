@@ -11,23 +11,24 @@ import {
 import type { Entry } from '../../etcd/wire/types.ts';
 import type { Seat } from './learner-member.ts';
 
-/** The meaning of a committed membership entry for us. */
+/** What a committed conf change means for the learner. */
 type MembershipNews = 'none' | 'peers' | 'removed' | 'promoted';
 
 /**
- * The members that the transport talks to, followed from the committed membership entries. Separate
- * from the membership in the state, which waits for the destination.
+ * Tracks the members that the transport connects to, by applying conf changes as they commit. This
+ * is separate from the membership in the state, which only advances with the destination.
  */
 export class Membership {
   readonly #self: Member;
   readonly #semantics: (entry: Entry) => Semantics;
   readonly #removedBefore: () => ReadonlySet<bigint>;
-  /** Includes our own seat, since it occupies a peer URL and the learner's place. */
+  /** Includes the learner itself, because it occupies a peer URL and a learner slot. */
   #state: MembershipState = NEW_MEMBERSHIP;
 
   /**
-   * @param semantics how the members apply an entry
-   * @param removedBefore IDs removed as of the entries applied here, also before we joined or within a snapshot
+   * @param semantics how the source's members apply an entry
+   * @param removedBefore IDs that the local state knows as removed, including removals before the
+   *   learner joined or within a snapshot
    */
   constructor(
     { memberId, peerUrls, isVoter, others }: Omit<Seat, 'clusterId'>,
@@ -48,16 +49,17 @@ export class Membership {
     return this.others.filter(member => !member.isLearner).length;
   }
 
-  /** Takes the members as of a snapshot. */
+  /** Replaces the members, for example with those of a snapshot. */
   replace(members: readonly Member[]): void {
     const all = [...members.filter(({ id }) => id !== this.#self.id), this.#self];
     this.#state = { ...this.#state, members: new Map(all.map(member => [member.id, member])) };
   }
 
   /**
-   * Takes the members as one of them lists them; true when a member is new or has moved. That happens when we took its
-   * entry for refused (the source allows more learners than we were told), or when the entry can't reach us until we dial
-   * the new URL. The list may be stale, so the URLs that we knew stay until an entry says which ones hold.
+   * Merges a member list reported by a source member, and returns true if it has a new member or
+   * peer URL. That happens if a conf change was wrongly treated as rejected (the source allows more
+   * learners than configured here), or if the entry cannot arrive until the new URL is dialed. The
+   * list may be stale, so known URLs are kept until an entry replaces them.
    */
   listed(members: readonly Member[]): boolean {
     const { members: known } = this.#state;
@@ -73,8 +75,8 @@ export class Membership {
   }
 
   /**
-   * Takes a committed conf change; one that the members refuse changes nothing. Entries up to the time of discovery
-   * repeat what is known and change nothing either.
+   * Applies a committed conf change. Changes that the source rejects have no effect, nor do changes
+   * from before discovery, which only repeat what is already known.
    */
   apply(entry: Entry): MembershipNews {
     const { type, nodeId, context } = decodeConfChange(entry.data);

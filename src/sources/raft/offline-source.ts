@@ -15,7 +15,10 @@ import { Settler } from './entries/settler.ts';
 import { giveUpSeat } from './retire-learner.ts';
 import { SourceVersions } from './source-versions.ts';
 
-/** The remains of a learner: the entries of its log that are known here to be committed. */
+/**
+ * The raft source without a connection, for an offline promotion. It serves the entries in the
+ * local log that are known to be committed.
+ */
 export class RaftLeftOver implements LeftOver {
   readonly kept: Storage;
   readonly steps: Steps;
@@ -31,7 +34,8 @@ export class RaftLeftOver implements LeftOver {
     const voters = [...state.membership.members.values()].filter(({ isLearner }) => !isLearner);
     this.#versions = new SourceVersions(options, {
       voters: () => Math.max(1, voters.length),
-      // No leader can tell since when the members run their versions: any entry here may be older.
+      // Without a leader there is no way to learn when the members started running these versions,
+      // so any entry may predate them.
       sourceIndex: async () => undefined,
       onRefused: () => undefined,
     });
@@ -42,12 +46,11 @@ export class RaftLeftOver implements LeftOver {
         this.#versions.profileAt(state.resolved.index + 1, state.membership.clusterVersion),
       settler: new Settler({ reference: undefined, settled, logger }),
     });
-    // A log that was begun anew may know of a later commit than it holds.
+    // After a reset, the log's commit index may be beyond its last entry.
     const commit = Math.min(log.hardState.commit, log.lastIndex);
     this.#committed = Math.max(commit, keptIndex(storage));
   }
 
-  /** Errors: those of openStorage. */
   static async open(options: LeftOverOptions): Promise<RaftLeftOver> {
     const { dataDir, logMaxSize } = options.config;
     const storage = await openStorage(dataDir, options.clusterId, logMaxSize, () => undefined);
@@ -70,8 +73,8 @@ export class RaftLeftOver implements LeftOver {
 
   met(checkpoint: Checkpoint): void {
     const { log } = this.kept;
-    // Our log may end before the checkpoint, or in entries of a deposed leader that were never committed. Entries up to
-    // one of the checkpoint's own term are certain to be the source's.
+    // The local log may end before the checkpoint, or in uncommitted entries from a deposed leader.
+    // Everything up to an entry from the checkpoint's own term is certainly in the source's log.
     const shared = Math.min(checkpoint.index, log.lastIndex);
     if (log.termAt(shared) === checkpoint.term) {
       this.#committed = Math.max(this.#committed, shared);
@@ -90,7 +93,10 @@ export class RaftLeftOver implements LeftOver {
   }
 }
 
-/** The seat to give up. With --ha the seat record wins over the data directory: it may name another replica's seat. */
+/**
+ * Returns the ID of the learner to remove. With --ha the learner record overrides the data
+ * directory, because another instance may have added a newer learner.
+ */
 async function seatLeft({
   config,
   clusterId,
@@ -99,8 +105,9 @@ async function seatLeft({
   const identity = await config.dataDir.identity.read();
   if (!config.ha) return identity?.memberId;
   const key = seatKey(utf8ToByteString(config.checkpointPrefix), clusterId);
-  // A promotion must not wait for the record: if it cannot be read, the seat of the data directory is used.
+  // A promotion must not wait for the record. If it cannot be read, fall back to the data
+  // directory.
   const found = await readSeatRecord(client, key).catch(() => undefined);
-  // The record holds 0n while the first seat is being added.
+  // The record holds 0n while the first learner is being added.
   return found?.record?.memberId || identity?.memberId;
 }

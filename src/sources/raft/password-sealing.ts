@@ -1,16 +1,21 @@
 import { redactEntries, withPasswordHash } from '../../etcd/wire/redact-passwords.ts';
 import { type Entry, type Message, MessageType } from '../../etcd/wire/types.ts';
 
-/** A bcrypt hash for each password, undefined where there can be none. Wipes the passwords; never rejects. */
+/**
+ * Returns a bcrypt hash for each password, or undefined for one that cannot be hashed. Wipes the
+ * passwords and never rejects.
+ */
 export type HashPasswords = (
   passwords: readonly Uint8Array[],
 ) => Promise<readonly (string | undefined)[]>;
 
-/** Entries that wait behind a password at most; the leader sends again what is dropped. */
+/**
+ * Limit on the entries queued while passwords are hashed. The leader resends whatever is dropped.
+ */
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
-/** Passwords that are hashed before the finished part of an append is delivered: about a second of work. */
+/** Passwords to hash before delivering the finished part of an append: about one second of work. */
 const PASSWORDS_AT_ONCE = 8;
-/** Hashes that are kept for entries that come again. */
+/** Number of hashes cached for entries that the leader resends. */
 const MAX_KNOWN = 4_096;
 
 interface Waiting {
@@ -20,23 +25,23 @@ interface Waiting {
   readonly passwords: ReadonlyMap<number, Uint8Array>;
 }
 
-/** The hash of an entry's password; undefined = there can be no hash. */
+/** The hash of an entry's password; undefined if it could not be hashed. */
 interface Known {
   readonly term: number;
   readonly hash: string | undefined;
 }
 
 /**
- * Overwrites passwords and tokens in the entries of messages before anything stores them. A password in clear, which
- * members up to 3.4 log, is replaced by its hash. Hashing takes a while, and all later appends wait meanwhile so that
- * they stay in order. An append with many passwords is delivered in pieces. An entry that comes again is not hashed
- * again: a leader repeats appends that it has no answer to.
+ * Removes passwords and tokens from incoming entries before anything stores them. Members up to 3.4
+ * log passwords in plain text; each is replaced with its hash. Hashing is slow, so later appends
+ * are queued to preserve their order, and an append with many passwords is delivered in parts.
+ * Hashes are cached, because a leader resends unacknowledged appends.
  */
 export class PasswordSealing {
   readonly #hash: HashPasswords;
   readonly #deliver: (message: Message) => void;
   readonly #waiting: Waiting[] = [];
-  /** By the index of the entry, oldest first. */
+  /** Keyed by entry index, oldest first. */
   readonly #known = new Map<number, Known>();
   #bytes = 0;
   #isStopped = false;
@@ -46,11 +51,15 @@ export class PasswordSealing {
     this.#deliver = deliver;
   }
 
-  /** Delivers the message at once, unless it has a password or is an append behind a message that is being hashed. */
+  /**
+   * Delivers the message immediately, unless it contains a password or is an append that must queue
+   * after one that does.
+   */
   take(received: Message): void {
     const passwords = new Map<number, Uint8Array>();
     const message = withoutSecrets(received, passwords);
-    // A heartbeat that is not answered would make us a dead member for the leader; raft takes messages in any order.
+    // Only appends queue. Unanswered heartbeats would make the learner look dead to the leader, and
+    // raft tolerates reordering.
     const mayPass = message.type !== MessageType.App || this.#waiting.length === 0;
     if (passwords.size === 0 && mayPass) {
       this.#deliver(message);
@@ -66,7 +75,7 @@ export class PasswordSealing {
     if (this.#waiting.length === 1) void this.#deliverAll();
   }
 
-  /** Stops delivering: messages that still wait are dropped. */
+  /** Stops delivery and drops the queued messages. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -114,7 +123,7 @@ export class PasswordSealing {
   }
 }
 
-/** Splits an append so that each part has few passwords; other messages stay as they are. */
+/** Splits an append into parts with few passwords each. Other messages are not split. */
 function* partsOf({ message, passwords }: Waiting): Generator<Omit<Waiting, 'bytes'>> {
   if (message.type !== MessageType.App) {
     yield { message, passwords };
@@ -137,11 +146,11 @@ function* partsOf({ message, passwords }: Waiting): Generator<Omit<Waiting, 'byt
   yield cut(message.entries.length);
 }
 
-/** The entries go to no other member, so their bytes are ours to change. */
+/** Modifying the entries is safe, because the learner never forwards them to another member. */
 function withoutSecrets(message: Message, passwords: Map<number, Uint8Array>): Message {
   if (message.entries.length === 0) return message;
   const entries = redactEntries(message.entries, (place, password) => {
-    // If the field occurs twice, the last one counts.
+    // If the field occurs twice, the last occurrence wins.
     passwords.get(place)?.fill(0);
     passwords.set(place, password);
   });

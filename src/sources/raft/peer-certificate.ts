@@ -6,7 +6,10 @@ import { certificatesOf, subjectOf } from '../../base/tls/tls-files.ts';
 import type { SeatConfig } from '../../config/options/learner.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 
-/** Why members will not dial us, as far as our certificate tells; undefined = nothing speaks against it, or there is none. */
+/**
+ * Returns an error if members that dial the peer port would reject its certificate. Returns
+ * undefined if no problem is found or there is no certificate.
+ */
 export function peerCertificateFlaw(config: SeatConfig, tls: TlsSource): SyncerError | undefined {
   const { peerCertFile: file } = config;
   const { cert } = tls.material;
@@ -14,11 +17,11 @@ export function peerCertificateFlaw(config: SeatConfig, tls: TlsSource): SyncerE
   const [own] = certificatesOf(cert, file);
   const flaw = own && flawWhenDialed(own, advertiseUrls(config));
   if (flaw === undefined) return undefined;
-  const text = `our certificate in ${file} (${subjectOf(own)}) ${flaw}: members that dial our peer port refuse it, and no snapshot can come`;
+  const text = `the peer certificate in ${file} (${subjectOf(own)}) ${flaw}: members that dial the peer port will reject it, so they cannot send snapshots`;
   return new SyncerError('TLS_PEER_CERTIFICATE', text, { file });
 }
 
-/** Reports any flaw of the peer port's certificate, now and each time its files change. */
+/** Reports problems with the peer certificate, now and whenever its files change. */
 export function watchPeerCertificate(
   config: SeatConfig,
   tls: TlsSource,

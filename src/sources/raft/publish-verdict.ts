@@ -2,13 +2,13 @@ import type { MembershipState } from '../../base/model/changes.ts';
 import { type PublishForm, publishForm } from '../../raft/publish-form.ts';
 import type { MemberAnswer, NoAnswer } from './member-answers.ts';
 
-/** Everything that a proposal depends on, as of one moment. */
+/** A consistent view of everything that the decision to publish depends on. */
 export interface PublishSurvey {
   readonly memberId: bigint;
   readonly name: string;
-  /** The membership as of the entries applied here. */
+  /** The membership as of the locally applied entries. */
   readonly membership: MembershipState;
-  /** The other members as of the committed entries, which may be ahead of those applied. */
+  /** The other members as of the committed entries, which may be ahead of the applied ones. */
   readonly others: readonly bigint[];
   readonly answers: ReadonlyMap<bigint, MemberAnswer | NoAnswer>;
 }
@@ -16,20 +16,21 @@ export interface PublishSurvey {
 type PublishVerdict =
   | { readonly kind: 'published' }
   | { readonly kind: 'refused'; readonly reason: string }
-  /** `facts` sums up the cluster as it was seen: two looks with a pause between must give the same string. */
+  /** `facts` is a fingerprint of the cluster. Two consecutive polls must produce the same one. */
   | { readonly kind: 'allowed'; readonly form: PublishForm; readonly facts: string };
 
 /**
- * Decides whether the name of our seat may be proposed, and in which form. An attributes entry for an unknown member, or
- * in a form that a member can't decode, kills that member at every start. So any doubt means a refusal.
+ * Decides whether it is safe to propose the learner's name, and in which encoding. An attributes
+ * entry for an unknown member, or in an encoding that a member cannot decode, crashes that member
+ * on every start. Any doubt therefore results in a refusal.
  */
 export function judgePublish(survey: PublishSurvey): PublishVerdict {
   const { memberId, name, membership, others, answers } = survey;
   const { members, removed, clusterVersion } = membership;
   const own = members.get(memberId);
-  if (removed.has(memberId)) return refused('our seat was removed');
-  if (own === undefined) return refused('the entry that adds our seat is not applied here');
-  if (!own.isLearner) return refused('our seat was promoted');
+  if (removed.has(memberId)) return refused('the learner was removed');
+  if (own === undefined) return refused('the entry that adds the learner has not been applied locally');
+  if (!own.isLearner) return refused('the learner was promoted to voter');
   if (own.name === name && own.clientUrls.length === 0) return { kind: 'published' };
   const known = [...members.keys()].filter(id => id !== memberId);
   if (!sameIds(known, others)) return refused('the membership is changing');
@@ -37,7 +38,7 @@ export function judgePublish(survey: PublishSurvey): PublishVerdict {
   for (const id of known) {
     const answer = answers.get(id);
     const who = `member ${id.toString(16)}`;
-    if (answer === undefined) return refused(`${who} was not asked`);
+    if (answer === undefined) return refused(`${who} was not queried`);
     if ('failure' in answer) return refused(`${who} does not answer: ${answer.failure}`);
     const flaw = answerFlaw(answer, survey);
     if (flaw !== undefined) return refused(`${who} ${flaw}`);
@@ -59,12 +60,12 @@ function answerFlaw(
   const { cluster, downgrade, members } = answer;
   const { clusterVersion } = membership;
   if (cluster !== clusterVersion) {
-    return `holds ${cluster} for the cluster version, the log says ${clusterVersion || 'none'}`;
+    return `reports cluster version ${cluster}, but the log has ${clusterVersion || 'none'}`;
   }
-  if (downgrade) return 'says that a downgrade is under way';
-  if (members.get(memberId) !== true) return 'does not list our seat as a learner';
+  if (downgrade) return 'reports a downgrade in progress';
+  if (members.get(memberId) !== true) return 'does not list etcd-syncer as a learner';
   if (!sameIds([...members.keys()], [...membership.members.keys()])) {
-    return 'lists other members than the log';
+    return 'reports a member list that differs from the log';
   }
   return undefined;
 }

@@ -9,42 +9,42 @@ import type { MemberAnswer, NoAnswer } from './member-answers.ts';
 import { judgePublish } from './publish-verdict.ts';
 import { requestId } from './request-id.ts';
 
-/** Pause between two looks at the members, which must give the same result. */
+/** Interval between polls of the members. Two consecutive polls must agree. */
 const LOOK_MS = 5_000;
-/** A proposal can be lost with its leader; until then it may still come back. */
+/** How long to wait for a proposal to commit before repeating it. A leader change can drop it. */
 const REPEAT_MS = 30_000;
 
 export interface PublisherOptions {
   readonly memberId: bigint;
   readonly name: string;
   readonly logger: Logger;
-  /** True when we have caught up, know a leader, and are neither promoted nor stopping. */
+  /** True if the learner has caught up, knows a leader, is not a voter and is not stopping. */
   readonly isReady: () => boolean;
   readonly commit: () => number;
   readonly resolved: () => number;
   /** The membership as of the resolved entries. */
   readonly membership: () => MembershipState;
-  /** The other members as of the entries committed. */
+  /** The other members as of the committed entries. */
   readonly others: () => readonly Member[];
   readonly ask: (member: Member) => Promise<MemberAnswer | NoAnswer>;
-  /** Hands the data of an entry to the leader; false without one. */
+  /** Sends a proposal to the leader. Returns false if there is no leader. */
   readonly propose: (data: Uint8Array) => boolean;
   readonly report: (error: SyncerError) => void;
   /** Monotonic milliseconds. */
   readonly now: () => number;
-  /** LOOK_MS unless given. */
+  /** Defaults to POLL_MS. */
   readonly lookMs?: number;
 }
 
 /**
- * Publishes the name of our seat, without client URLs, so that it counts as started (EtcdServer.publish). Once
- * for a seat: it ends when the committed entry has come back.
+ * Publishes the learner's name, without client URLs, so that etcd lists it as started
+ * (EtcdServer.publish). Runs once per learner, and finishes when the committed entry comes back.
  */
 export class Publisher {
   readonly #options: PublisherOptions;
   #status: PublishStatus = { state: 'waiting' };
   #proposedMs = Number.NEGATIVE_INFINITY;
-  /** The outcome of the previous look, if it allowed a proposal. */
+  /** The result of the previous poll, if it allowed a proposal. */
   #before: { readonly facts: string; readonly commit: number } | undefined;
 
   constructor(options: PublisherOptions) {
@@ -55,7 +55,10 @@ export class Publisher {
     return this.#status;
   }
 
-  /** Looks and proposes until the name is published or the signal is aborted. Refusals and silent members do not reject. */
+  /**
+   * Polls and proposes until the name is published or the signal is aborted. Refusals and
+   * unreachable members do not cause a rejection.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const { lookMs = LOOK_MS } = this.#options;
     while (!signal.aborted && !(await this.#look(signal))) {
@@ -63,7 +66,7 @@ export class Publisher {
     }
   }
 
-  /** True when the name is published. */
+  /** Returns true once the name is published. */
   async #look(signal: AbortSignal): Promise<boolean> {
     const { isReady, others, ask, commit, now } = this.#options;
     const waitsForEntry = now() - this.#proposedMs < REPEAT_MS;
@@ -76,7 +79,8 @@ export class Publisher {
       await Promise.all(asked.map(async member => answers.set(member.id, await ask(member))));
     }
     if (signal.aborted || !isReady()) return false;
-    // Nothing is awaited from here to the proposal, so the facts cannot change after they are judged.
+    // There is no await between here and the proposal, so the inputs cannot change after the
+    // decision.
     const verdict = judgePublish({ ...this.#facts(), answers });
     if (verdict.kind === 'published') this.#published();
     else if (waitsForEntry) return false;
@@ -94,14 +98,14 @@ export class Publisher {
 
   #published(): void {
     const { logger, name } = this.#options;
-    logger.info({ name }, 'our name is published');
+    logger.info({ name }, "published the learner's name");
     this.#status = { state: 'published' };
   }
 
   /** Records a refusal, and reports it when the reason has changed. */
   #refused(reason: string): void {
     if (this.#status.reason !== reason) {
-      this.#options.report(new SyncerError('PUBLISH_REFUSED', `not published: ${reason}`));
+      this.#options.report(new SyncerError('PUBLISH_REFUSED', `did not publish the learner's name: ${reason}`));
     }
     this.#status = { state: 'refused', reason };
   }
@@ -115,10 +119,10 @@ export class Publisher {
     const { memberId, name, propose, now, logger } = this.#options;
     const attributes = { requestId: requestId(memberId), memberId, name, clientUrls: [] };
     const data = form === 'v2' ? encodeV2Attributes(attributes) : encodeMemberAttrSet(attributes);
-    // Set even when there is no leader to send to: the next attempt comes no sooner for that.
+    // Set this even if there is no leader, so that the next attempt waits just as long.
     this.#proposedMs = now();
     if (!propose(data)) return;
     this.#status = { state: 'proposed' };
-    logger.info({ name, form }, 'proposed our name');
+    logger.info({ name, form }, "proposed the learner's name");
   }
 }

@@ -3,26 +3,32 @@ import type { RunContext } from '../../config/context.ts';
 import type { RaftEvent } from '../../raft/types.ts';
 import type { ReadIndex } from './read-index.ts';
 
-/** How long a leader may take to come back to where our log ends. */
+/** How long a leader has to resend the entries that the local log has lost. */
 const LOST_LOG_MS = 5_000;
-/** How long to wait for a leader's commit index when checking that it has lost no committed entries. */
+/**
+ * Timeout for reading a leader's commit index, when checking that it has not lost committed
+ * entries.
+ */
 const HISTORY_MS = 10_000;
-/** The shorter wait for a leader that may be deposed: time for one question only, since a follower forwards it. */
+/**
+ * Shorter timeout for a leader that may be deposed. It allows only one request, because a follower
+ * would forward each.
+ */
 const OUTDATED_MS = 1_000;
 
 interface RaftEventsOptions {
   readonly lastIndex: () => number;
-  /** True when a member has reached us on this seat. */
+  /** True if a member has connected to this learner. */
   readonly isDialed: () => boolean;
   readonly onLeader: (leader: bigint) => void;
   readonly readIndex: ReadIndex;
-  /** Ends questions to the leader. */
+  /** Cancels requests to the leader. */
   readonly signal: AbortSignal;
-  /** Replication on this seat has to end. */
+  /** Called when replication through this learner must stop. */
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** Turns the learner's events into log lines, metrics, or the end of the replication. */
+/** Turns the learner's events into log lines, metrics and fatal errors. */
 export class RaftEvents {
   readonly #context: RunContext;
   readonly #options: RaftEventsOptions;
@@ -46,7 +52,7 @@ export class RaftEvents {
         this.#logLost(event.acknowledged, event.last);
         return;
       case 'diverged': {
-        const text = `the source has another entry ${event.index} than the one that it had committed before: it was restored, set up anew, or forced to go on without its last writes`;
+        const text = `entry ${event.index} at the source differs from the one it committed earlier: the source was restored, rebuilt, or forced to continue without its last writes`;
         onFailed(new SyncerError('SOURCE_HISTORY_DIVERGED', text));
         return;
       }
@@ -60,11 +66,11 @@ export class RaftEvents {
         metrics.add('etcd_syncer_votes_total', 1, { granted: String(event.granted) });
         logger.warn(
           { candidate: event.candidate.toString(16), granted: event.granted },
-          'asked for a vote',
+          'received a vote request',
         );
         return;
       case 'timeout-now-ignored':
-        logger.warn({ from: event.from.toString(16) }, 'the leader wanted us to campaign: ignored');
+        logger.warn({ from: event.from.toString(16) }, "ignored the leader's request to start an election");
         return;
       case 'malformed':
         logger.warn(
@@ -80,9 +86,9 @@ export class RaftEvents {
   }
 
   /**
-   * Asks the leader for its commit index, and fails if that is below ours. Every leader has all committed entries, unless
-   * it was restored from a backup; its entries do not reveal that if it was elected in the term of the lost ones or
-   * earlier.
+   * Reads the leader's commit index, and fails if it is below the local one. A leader always has
+   * every committed entry, unless it was restored from a backup. Its entries do not reveal a
+   * restore if it was elected in the term of the lost entries or an earlier one.
    */
   async #compareHistory(commit: number, outdated: bigint | undefined): Promise<void> {
     if (this.#isComparing) return;
@@ -92,18 +98,19 @@ export class RaftEvents {
     const told = await readIndex.ask(timeoutMs, signal, outdated);
     this.#isComparing = false;
     if (told === undefined || told >= commit) return;
-    const text = `the source has committed ${told} entries, and had committed ${commit} before`;
+    const text = `the source's commit index went back to ${told} from ${commit}`;
     onFailed(new SyncerError('SOURCE_HISTORY_DIVERGED', text));
   }
 
   /**
-   * Handles a log that has lost acknowledged entries. Leaders up to 3.5 go back to where our log ends; later ones never
-   * do, except by an eventual snapshot. So the seat gets some time and is then given up, if we may take a new one. It is
-   * kept while no member reaches us: none would reach us on a new seat either.
+   * Handles a local log that has lost acknowledged entries. Leaders up to 3.5 resend them; later
+   * ones never do, except by an eventual snapshot. So the learner gets a grace period and is then
+   * replaced, if the options allow adding a new one. It is kept while no member can connect to it,
+   * because a new learner would be just as unreachable.
    */
   #logLost(acknowledged: number, last: number): void {
     const { config, errors } = this.#context;
-    const text = `the leader counts on entry ${acknowledged}, our log ends at ${last}`;
+    const text = `the leader expects the learner to have entry ${acknowledged}, but the local log ends at ${last}`;
     const error = new SyncerError('LOG_LOST', text);
     errors.report(error);
     if (!config.join || config.sourceEndpoints.length === 0) return;

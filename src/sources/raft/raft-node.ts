@@ -10,34 +10,45 @@ import { FirstAppends, type FirstAppendsOptions } from './first-appends.ts';
 import { type HashPasswords, PasswordSealing } from './password-sealing.ts';
 
 const TICK_MS = 50;
-/** Pause between two fsyncs. No client waits for a learner, but on a shared disk the source's fsyncs wait for ours. */
+/**
+ * Pause between fsyncs. No client waits for a learner, but on a shared disk its fsyncs delay those
+ * of the source.
+ */
 const SYNC_MS = 10;
 const TAIL_READ_BYTES = 1024 * 1024;
 /**
- * Unwritten bytes that a healthy disk may have during a catch-up. Above this, entries are read more slowly, which costs
- * no time since the disk is busy anyway. Dropping them would make the leader send them several times.
+ * The backlog of unwritten bytes that a healthy disk may have during a catch-up. Above it, entries
+ * are read more slowly, which loses no time because the disk is the bottleneck. Dropping them
+ * instead would make the leader send them repeatedly.
  */
 const BEHIND_BYTES = 64 * 1024 * 1024;
-/** Above it appends are dropped: the disk hangs, and a leader sends 512 MiB before it waits for an answer. */
+/**
+ * Above this the disk is considered hung and appends are dropped. A leader would send 512 MiB
+ * before waiting for a response.
+ */
 const MAX_UNWRITTEN_BYTES = 2 * BEHIND_BYTES;
 /**
- * Least time between two heartbeat answers while appends are dropped: a probing leader resends its append for each. Less
- * than etcd's election timeout, in which a leader has to hear us if somebody has just promoted us.
+ * Minimum interval between heartbeat responses while appends are dropped, because a probing leader
+ * resends its append for each one. It is below etcd's election timeout, within which the leader
+ * must get a response if the learner has just been promoted to voter.
  */
 const FULL_ANSWER_MS = 800;
 
-/** Callbacks from the raft shell to its owner. Handlers must not throw. */
+/** Callbacks from `RaftNode` to its owner. They must not throw. */
 interface RaftNodeEvents {
-  /** Entries up to `commit` are committed and held in the log. */
+  /** Entries up to `commit` are committed and in the log. */
   onCommit(commit: number): void;
-  /** More entries are durable. An owner that waits for this gets its fsyncs without a pause between them. */
+  /** More entries are durable. Setting this callback also removes the pause between fsyncs. */
   readonly onDurable?: (() => void) | undefined;
-  /** A committed membership entry, in order; the transport follows it even when the destination is down. */
+  /**
+   * Called for each committed conf change, in order, so that the transport follows the membership
+   * even while the destination is down.
+   */
   onConfChange(entry: Entry): void;
   onEvent(event: RaftEvent): void;
-  /** An append was dropped because the log has reached its size; called for each. */
+  /** Called for each append that is dropped because the log is full. */
   onLogFull?(): void;
-  /** Writing the log has failed; nothing was acknowledged that is not durable. */
+  /** A log write failed. Every acknowledged entry is still durable. */
   onFailed(error: unknown): void;
 }
 
@@ -46,22 +57,23 @@ export interface RaftNodeOptions {
   readonly log: SegmentedLog;
   readonly send: (messages: readonly Message[]) => void;
   readonly events: RaftNodeEvents;
-  /** Above this size of the log, appends are dropped, so that the leader treats us as a slow learner. */
+  /** Appends are dropped above this log size, so the leader sees a slow learner. */
   readonly maxLogBytes: number;
   /**
-   * Somebody has promoted us: nothing is dropped then, since the source commits nothing without us, our removal
-   * included.
+   * True if the learner was promoted to voter. Nothing is dropped then, because the source may need
+   * its acknowledgements to commit anything, including its removal.
    */
   readonly isVoter: () => boolean;
   readonly now: () => number;
-  /** Hashes the passwords that members up to 3.4 log in clear. */
+  /** Hashes the plain-text passwords that members up to 3.4 log. */
   readonly hashPasswords: HashPasswords;
   readonly checkpoint: FirstAppendsOptions['checkpoint'];
 }
 
 /**
- * The shell around the pure learner: feeds it messages and time, writes what it wants written,
- * and sends acknowledgements only for what the disk has (invariant 1 of docs/internals/way-of-the-data.md).
+ * Performs the I/O for the pure `Learner` state machine: feeds it messages and ticks, writes its
+ * entries and hard state, and sends acknowledgements only for durable entries (invariant 1 of
+ * docs/internals/way-of-the-data.md).
  */
 export class RaftNode {
   readonly #options: RaftNodeOptions;
@@ -78,7 +90,7 @@ export class RaftNode {
   #idle: Promise<void> = Promise.resolve();
   #droppedAppends = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
-  /** The term whose leader is left without answers, and until when. */
+  /** The term whose leader gets no responses, and until when. */
   #ignored = { term: 0, untilMs: 0 };
   #received: number;
 
@@ -96,37 +108,40 @@ export class RaftNode {
     this.#received = options.log.lastIndex;
   }
 
-  /** Last index known committed and held. */
+  /** Last index that is known to be committed and is in the log. */
   get commit(): number {
     return this.#commit;
   }
 
-  /** Last index read from the wire. */
+  /** Last index received from the leader. */
   get received(): number {
     return this.#received;
   }
 
-  /** True when more bytes wait to be written than a healthy disk would leave. */
+  /** True if more bytes are waiting to be written than a healthy disk would allow. */
   get isDiskBehind(): boolean {
     return this.#options.log.unwrittenBytes > BEHIND_BYTES;
   }
 
-  /** Appends dropped because the log had reached its configured size, or the disk hung. */
+  /** Number of appends dropped because the log was full or the disk hung. */
   get droppedAppends(): number {
     return this.#droppedAppends;
   }
 
-  /** Waits until `received` reaches `index`; false at the timeout. Rejects when the signal is aborted. */
+  /**
+   * Waits until `received` reaches `index`. Returns false on timeout, and rejects if the signal is
+   * aborted.
+   */
   untilReceived(index: number, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
     return this.#arrival.until(() => this.#received >= index, { timeoutMs, signal });
   }
 
-  /** Releases the appends that wait for the destination's checkpoint: see FirstAppends. */
+  /** Releases the appends that are waiting for the destination's checkpoint; see `FirstAppends`. */
   checkpointClaimed(): void {
     this.#firstAppends.checkpointClaimed();
   }
 
-  /** Collects the conf changes that the log holds beyond the commit index, then starts the ticks. */
+  /** Collects the uncommitted conf changes in the log, then starts ticking. */
   async start(): Promise<void> {
     const { log } = this.#options;
     for (let next = this.#commit + 1; next <= log.lastIndex; ) {
@@ -139,9 +154,12 @@ export class RaftNode {
     }, TICK_MS);
   }
 
-  /** Takes a message of any origin; the learner decides what is ours. Passwords and tokens in it are overwritten. */
+  /**
+   * Accepts a message from any sender; the learner discards those not meant for it. Passwords and
+   * tokens in the message are overwritten.
+   */
   receive(received: Message): void {
-    // A MsgSnap means something only together with its database: see offerSnapshot.
+    // A MsgSnap is only meaningful together with its database file; see `offerSnapshot`.
     if (this.#failed || received.type === MessageType.Snap) return;
     this.#sealing.take(received);
   }
@@ -149,7 +167,8 @@ export class RaftNode {
   #step(message: Message): void {
     if (this.#failed) return;
     if (message.type === MessageType.App && this.#dropsAppends) {
-      // Empty appends are dropped too: rejecting one for the gap before it would make the leader begin to probe.
+      // Drop empty appends too. Rejecting one because of the gap before it would put the leader
+      // into probe mode.
       this.#droppedAppends += 1;
       if (this.#isLogFull) this.#options.events.onLogFull?.();
       return;
@@ -159,8 +178,8 @@ export class RaftNode {
   }
 
   /**
-   * Offers a MsgSnap whose database lies on the disk. True when it is to be installed: no append is taken
-   * until `installed` or `installFailed`.
+   * Offers a MsgSnap whose database file is on disk, and returns true if it should be installed. In
+   * that case no append is accepted until `installed` or `installFailed` is called.
    */
   offerSnapshot(message: Message): boolean {
     if (this.#failed) return false;
@@ -169,7 +188,10 @@ export class RaftNode {
     return ready.install !== undefined;
   }
 
-  /** The snapshot at `position` is durable here: the log begins anew behind it, and the leader is told. */
+  /**
+   * Call once the snapshot at `position` is durable. Restarts the log after it and acknowledges it
+   * to the leader.
+   */
   async installed(position: Position): Promise<void> {
     const { log, learner } = this.#options;
     try {
@@ -186,9 +208,10 @@ export class RaftNode {
   }
 
   /**
-   * Leaves the leader without answers to heartbeats and appends for a while, for it has a snapshot for us that cannot be
-   * taken: raft sends none to a member that answers nothing (Progress.RecentActive and IsPaused). Another leader is
-   * answered, and so is this one when it has entries for us after all, or has promoted us.
+   * Temporarily stops responding to the leader's heartbeats and appends, because it wants to send a
+   * snapshot that cannot be accepted. Raft sends no snapshot to an unresponsive member
+   * (Progress.RecentActive and IsPaused). Responses resume early if the leader changes, sends
+   * entries after all, or promotes the learner to voter.
    */
   ignoreLeader(forMs: number): void {
     const { learner, now } = this.#options;
@@ -200,8 +223,9 @@ export class RaftNode {
   }
 
   /**
-   * Sends a message of our own (ReadIndex, the removal of our seat), also when the log takes no more: a voter that can
-   * acknowledge nothing has to go all the more.
+   * Sends a request of the learner's own: a ReadIndex, or its removal. This works even if the log
+   * accepts no more writes, since a voter that cannot acknowledge anything needs to leave most
+   * urgently.
    */
   propose(message: Message | undefined): boolean {
     if (message === undefined) return false;
@@ -209,7 +233,7 @@ export class RaftNode {
     return true;
   }
 
-  /** Stops the timer and waits until what was written is durable. */
+  /** Stops the timer and waits until everything written is durable. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
     this.#sealing.stop();
@@ -266,7 +290,7 @@ export class RaftNode {
     if (ready.needsSync) this.#sync();
   }
 
-  /** One fsync at a time, SYNC_MS apart; everything written meanwhile shares the next one. */
+  /** Runs one fsync at a time, SYNC_MS apart. Everything written in between shares the next one. */
   #sync(): void {
     this.#dirty = true;
     if (this.#syncing) return;

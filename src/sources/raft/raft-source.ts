@@ -28,22 +28,28 @@ import { learnerStats } from './learner-stats.ts';
 import { giveUpSeat, type HeardSource } from './retire-learner.ts';
 import { SourceLink, type SourceLinkOptions } from './source-link.ts';
 
-/** The learner's membership, and the files and clients that are open for it. */
+/** The learner's membership, together with the storage and clients opened for it. */
 export interface OpenSeat
   extends Pick<SourceLinkOptions, 'seat' | 'source' | 'storage' | 'snapshotOut' | 'onPromoted'> {
-  /** With --ha: true when this many silent milliseconds mean that we are cut off from the source. */
+  /**
+   * With --ha, returns true if this long without contact means that the instance has lost the
+   * source.
+   */
   readonly isDeaf?: (silentMs: number | undefined) => boolean;
-  /** Ensures that the source also knows this former seat of ours. Errors: SOURCE_HISTORY_DIVERGED. */
+  /**
+   * Verifies that the source also knows this former learner. Throws SOURCE_HISTORY_DIVERGED if it
+   * does not.
+   */
   readonly expectSeat: (former: bigint) => Promise<void>;
 }
 
 /**
- * An etcd cluster that is followed as a raft learner: the first kind of source. Read SourceLink for how entries come,
- * RaftSteps for what becomes of them. With --ha the replicas that stand by follow the log from here.
+ * Follows an etcd cluster as a raft learner. `SourceLink` receives the entries and `RaftEntries`
+ * works out their effects. With --ha, passive instances follow the log through `feed`.
  */
 export class RaftSource implements SourceStream {
   readonly steps: Steps;
-  /** The feed of the log that standbys follow. */
+  /** Streams the log to passive instances. */
   readonly feed: LogFeed;
   readonly v2Keys: V2Keys;
   readonly #options: OpenSeat;
@@ -115,7 +121,8 @@ export class RaftSource implements SourceStream {
 
   get identity(): StreamIdentity {
     const { clusterId, memberId } = this.#options.seat;
-    // Until the log has passed the entry that added the learner, that may belong to another history.
+    // Until the entry that added the learner has been applied, the learner may belong to a
+    // different history.
     const isMemberProven = this.#storage.state.membership.members.has(memberId);
     return { kind: 'raft', clusterId, memberId, isMemberProven };
   }
@@ -154,7 +161,7 @@ export class RaftSource implements SourceStream {
   async start(signal: AbortSignal): Promise<void> {
     const { seat } = this.#options;
     const ids = { member_id: seat.memberId.toString(16), cluster_id: seat.clusterId.toString(16) };
-    this.#context.logger.info(ids, 'took the seat');
+    this.#context.logger.info(ids, 'joined the source as a learner');
     await this.#link.start(signal);
     void this.#askForV2Keys();
   }
@@ -171,11 +178,10 @@ export class RaftSource implements SourceStream {
   async verify({ index, seat }: Checkpoint): Promise<void> {
     this.#link.node.checkpointClaimed();
     if (seat !== undefined) await this.#options.expectSeat(seat);
-    // Not waited for: the source may be dead.
+    // Not awaited, because the source may be down.
     void this.#link.expectHistory(index);
   }
 
-  /** Errors: LOG_WRITE. */
   async confirmed(): Promise<void> {
     this.feed.notify();
     await this.#space.trim();
@@ -204,7 +210,10 @@ export class RaftSource implements SourceStream {
     return await countWrites(this.#storage.log, index);
   }
 
-  /** Asks for v2 keys written before our log begins. If the source doesn't answer, only its log and snapshots reveal any. */
+  /**
+   * Checks for v2 keys written before the local log starts. If the source does not answer, v2 keys
+   * are only detected in its entries and snapshots.
+   */
   async #askForV2Keys(): Promise<void> {
     const { config, logger } = this.#context;
     const areThere = await hasV2Keys(config, logger, this.#consumer.signal).catch(() => undefined);

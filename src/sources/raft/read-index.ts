@@ -3,23 +3,23 @@ import type { Message } from '../../etcd/wire/types.ts';
 import type { Learner } from '../../raft/learner.ts';
 
 const CONTEXT_BYTES = 8;
-/** A question is lost with its leader, so it is asked again. */
+/** Retry interval. A leader change drops pending requests. */
 const ASK_MS = 1_000;
-/** While no leader is heard, no question is sent. This is how often that is checked again. */
+/** No request is sent without leader contact. This is how often contact is checked. */
 const NO_LEADER_MS = 20;
 
-/** Asks the leader where the cluster stands (raft ReadOnlySafe). */
+/** Reads the cluster's commit index from the leader with raft's ReadIndex (ReadOnlySafe). */
 export class ReadIndex {
   readonly #learner: Learner;
   readonly #send: (message: Message | undefined) => void;
   readonly #isLeaderHeard: () => boolean;
-  /** What to call with the answer to each pending question, by its context. */
+  /** The callback for each pending request, keyed by its context. */
   readonly #pending = new Map<string, (index: number) => void>();
 
   /**
-   * @param isLeaderHeard whether the leader was heard lately. A silent one may be a follower by now, which forwards the
-   * question. A 3.4 follower takes the answer for its own, and its raft stalls for a second each time (etcdserver
-   * raft.go, readStateC).
+   * @param hasLeaderContact whether the leader has sent anything recently. A silent leader may have
+   *   become a follower, which would forward the request. A 3.4 follower mistakes the response for
+   *   its own, and its raft loop stalls for a second each time (etcdserver raft.go, readStateC).
    */
   constructor(
     learner: Learner,
@@ -31,15 +31,16 @@ export class ReadIndex {
     this.#isLeaderHeard = isLeaderHeard;
   }
 
-  /** An answer of the leader; one that nobody asked for is passed over. */
+  /** Handles a response from the leader. Responses with an unknown context are ignored. */
   answered(context: Uint8Array, index: number): void {
     this.#pending.get(Buffer.from(context).toString('hex'))?.(index);
   }
 
   /**
-   * An index that was committed when, or after, this was called; undefined when none was told in `timeoutMs`.
+   * Returns the commit index as of this call or later, or undefined if there is no response within
+   * `timeoutMs`.
    *
-   * @param leader the member to ask in place of the leader that we follow
+   * @param leader a member to ask instead of the current leader
    */
   ask(timeoutMs: number, signal: AbortSignal, leader?: bigint): Promise<number | undefined> {
     if (signal.aborted) return Promise.resolve(undefined);

@@ -9,7 +9,7 @@ import { removeMember } from './source-members.ts';
 
 interface LeftSeat {
   readonly memberId: bigint;
-  /** True when the seat was still a member until this call. */
+  /** True if the learner was still a member before this call. */
   readonly wasThere: boolean;
 }
 
@@ -20,17 +20,17 @@ interface RemovedSeat {
 }
 
 /**
- * Removes the seat of the data directory from the source, through its client API: that works whether or not
- * a replicator is running.
+ * Removes the data directory's learner from the source. It uses the client API, so it works whether
+ * or not etcd-syncer is running.
  *
- * Errors: DATA_DIR when the directory belongs to no seat, CONFIG_INVALID without --source-endpoints,
- * SOURCE_CLUSTER_MISMATCH, those of the client.
+ * Throws DATA_DIR if the directory records no learner, CONFIG_INVALID without --source-endpoints,
+ * or SOURCE_CLUSTER_MISMATCH.
  */
 export async function leaveSeat(context: Context): Promise<LeftSeat> {
   const { config } = context;
   const identity = await config.dataDir.identity.read();
   if (identity === undefined) {
-    throw new SyncerError('DATA_DIR', `${config.dataDir} belongs to no seat`);
+    throw new SyncerError('DATA_DIR', `no learner is recorded in ${config.dataDir}`);
   }
   requireEndpoints('source', config);
   const { wasThere } = await removeSeat(context, identity);
@@ -38,9 +38,8 @@ export async function leaveSeat(context: Context): Promise<LeftSeat> {
 }
 
 /**
- * Has the source remove a seat, unless an earlier attempt has already done so.
- *
- * Errors: SOURCE_CLUSTER_MISMATCH, those of openSourceClient and the client.
+ * Removes a learner from the source, unless an earlier attempt already did. Throws
+ * SOURCE_CLUSTER_MISMATCH if --source-endpoints lead to another cluster.
  */
 export async function removeSeat(
   context: Context,
@@ -52,9 +51,10 @@ export async function removeSeat(
   const { header } = await askEachEndpoint(endpoints, () => client.status());
   const answered = toId(header?.cluster_id);
   if (answered === clusterId) return { wasThere, revision: toNumber(header?.revision) };
-  // Another cluster also answers "member not found", while the seat still exists in the right one.
+  // The wrong cluster also answers "member not found", while the learner still exists in the right
+  // one.
   throw new SyncerError(
     'SOURCE_CLUSTER_MISMATCH',
-    `the seat is in cluster ${clusterId.toString(16)}, --source-endpoints are those of ${answered.toString(16)}`,
+    `the learner belongs to cluster ${clusterId.toString(16)}, but --source-endpoints lead to cluster ${answered.toString(16)}`,
   );
 }

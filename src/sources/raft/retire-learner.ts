@@ -5,54 +5,61 @@ import { removeSeat } from './remove-learner.ts';
 
 const ASK_MS = 5_000;
 const LEAVE_MS = 5_000;
-/** How long to wait for the entries up to the barrier, which are already on their way. */
+/** How long to wait for the entries up to the barrier, which are already in flight. */
 const ARRIVE_MS = 2_000;
 
 interface GiveUpOptions {
   readonly clusterId: bigint;
-  /** undefined = there is no seat. */
+  /** undefined if there is no learner. */
   readonly memberId: bigint | undefined;
-  /** The source as reached through the seat; undefined = it is not heard at all. */
+  /** The learner's connection to the source; undefined if it has none. */
   readonly heard: HeardSource | undefined;
   readonly end: End;
   readonly signal: AbortSignal;
 }
 
 export interface HeardSource extends Pick<SourceStream, 'barrier' | 'writesAfter'> {
-  /** The last index that has arrived. */
+  /** The last index received. */
   readonly received: number;
-  /** Waits until `received` reaches `index`; false at the timeout. */
+  /** Waits until `received` reaches `index`. Returns false on timeout. */
   untilReceived(index: number, timeoutMs: number, signal: AbortSignal): Promise<boolean>;
-  /** Asks the source to remove the seat, without its client API; false when it was not seen to do so in time. */
+  /**
+   * Proposes the learner's removal through raft rather than the client API. Returns false if the
+   * removal was not observed in time.
+   */
   leave(timeoutMs: number, signal: AbortSignal): Promise<boolean>;
 }
 
 /**
- * Gives up our seat if the source can be reached, and otherwise says what is left to do: a promotion must not wait for
- * the source.
+ * Removes the learner during a promotion. A promotion must not wait for the source, so if the
+ * source is unreachable the result tells the operator what remains to be done.
  */
 export async function giveUpSeat(context: Context, options: GiveUpOptions): Promise<GivenUp> {
   const { config, logger } = context;
   const { memberId } = options;
-  if (memberId === undefined) return { text: 'there is none', missed: undefined };
+  if (memberId === undefined) return { text: 'nothing to remove', missed: undefined };
   const id = memberId.toString(16);
   if (config.sourceEndpoints.length === 0) return await proposeLeaving(id, options);
   try {
-    return { text: `${id} is given up`, missed: await removeByClient(context, memberId, options) };
+    return { text: `${id} was removed`, missed: await removeByClient(context, memberId, options) };
   } catch (error) {
     const { code, message } = toSyncerError(error);
     logger.warn(
       { code, reason: message, member_id: id },
-      'the client API of the source did not remove the seat',
+      "could not remove the learner through the source's client API",
     );
-    // A source that refuses is there, and a member needs no rights of a user to leave.
+    // A source that rejects the request is reachable, and a member needs no user permissions to
+    // propose its own removal.
     return code === 'SOURCE_UNREACHABLE'
       ? { text: remains(id), missed: undefined }
       : await proposeLeaving(id, options);
   }
 }
 
-/** Returns how many writes the source has taken after `end`; undefined = not known. Errors: those of removeSeat. */
+/**
+ * Returns the number of writes that the source accepted after `end`, or undefined if that is
+ * unknown.
+ */
 async function removeByClient(
   context: Context,
   memberId: bigint,
@@ -60,23 +67,28 @@ async function removeByClient(
 ): Promise<number | undefined> {
   const { clusterId, end } = options;
   const { revision } = await removeSeat(context, { clusterId, memberId });
-  // A source with a revision before `end` was restored or set up anew: it no longer knows which writes it had taken.
+  // A revision below `end` means that the source was restored or rebuilt, and no longer knows which
+  // writes it accepted.
   return revision < end.revision ? undefined : revision - end.revision;
 }
 
-/** Leaves through raft. Asks for the source's commit index first, since a removed member is sent nothing more. */
+/**
+ * Removes the learner through raft. Reads the source's commit index first, because a removed member
+ * receives nothing more.
+ */
 async function proposeLeaving(id: string, { heard, end, signal }: GiveUpOptions): Promise<GivenUp> {
   const barrier = await heard?.barrier(ASK_MS, signal);
   if (heard === undefined || barrier === undefined) return { text: remains(id), missed: undefined };
   await heard.untilReceived(barrier, ARRIVE_MS, signal);
-  // A source that does not let us go may be written to, and be out of our reach by now.
+  // A source that does not commit the removal may have become unreachable while still accepting
+  // writes.
   if (!(await heard.leave(LEAVE_MS, signal))) return { text: remains(id), missed: undefined };
-  const text = `${id} is given up`;
+  const text = `${id} was removed`;
   if (heard.received < barrier) return { text, missed: undefined };
-  // Clients are waiting for the promotion: if counting fails, the number is reported as unknown.
+  // Clients are waiting for the promotion, so a failed count is reported as unknown.
   return { text, missed: await heard.writesAfter(end.index).catch(() => undefined) };
 }
 
 function remains(id: string): string {
-  return `${id} may still be a member of the source: remove it there with \`etcdctl member remove ${id}\` if it comes back`;
+  return `${id} may still be a member of the source: if the source comes back, run \`etcdctl member remove ${id}\` against it`;
 }

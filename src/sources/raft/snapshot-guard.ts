@@ -11,47 +11,53 @@ import {
 } from '../../mirror/source/transfer-limit.ts';
 import type { SnapshotTransfer } from '../../transport/types.ts';
 
-/** Delay before the first look at the sender's database. A transfer that ends sooner has done no harm. */
+/**
+ * Delay before the first poll of the sender's database size. A transfer that ends sooner does no
+ * harm.
+ */
 const FIRST_LOOK_MS = 100;
 const LOOK_MS = 1_000;
 const ASK_MS = 10_000;
-/** Error codes for snapshots that we could take, but refuse in order to spare the source. */
+/** Error codes for valid snapshots that are refused to protect the source. */
 const SPARED: ReadonlySet<ErrorCode> = new Set(['SOURCE_SPACE', 'SNAPSHOT_ROUNDS']);
 
 interface SnapshotGuardOptions {
   readonly sizes: Pick<DatabaseSizes, 'read'>;
   readonly members: () => readonly Member[];
-  /** How many entries the source has committed, as far as is known. */
+  /** The source's last known commit index. */
   readonly committed: () => number;
   readonly received: () => number;
   readonly untilReceived: BacklogOptions['untilReceived'];
-  /** When part of an append came last, by performance.now(). */
+  /** When part of an append last arrived, by performance.now(). */
   readonly arrivedMs: () => number;
-  /** An index that was committed when this was called; undefined = none was told in time. */
+  /** Reads the source's current commit index. Returns undefined on timeout. */
   readonly askCommitted: (timeoutMs: number) => Promise<number | undefined>;
   readonly signal: AbortSignal;
-  /** Milliseconds since all that the source had committed was here; undefined = never. */
+  /**
+   * Milliseconds since the learner was last caught up with the source; undefined if it never was.
+   */
   readonly sinceLevelMs: () => number | undefined;
   readonly report: (error: SyncerError) => void;
 }
 
 /**
- * Keeps the source from harm by its own snapshots. While one is sent, its database grows: the transfer is broken off before that
- * reaches the quota. And where one snapshot follows another since the log between them comes too slowly, pauses are made.
+ * Protects the source from the cost of its own snapshots. A member's database grows while it sends
+ * one, so the guard aborts a transfer before the database reaches its quota. If snapshots repeat
+ * because the entries after each arrive too slowly, the guard backs off.
  */
 export class SnapshotGuard {
   readonly #options: SnapshotGuardOptions;
-  /** Snapshots that were taken since we were level with the source. */
+  /** Snapshots received since the learner was last caught up. */
   #rounds = 0;
   #takenMs = Number.NEGATIVE_INFINITY;
-  /** How long the transfer of the last snapshot took. */
+  /** Duration of the last snapshot transfer. */
   #tookMs = 0;
 
   constructor(options: SnapshotGuardOptions) {
     this.#options = options;
   }
 
-  /** Watches a transfer that a member has just begun. Resolves when it has ended. */
+  /** Monitors a transfer that a member has just started. Resolves when it ends. */
   async watch(transfer: SnapshotTransfer): Promise<void> {
     const startMs = performance.now();
     if (this.#wasLevel(startMs)) this.#rounds = 0;
@@ -66,7 +72,10 @@ export class SnapshotGuard {
     await this.#watchRoom(transfer);
   }
 
-  /** The last snapshot was taken whole. Resolves when the leader need not keep its log for us any more. */
+  /**
+   * Call after a complete snapshot was received. Resolves once the leader no longer needs to retain
+   * its log for the learner.
+   */
   async taken(): Promise<void> {
     const { askCommitted, received, untilReceived, arrivedMs, signal } = this.#options;
     this.#rounds += 1;
@@ -111,7 +120,7 @@ export class SnapshotGuard {
   }
 }
 
-/** Waits `ms` milliseconds; false when the signal came first. */
+/** Sleeps for `ms` milliseconds. Returns false if the signal was aborted first. */
 function hasPassed(ms: number, signal: AbortSignal): Promise<boolean> {
   if (signal.aborted) return Promise.resolve(false);
   return new Promise(resolve => {
@@ -126,54 +135,55 @@ function hasPassed(ms: number, signal: AbortSignal): Promise<boolean> {
 }
 
 const OTHER_WAY =
-  'raise --quota-backend-bytes there, or seed from a backup file with `bootstrap --snapshot`';
+  'raise --quota-backend-bytes on the source, or seed from a backup file with `bootstrap --snapshot`';
 
 function noRoom(sender: bigint, reason: string): SyncerError {
-  const text = `broke off the snapshot of member ${sender.toString(16)}: ${reason}; ${OTHER_WAY}`;
+  const text = `aborted the snapshot transfer from member ${sender.toString(16)}: ${reason}; ${OTHER_WAY}`;
   return new SyncerError('SOURCE_SPACE', text);
 }
 
 function goesRound(rounds: number): SyncerError {
-  const text = `the source sends one snapshot after another: ${rounds} in a row came, and each time the log behind them was gone before it was here`;
+  const text = `the source sent ${rounds} snapshots in a row: each time, the leader discarded the following entries before the learner received them`;
   return new SyncerError('SNAPSHOT_ROUNDS', text);
 }
 
 function quotaUnknown(size: DatabaseSize): SyncerError {
-  const text = `member ${size.memberId.toString(16)} does not tell its --quota-backend-bytes: ${formatBytes(assumedQuota(size))} are assumed`;
+  const text = `member ${size.memberId.toString(16)} does not report its --quota-backend-bytes; assuming ${formatBytes(assumedQuota(size))}`;
   return new SyncerError('SOURCE_SPACE_UNKNOWN', text);
 }
 
 function sizeUnknown(sender: bigint): SyncerError {
-  const text = `member ${sender.toString(16)}, which sends its snapshot, does not tell how large its database is: how much it grows is estimated from the source's writes`;
+  const text = `member ${sender.toString(16)} is sending a snapshot but does not report its database size; estimating its growth from the source's writes`;
   return new SyncerError('SOURCE_SPACE_UNKNOWN', text);
 }
 
-/** The error that tells why a snapshot was not taken. */
+/** Builds the error that explains why a snapshot was refused. */
 export function snapshotRefused(cause: unknown, waitMs: number): SyncerError {
   if (cause instanceof SyncerError && SPARED.has(cause.code)) {
-    const text = `${cause.message}; the next one is taken in ${Math.ceil(waitMs / 1_000)} s`;
+    const text = `${cause.message}; the next snapshot will be accepted in ${Math.ceil(waitMs / 1_000)} s`;
     return new SyncerError(cause.code, text, { wait_ms: waitMs });
   }
   const reason =
     cause instanceof SyncerError ? `${cause.code}: ${cause.message}` : errorText(cause);
-  const text = `a snapshot of the leader could not be taken: ${reason}`;
+  const text = `could not accept a snapshot from the leader: ${reason}`;
   return new SyncerError('SNAPSHOT_REFUSED', text, { wait_ms: waitMs }, { cause });
 }
 
-/** Snapshots in a row that are nothing unusual: the leader may have changed, or the log was short. */
+/** This many snapshots in a row are normal: the leader may have changed, or its log was short. */
 const USUAL_ROUNDS = 2;
 const MAX_REST_MS = 60 * 60_000;
-/** Longest time that we keep the leader from trimming its log, which it holds in memory. */
+/** Limit on how long the leader is kept from trimming its log, which it holds in memory. */
 const MAX_HOLD_MS = 20 * 60_000;
 /**
- * The log counts as stalled when no part of an append has come for this long. Longer than it takes to notice and mend a
- * broken stream or lost answers; the time that an append takes over the link does not count.
+ * The log counts as stalled when no part of an append has arrived for this long. That is longer
+ * than it takes to recover from a broken stream or lost responses. The transfer time of a large
+ * append does not count.
  */
 const STALL_MS = 30_000;
 
 /**
- * The pause before the next snapshot, after `rounds` in a row did not bring us level with the source: as long as the last
- * transfer took, and doubled with each further round.
+ * Returns the delay before accepting another snapshot, after `rounds` in a row failed to catch the
+ * learner up. It starts at the duration of the last transfer and doubles with each further round.
  */
 export function restBefore(rounds: number, tookMs: number): number {
   if (rounds < USUAL_ROUNDS) return 0;
@@ -181,24 +191,33 @@ export function restBefore(rounds: number, tookMs: number): number {
 }
 
 interface BacklogOptions {
-  /** An index that was committed when this was called; undefined = no leader tells. */
+  /** Reads the source's current commit index. Returns undefined if no leader answers. */
   readonly committed: () => Promise<number | undefined>;
   readonly received: () => number;
-  /** Waits until `received` reaches `index`; false at the timeout. Rejects when the signal is aborted. */
+  /**
+   * Waits until `received` reaches `index`. Returns false on timeout, and rejects if the signal is
+   * aborted.
+   */
   readonly untilReceived: (
     index: number,
     timeoutMs: number,
     signal: AbortSignal,
   ) => Promise<boolean>;
-  /** When part of an append came last, by performance.now(): entries may wait long for one that was lost before them. */
+  /**
+   * When part of an append last arrived, by performance.now(). `received` can stand still for a
+   * long time while entries wait for an earlier one that was lost.
+   */
   readonly arrivedMs: () => number;
   readonly signal: AbortSignal;
 }
 
 /**
- * Resolves when the entries after a snapshot are here, or waiting is futile: they have stopped coming, or the source
- * writes them as fast as they come. The leader trims no log until 30 s after its snapshot request is answered. Over a
- * slow link an immediate answer would be too early, and the next, larger snapshot would follow.
+ * Resolves when the entries after a snapshot have arrived, or when waiting is futile because they
+ * have stopped or the source writes as fast as they arrive.
+ *
+ * The leader does not trim its log until 30 s after its snapshot request is answered, so the answer
+ * is delayed until then. On a slow link an immediate answer would let it trim too early, and
+ * another, larger snapshot would follow.
  */
 export async function backlogReceived(options: BacklogOptions): Promise<void> {
   const { committed, received, signal } = options;
@@ -207,7 +226,7 @@ export async function backlogReceived(options: BacklogOptions): Promise<void> {
   while (!signal.aborted && performance.now() < endMs) {
     const target = await committed();
     if (target === undefined) {
-      // The answer may be stuck in a full link, behind the entries.
+      // On a saturated link, the response may be queued after the entries.
       if (await hasCome(received() + 1, options)) continue;
       return;
     }
@@ -215,7 +234,7 @@ export async function backlogReceived(options: BacklogOptions): Promise<void> {
     const startMs = performance.now();
     if (!(await hasCome(target, options))) return;
     const tookMs = performance.now() - startMs;
-    // The backlog does not shrink: this round took as long as the one before.
+    // The backlog is not shrinking: this round took at least as long as the previous one.
     if (tookMs >= beforeMs) return;
     beforeMs = tookMs;
   }
@@ -227,7 +246,7 @@ async function hasCome(target: number, options: BacklogOptions): Promise<boolean
   while (received() < target) {
     const leftMs = Math.max(lastMs, arrivedMs()) + STALL_MS - performance.now();
     if (signal.aborted || leftMs <= 0) return false;
-    // The wait rejects only on abort, which the next round checks.
+    // The wait rejects only on abort, which the next iteration checks.
     const hasAdvanced = await untilReceived(received() + 1, leftMs, signal).catch(() => false);
     if (hasAdvanced) lastMs = performance.now();
   }

@@ -12,7 +12,7 @@ import { decodeV2Members, holdsV2Keys } from '../../storage/snapshot/v2-members.
 import type { RaftNode } from './raft-node.ts';
 import type { ReadIndex } from './read-index.ts';
 
-/** How long the leader is asked about a snapshot. */
+/** Timeout for confirming a snapshot's index with the leader. */
 const LEADER_MS = 10_000;
 
 export interface SnapshotIntakeOptions {
@@ -21,20 +21,26 @@ export interface SnapshotIntakeOptions {
   readonly readIndex: ReadIndex;
   readonly signal: AbortSignal;
   readonly logger: Logger;
-  /** Path of a backup file to make of the snapshot; undefined = none. */
+  /** Path at which to save the snapshot as a backup file, if any. */
   readonly keepAs: string | undefined;
-  /** A snapshot is pending, and the log begins behind it; with the source's members as of then. */
+  /**
+   * Called once a snapshot is pending and the log starts after it, with the source's members as of
+   * the snapshot.
+   */
   readonly onPending: (members: readonly Member[]) => void;
-  /** Called when a snapshot has keys of the v2 API. */
+  /** Called when a snapshot contains v2 keys. */
   readonly onV2Keys: () => void;
-  /** The backup cannot be written: however often the leader sends its snapshot, none is taken. */
+  /**
+   * Called if the backup file cannot be written. This is fatal, because every snapshot the leader
+   * resends would fail too.
+   */
   readonly onFailed: (error: SyncerError) => void;
 }
 
 /**
- * Takes the leader's snapshots: the whole file is verified before raft is told of it, and is durable here before the
- * leader is told. It is loaded into the state later, when the destination can take it; the entries after it are received
- * meanwhile.
+ * Accepts snapshots from the leader. The whole file is verified before raft sees it, and is durable
+ * before it is acknowledged. It is loaded into the state later, when the destination is ready; the
+ * entries after it are received in the meantime.
  */
 export class SnapshotIntake {
   readonly #options: SnapshotIntakeOptions;
@@ -45,9 +51,9 @@ export class SnapshotIntake {
   }
 
   /**
-   * Takes a MsgSnap and the file that came with it, which lies in the directory of pending snapshots and is
-   * synced. Resolves when the leader may be told that we have it. Errors: SNAPSHOT_DAMAGED and the like
-   * for what can't be loaded, those of the file system; nothing has changed then.
+   * Accepts a MsgSnap and its database file, which must already be fsynced in the directory of
+   * pending snapshots. Resolves when the snapshot may be acknowledged. If the file cannot be loaded
+   * (for example SNAPSHOT_DAMAGED) or a file operation fails, it throws and nothing has changed.
    */
   async take(message: Message, file: string): Promise<void> {
     const { pending, node, logger, keepAs, onPending } = this.#options;
@@ -58,10 +64,11 @@ export class SnapshotIntake {
       const checked = await check(file, { index, term });
       const membership = decodeV2Members(data);
       await this.#checkCommitted(index);
-      // Only the first snapshot is kept: another may come when we fall behind the leader's log again.
+      // Save only the first snapshot. More may follow if the learner falls behind the leader's log
+      // again.
       if (keepAs !== undefined && !this.#isKept) await this.#keep(file, keepAs);
       await this.#requireRoom(file);
-      // Raft may have come past it while the file was checked.
+      // Raft may have advanced past the snapshot while the file was being verified.
       if (!node.offerSnapshot(message)) return;
       try {
         await pending.add(file, { index, term }, membership, checked.rows);
@@ -74,7 +81,7 @@ export class SnapshotIntake {
           { cause: error },
         );
       }
-      logger.info({ index, term, rows: checked.rows }, 'a snapshot of the leader is pending');
+      logger.info({ index, term, rows: checked.rows }, 'received a snapshot from the leader');
       await node.installed({ index, term });
       const { members } = membership ?? checked.membership;
       onPending([...members.values()]);
@@ -84,11 +91,14 @@ export class SnapshotIntake {
     }
   }
 
-  /** Requires room for the state that is loaded from the file: it grows beside the file, when the old log is already gone. */
+  /**
+   * Requires disk space for the state that will be loaded from the file. It is built next to the
+   * file, after the old log is already gone.
+   */
   async #requireRoom(file: string): Promise<void> {
     const { size } = await stat(file);
     const lack = await lackOfRoom(this.#options.pending.dir, size);
-    if (lack !== undefined) throw new Error(`no room to load it: ${lack}`);
+    if (lack !== undefined) throw new Error(`not enough disk space to load it: ${lack}`);
   }
 
   async #keep(file: string, backup: string): Promise<void> {
@@ -102,8 +112,9 @@ export class SnapshotIntake {
   }
 
   /**
-   * A snapshot holds only what is committed, and its sender is not proven by the file: acknowledging an index
-   * that the leader does not have makes leaders of 3.6 and 3.7 panic. So the leader itself is asked.
+   * Confirms with the leader that the snapshot's index is committed. The file does not prove who
+   * sent it, and acknowledging an index that the leader does not have makes 3.6 and 3.7 leaders
+   * panic.
    */
   async #checkCommitted(index: number): Promise<void> {
     const { readIndex, signal } = this.#options;
@@ -111,8 +122,8 @@ export class SnapshotIntake {
     if (committed !== undefined && committed >= index) return;
     const text =
       committed === undefined
-        ? `no leader says whether entry ${index} is committed`
-        : `a snapshot of entry ${index}, while the leader has committed ${committed}`;
+        ? `no leader confirmed that entry ${index} is committed`
+        : `the snapshot is at entry ${index}, but the leader has only committed up to ${committed}`;
     throw new SyncerError('SNAPSHOT_FOREIGN', text);
   }
 }

@@ -15,14 +15,16 @@ export interface SourceAccess extends Disposable {
   readonly peerTls: TlsSource;
   /** undefined without --source-endpoints. */
   readonly client: EtcdClient | undefined;
-  /** Client of the one member that --reference-member names. */
+  /** Client for the member named by --reference-member. */
   readonly reference: EtcdClient | undefined;
   readonly sizes: DatabaseSizes;
-  /** Closes all of it. */
   close(): void;
 }
 
-/** The source as seen from outside. Errors: those of loadLogin and TlsSource; nothing is left open then. */
+/**
+ * Opens the client and peer connections to the source, without joining it. Leaves nothing open if
+ * it throws.
+ */
 export async function openSource(
   context: Context,
   onTlsTrouble?: OnTlsTrouble,
@@ -57,7 +59,7 @@ export async function openSource(
   }
 }
 
-/** Asks the source who it is, through its client API and its peer ports. Errors: those of findCluster. */
+/** Returns the source's cluster ID and member IDs, using its client API and peer ports. */
 export async function meetSource(context: Context): Promise<MetSource> {
   const { config } = context;
   using source = await openSource(context);
@@ -68,9 +70,10 @@ export async function meetSource(context: Context): Promise<MetSource> {
 }
 
 /**
- * Checks that a seat would hear the source from here: its peer ports answer, and a member knows a leader. Members also
- * answer when they have lost their quorum, but no entries come then. Errors: as of meetSource, the client's for the last
- * member, SOURCE_UNREACHABLE when none knows a leader.
+ * Checks that a learner on this host would receive entries: the source's peer ports must answer,
+ * and a member must know a leader. Members that have lost quorum still answer, but send no entries.
+ * If no member reports a leader, throws the last client error, or SOURCE_UNREACHABLE if there was
+ * none.
  */
 export async function meetLeader(context: Context): Promise<void> {
   const { config } = context;

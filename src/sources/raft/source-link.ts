@@ -29,41 +29,42 @@ import type { SourceAccess } from './source-access.ts';
 import { SourceVersions } from './source-versions.ts';
 
 const ASK_MS = 60_000;
-/** How long the source may take to elect a leader with our vote, and to remove us. */
+/** Time for the source to elect a leader with the promoted learner's vote, and then remove it. */
 const REMOVAL_MS = 15_000;
 
 export interface SourceLinkOptions {
   readonly seat: Seat;
   readonly source: SourceAccess;
   readonly storage: Storage;
-  /** Where a snapshot that the leader sends is kept as a backup. */
+  /** Path at which to save a snapshot from the leader as a backup file. */
   readonly snapshotOut: string | undefined;
-  /** Ends questions to the source. */
+  /** Cancels requests to the source. */
   readonly signal: AbortSignal;
-  /** True when all that was committed before we started is at the destination. */
+  /** True once the destination has everything that was committed before this start. */
   readonly isCaughtUp: () => boolean;
   readonly onCommitted: (commit: number) => void;
   /** See RaftNodeEvents. */
   readonly onDurable?: () => void;
-  /** The leader has said how far it has committed: see `leaderCommit`. */
+  /** Called when the leader reports its commit index; see `leaderCommit`. */
   readonly onLeaderCommit: () => void;
   /** The destination's checkpoint; undefined until it is claimed. */
   readonly checkpoint: () => Checkpoint | undefined;
-  /** A snapshot waits to be loaded. */
+  /** Called when a snapshot is ready to be loaded. */
   readonly onSnapshot: () => void;
-  /** A snapshot has keys of the v2 API. */
+  /** Called when a snapshot contains v2 keys. */
   readonly onV2Keys: () => void;
-  /** An append was dropped, since the log has no room. */
+  /** Called when an append is dropped because the log is full. */
   readonly onLogFull: () => void;
-  /** Somebody has made a voter of our seat, which removes itself. */
+  /** Called when the learner is promoted to voter. It then removes itself. */
   readonly onPromoted?: (() => void) | undefined;
-  /** Nothing more will come on this seat. */
+  /** Called on a fatal error. This learner will receive no more entries. */
   readonly onFailed: (error: SyncerError) => void;
 }
 
 /**
- * Our seat in the source: the learner and its log, the streams of the members, who they are and which versions they run.
- * Committed entries end up in the log, from which everything downstream reads them.
+ * The learner's connection to the source. It wires together the raft state machine, the local log
+ * and the peer transport, and tracks the source's members and their versions. Committed entries end
+ * up in the log, where everything downstream reads them.
  */
 export class SourceLink {
   readonly learner: Learner;
@@ -82,12 +83,12 @@ export class SourceLink {
   readonly #intake: SnapshotIntake;
   readonly #guard: SnapshotGuard;
   readonly #level: LastHeard;
-  /** True when the leader has no way to send us the snapshot that we need. */
+  /** True if the learner needs a snapshot, but the leader cannot connect to send it. */
   #isCutOff = false;
   #keepingPeers: Promise<void> = Promise.resolve();
   readonly #startedMs = performance.now();
   #lastHeardMs: number | undefined;
-  /** When part of an append came last. */
+  /** When part of an append last arrived. */
   #arrivedMs = Number.NEGATIVE_INFINITY;
   #publishing: Promise<void> | undefined;
 
@@ -97,7 +98,8 @@ export class SourceLink {
     const { log } = storage;
     this.#context = context;
     this.#options = options;
-    // Entries that the destination has confirmed are committed, even if the log's commit index had not reached the disk.
+    // Entries confirmed by the destination are committed, even if the log's commit index never
+    // reached the disk.
     const commit = Math.max(log.hardState.commit, storage.state.confirmed.index);
     this.learner = new Learner({
       id: seat.memberId,
@@ -112,7 +114,7 @@ export class SourceLink {
     );
     this.#versions = new SourceVersions(context, {
       voters: () => this.voters,
-      // Entries that came before the answer may already have been applied.
+      // Entries that arrived before the response may already have been applied.
       sourceIndex: async () => {
         const index = await this.awaitReadIndex();
         return index === undefined ? undefined : Math.max(index, this.node.commit);
@@ -203,14 +205,14 @@ export class SourceLink {
     this.publisher = config.publishName ? this.#buildPublisher() : undefined;
   }
 
-  /** Milliseconds since anything was heard of the source; undefined = nothing yet. */
+  /** Milliseconds since the last message from the source; undefined before the first. */
   get silentMs(): number | undefined {
     return this.#lastHeardMs === undefined ? undefined : performance.now() - this.#lastHeardMs;
   }
 
   /**
-   * Milliseconds since anything was heard, or since the seat was taken; 0 when nothing is waited for any more. Streams of members
-   * that do not lead bring nothing.
+   * Milliseconds since the last message, or since the start if there has been none; 0 once
+   * stopping. Streams from members other than the leader carry no messages.
    */
   get waitingMs(): number {
     if (this.#options.signal.aborted) return 0;
@@ -222,39 +224,39 @@ export class SourceLink {
     return this.#membership.others;
   }
 
-  /** The same members, with --source-peers ahead of their advertised URLs. */
+  /** The same members, with --source-peers listed before their advertised URLs. */
   get dialedMembers(): readonly Member[] {
     return this.#dialed(this.members);
   }
 
-  /** True while the leader is heard within the source's election timeout. */
+  /** True if a message has arrived within the source's election timeout. */
   get isLeaderHeard(): boolean {
     const timeoutMs = this.#context.config.sourceElectionTimeout * 1_000;
     return (this.silentMs ?? Number.POSITIVE_INFINITY) < timeoutMs;
   }
 
-  /** How many members vote at the moment. */
+  /** The current number of voters. */
   get voters(): number {
     return this.#membership.voters;
   }
 
-  /** The versions that the members run; empty before the first has answered. */
+  /** The members' etcd versions; empty until the first member answers. */
   get versions(): readonly string[] {
     return this.#versions.known;
   }
 
-  /** The versions that the members ran before. */
+  /** The members' previous versions. */
   get versionEras(): readonly VersionEra[] {
     return this.#versions.eras;
   }
 
-  /** The profile by which the members have applied the entry at `index`. */
+  /** Returns the profile that the members applied the entry at `index` with. */
   profileAt(index: number): SourceProfile {
     const { clusterVersion } = this.#options.storage.state.membership;
     return this.#versions.profileAt(index, clusterVersion);
   }
 
-  /** Takes part from now on. Errors: those of Transport.start and RaftNode.start. */
+  /** Starts participating in raft. */
   async start(signal: AbortSignal): Promise<void> {
     const { seat } = this.#options;
     await this.#versions.recall();
@@ -267,12 +269,12 @@ export class SourceLink {
     void this.#endWithSeat();
   }
 
-  /** An index that was committed when this was called; undefined when the source told none in time. */
+  /** Reads the source's current commit index. Returns undefined on timeout. */
   async readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
     return await this.#readIndex.ask(timeoutMs, signal);
   }
 
-  /** An index as readIndex gives it, however long that takes; undefined when we end before. */
+  /** Like `readIndex`, but retries indefinitely. Returns undefined if the link stops first. */
   async awaitReadIndex(): Promise<number | undefined> {
     const { signal } = this.#options;
     while (!signal.aborted) {
@@ -282,7 +284,10 @@ export class SourceLink {
     return undefined;
   }
 
-  /** Ends us when the source turns out not to have committed entry `index`, which the destination has. */
+  /**
+   * Calls `onFailed` if the source turns out not to have committed entry `index`, which the
+   * destination has.
+   */
   async expectHistory(index: number): Promise<void> {
     const { signal, onFailed } = this.#options;
     const ask = (): Promise<number | undefined> => this.awaitReadIndex();
@@ -290,21 +295,26 @@ export class SourceLink {
     if (lost !== undefined) onFailed(lost);
   }
 
-  /** Asks the source to remove the seat, without its client API; false when it was not seen to do so in time. */
+  /**
+   * Proposes the learner's removal through raft rather than the client API. Returns false if the
+   * removal was not observed in time.
+   */
   async leave(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
     return await this.#watch.leave(timeoutMs, signal);
   }
 
-  /** Stops everything; call after the signal of the options is aborted. */
+  /** Stops the link. Abort the signal in the options first. */
   async stop(): Promise<void> {
-    // Whatever made us stop, a promoted seat must leave first: the source counts on a voter until it is removed.
+    // Whatever the reason for stopping, a promoted learner must leave first: it counts towards the
+    // quorum until it is removed.
     if (this.#watch.isPromoted) await this.leave(REMOVAL_MS, new AbortController().signal);
     await this.transport.stop();
     await this.#publishing;
     await this.#versions.idle();
     await this.#keepingPeers;
     await this.node.stop();
-    // These two stop last: until here, raft may still send them an event for which they set a timer.
+    // Stop these two last, because until now raft could still send them an event that starts a
+    // timer.
     this.#watch.stop();
     this.#events.stop();
   }
@@ -346,14 +356,17 @@ export class SourceLink {
     return dialedMembers(others, this.#context.config.sourcePeers);
   }
 
-  /** Stores the members' URLs for the next start, when they may have no leader to list them because they lack our vote. */
+  /**
+   * Stores the members' peer URLs for the next start. If the source then needs the learner's vote,
+   * it will have no leader to list them.
+   */
   async #keepPeers(others: readonly Member[]): Promise<void> {
     const { config, logger } = this.#context;
     const { seat } = this.#options;
     try {
       await config.dataDir.identity.write(identityOf({ ...seat, others }));
     } catch (error) {
-      logger.warn({ reason: errorText(error) }, 'could not keep where the members are');
+      logger.warn({ reason: errorText(error) }, "could not save the members' peer URLs");
     }
   }
 
@@ -395,7 +408,7 @@ export class SourceLink {
         },
         onRemoved: by => this.#watch.removedBy(by),
         onStolen: () =>
-          errors.report(new SyncerError('SEAT_STOLEN', 'our streams are replaced again and again')),
+          errors.report(new SyncerError('SEAT_STOLEN', "the learner's streams keep being replaced; another process may be using its member ID")),
         onStranger: error => void errors.note(error),
         onNotDialed: () => errors.report(notDialed(seat)),
         onVersions: versions => this.#versions.learned([...versions.values()]),
@@ -425,6 +438,6 @@ export class SourceLink {
 }
 
 function notDialed({ peerUrls }: Seat): SyncerError {
-  const text = `no member of the source reaches us at ${peerUrls.join(', ')}, the peer URL of our seat`;
+  const text = `no source member can connect to the learner's peer URL ${peerUrls.join(', ')}`;
   return new SyncerError('PEER_NOT_DIALED', text);
 }

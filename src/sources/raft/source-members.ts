@@ -6,12 +6,13 @@ import { toId } from '../../etcd/client/int64.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 
 /**
- * etcd's errors for adding a member that it already has or had. An ID is derived from the URLs and the current second: a
- * quick retry gets the first error, a retry after a removal the last. The next second gives another ID.
+ * etcd's errors for adding a member that it already has or had. The ID is derived from the URLs and
+ * the current second, so a quick retry gets the first error, and a retry after a removal gets the
+ * last. One second later the ID is different.
  */
 const REPEATED = ['member ID already exist', 'Peer URLs already exists', 'member not found'];
 
-/** The member that has one of our peer URLs; undefined = nobody has. */
+/** Returns the member that has one of this instance's peer URLs, if any. */
 export function ownMember(
   members: readonly Member[],
   peerUrls: readonly string[],
@@ -19,7 +20,10 @@ export function ownMember(
   return members.find(member => member.peerUrls.some(url => hasUrl(peerUrls, url)));
 }
 
-/** True when `url` is among `urls`, ignoring the case of the host, a trailing slash and a default port. */
+/**
+ * Returns true if `url` is in `urls`, ignoring the case of the host, a trailing slash and a default
+ * port.
+ */
 export function hasUrl(urls: readonly string[], url: string): boolean {
   const wanted = canonical(url);
   return urls.some(one => canonical(one) === wanted);
@@ -29,7 +33,10 @@ function canonical(url: string): string {
   return URL.canParse(url) ? new URL(url).href : url;
 }
 
-/** The command that adds our seat by hand. It names the source, since a shell here may default to the standby. */
+/**
+ * Returns the command that adds the learner manually. It includes --endpoints, because etcdctl on
+ * this host may default to the standby.
+ */
 export function addCommand(
   name: string,
   peerUrls: readonly string[],
@@ -39,7 +46,7 @@ export function addCommand(
   return `etcdctl member add ${name} --learner --peer-urls=${peerUrls.join(',')}${where}`;
 }
 
-/** The members by the client API. Errors: those of the client. */
+/** Lists the members through the client API. */
 export async function listMembers(source: EtcdClient): Promise<ClusterView> {
   const { header, members } = await source.memberList();
   return {
@@ -55,8 +62,9 @@ export async function listMembers(source: EtcdClient): Promise<ClusterView> {
 }
 
 /**
- * Adds our learner to the source and returns its ID. Errors: SEAT_SLOT_TAKEN with who has the place; SOURCE_UNREACHABLE when
- * an attempt before this has added it, and the members do not list it yet; those of the client.
+ * Adds the learner to the source and returns its ID. Throws SEAT_SLOT_TAKEN, naming the learner
+ * that has the slot, or SOURCE_UNREACHABLE if an earlier attempt added it but the members do not
+ * list it yet.
  */
 export async function addLearner(source: EtcdClient, peerUrls: readonly string[]): Promise<bigint> {
   try {
@@ -75,27 +83,27 @@ async function slotTaken(source: EtcdClient, cause: SyncerError): Promise<Syncer
   if (learner === undefined) return cause;
   const id = learner.id.toString(16);
   const remove = `etcdctl member remove ${id} --endpoints=${source.endpoints.join(',')}`;
-  const text = `the learner ${id} (${learner.peerUrls.join(',')}) has the place. If it is a seat of etcd-syncer that no process uses any more: \`${remove}\``;
+  const text = `learner ${id} (${learner.peerUrls.join(',')}) occupies the source's learner slot. If it belongs to an etcd-syncer that is no longer in use, run: \`${remove}\``;
   return new SyncerError(cause.code, text, cause.details, { cause });
 }
 
-/**
- * Removes a member. Returns false when it was gone: an attempt before this may have come so far. Errors: those of the
- * client.
- */
+/** Removes a member. Returns false if it was already gone, for example after an earlier attempt. */
 export async function removeMember(source: EtcdClient, id: bigint): Promise<boolean> {
   try {
     await source.memberRemove(id);
     return true;
   } catch (error) {
-    // etcd gives this error for a member that was removed before, too.
+    // etcd also returns this error for a member that was already removed.
     if (isEtcdError(error, 'member not found')) return false;
     throw error;
   }
 }
 
-/** The error for a seat that is not listed: the members may not have applied its addition yet. */
+/**
+ * Builds a retryable error for a learner that is not listed. The members may not have applied its
+ * addition yet.
+ */
 export function notListed(cause?: unknown): SyncerError {
-  const text = 'the members do not list our seat yet';
+  const text = "the source's members do not list the learner yet";
   return new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
 }

@@ -7,21 +7,29 @@ import type { SourceConfig } from '../../config/options/source.ts';
 import { isSupported, patchFirst } from '../../etcd/client/supported-releases.ts';
 import type { KnownVersions, VersionEra } from '../../storage/data-dir/known-versions.ts';
 
-/** More upgrades than this do not happen while entries wait. */
+/** More upgrades than this are not expected while entries are waiting to be applied. */
 const MAX_ERAS = 20;
 
 interface SourceVersionsOptions {
-  /** How many members vote at the moment. */
+  /** The current number of voters. */
   readonly voters: () => number;
-  /** Where the source stands, as its leader says when it is asked; undefined when we end before. */
+  /**
+   * Reads the source's commit index from its leader. Returns undefined if replication stops first.
+   */
   readonly sourceIndex: () => Promise<number | undefined>;
   /** Called with SOURCE_UNSUPPORTED_VERSION. */
   readonly onRefused: (error: SyncerError) => void;
-  /** Called with SOURCE_PATCH_FIRST, each time the members' versions change and the warning still holds. */
+  /**
+   * Called with SOURCE_PATCH_FIRST whenever the members' versions change and the warning still
+   * applies.
+   */
   readonly onDoubt?: (error: SyncerError) => void;
 }
 
-/** Which versions the source's members run, and so what its entries do. */
+/**
+ * Tracks the etcd versions of the source's members, which determine what each entry does. An era is
+ * a range of the log during which the members ran one set of versions.
+ */
 export class SourceVersions {
   readonly #context: Context;
   readonly #options: SourceVersionsOptions;
@@ -35,11 +43,11 @@ export class SourceVersions {
       }
     | undefined;
   #known: readonly string[] = [];
-  /** The versions that the members ran before, oldest first. */
+  /** The members' previous versions, oldest first. */
   #eras: readonly VersionEra[] = [];
-  /** Entries after this index were made while the members ran the `#known` versions. */
+  /** Entries after this index were committed while the members ran the `#known` versions. */
   #since = Number.POSITIVE_INFINITY;
-  /** Counts the changes of the known versions. */
+  /** Incremented whenever the known versions change. */
   #changes = 0;
   #keeping: Promise<void> = Promise.resolve();
 
@@ -49,7 +57,7 @@ export class SourceVersions {
     this.#profile = profileOf(context.config, [], options.voters());
   }
 
-  /** Loads the stored versions, and returns those that the members ran last. Call before `learned`. */
+  /** Loads the stored versions and returns the most recent ones. Call before `update`. */
   async recall(): Promise<readonly string[]> {
     const { now, eras } = await this.#recalled();
     this.#eras = now.length === 0 ? eras : withEra(eras, now);
@@ -63,11 +71,13 @@ export class SourceVersions {
   }
 
   /**
-   * The profile by which the members have applied an entry. An entry older than the known versions may have been applied
-   * by any release of their lines, or of the cluster's line at that time. The versions that the members ran then come
-   * first, as far as they are known: a later replay must read the entry as it was read at the time.
+   * Returns the profile that the members applied an entry with. An entry that predates the known
+   * versions may have been applied by any patch release of their minor versions, or of the cluster
+   * version at that time. The versions of the entry's era come first, if known, so that a replay
+   * interprets the entry as it was interpreted originally.
    *
-   * @param clusterVersion the source's at that entry, as in 3.5.0; '' when there was none yet
+   * @param clusterVersion the source's cluster version at that entry, such as 3.5.0, or '' if it
+   *   had none yet
    */
   profileAt(index: number, clusterVersion: string): SourceProfile {
     if (index > this.#since) return this.#profile;
@@ -90,7 +100,7 @@ export class SourceVersions {
     return this.#earlier.profile;
   }
 
-  /** The versions that the members run; empty before the first has answered. */
+  /** The members' etcd versions; empty until the first member answers. */
   get known(): readonly string[] {
     return this.#known;
   }
@@ -100,16 +110,17 @@ export class SourceVersions {
   }
 
   /**
-   * Takes the versions that the members have reported, and stores them in the data directory.
+   * Records the versions that the members report, and stores them in the data directory.
    *
-   * @param eras the earlier versions, as a writer tells its standbys: all replicas must read an entry alike
+   * @param eras the previous versions, as sent by the active instance. All instances must interpret
+   *   an entry the same way.
    */
   learned(versions: readonly string[], eras?: readonly VersionEra[]): void {
     const { config } = this.#context;
     const { voters, onRefused, onDoubt } = this.#options;
     const refused = versions.find(version => !isSupported(version));
     if (refused !== undefined) {
-      const text = `a member of the source runs ${refused}`;
+      const text = `a source member runs unsupported etcd version ${refused}`;
       onRefused(new SyncerError('SOURCE_UNSUPPORTED_VERSION', text));
     }
     if (eras !== undefined) this.#follow(eras);
@@ -137,15 +148,15 @@ export class SourceVersions {
   #keep(): void {
     const { config, logger } = this.#context;
     const known = { now: this.#known, eras: this.#eras };
-    // One after the other: two at once would take each other's temporary file.
+    // Serialize the writes, because they share one temporary file.
     this.#keeping = this.#keeping
       .then(() => config.dataDir.sourceVersions.change(known))
       .catch((error: unknown) => {
-        logger.warn({ reason: errorText(error) }, 'could not keep the versions');
+        logger.warn({ reason: errorText(error) }, "could not save the members' versions");
       });
   }
 
-  /** Finds the index from which on the members run the known versions. */
+  /** Finds the index after which the members have run the known versions. */
   async #findSince(): Promise<void> {
     this.#since = Number.POSITIVE_INFINITY;
     this.#changes += 1;
@@ -157,25 +168,34 @@ export class SourceVersions {
     this.#keep();
   }
 
-  /** Resolves when the versions file is no longer being written. */
+  /** Resolves once no write of the versions file is in flight. */
   async idle(): Promise<void> {
     await this.#keeping;
   }
 }
 
-/** The order of their readings, of which the first is taken: it changes while a cluster is upgraded member by member. */
+/**
+ * Returns a comparison key for the order of the versions' readings, of which the first is used. The
+ * order changes during a rolling upgrade.
+ */
 function orderOf(versions: readonly string[]): string {
   return byWeight(versions).join();
 }
 
-/** Adds an era that has just ended, merged with the last one if that has the same versions, as after a restart. */
+/**
+ * Appends an era that has just ended. It is merged with the last one if their versions match, as
+ * they do after a restart.
+ */
 function withEra(eras: readonly VersionEra[], versions: readonly string[]): readonly VersionEra[] {
   const last = eras.at(-1);
   const isSame = last !== undefined && orderOf(last.versions) === orderOf(versions);
   return [...(isSame ? eras.slice(0, -1) : eras), { versions }].slice(-MAX_ERAS);
 }
 
-/** True when the era fits the cluster version: a cluster is of no newer line than any of its members. */
+/**
+ * Returns true if the era is possible at this cluster version, which is never newer than any
+ * member's minor version.
+ */
 function canBeOf(clusterVersion: string, { versions }: VersionEra): boolean {
   return (
     clusterVersion === '' ||
@@ -183,14 +203,18 @@ function canBeOf(clusterVersion: string, { versions }: VersionEra): boolean {
   );
 }
 
-/** How the members of the source apply entries, as far as it is known. */
+/**
+ * Builds the profile that describes how the source's members apply entries, as far as that is
+ * known.
+ */
 function profileOf(
   config: SourceConfig,
   versions: readonly string[],
   voters: number,
 ): SourceProfile {
   const { sourceElectionTimeout, sourceMaxLearners } = config;
-  // lessor minTTL: three halves of the election timeout, in whole seconds (etcdserver NewServer).
+  // The lessor's minTTL is 1.5 times the election timeout, rounded up to whole seconds (etcdserver
+  // NewServer).
   const minLeaseTtl = Math.ceil((3 * sourceElectionTimeout) / 2);
   return sourceProfile(versions, voters, minLeaseTtl, sourceMaxLearners);
 }

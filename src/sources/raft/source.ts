@@ -6,8 +6,9 @@ import { lookAtRaft } from './preflight/preflight.ts';
 import { meetSource } from './source-access.ts';
 
 /*
- * --source=raft: joins an etcd cluster as a learner, and reads its log. Read learner-session.ts for how the learner is
- * acquired, then raft-source.ts and source-link.ts. Replica mode uses the learner too.
+ * --source=raft joins an etcd cluster as a learner and reads its raft log. Start with
+ * learner-session.ts, which acquires the learner, then read raft-source.ts and source-link.ts.
+ * Replica mode uses the same learner.
  */
 export const raftSource: Source = {
   identify: meetSource,

@@ -10,21 +10,28 @@ import { type MadePicture, makePicture } from './snapshot.ts';
 import type { SourceAccess } from './source-access.ts';
 import { unprovenGap } from './source-history.ts';
 
-/** Interval of asking an idle source for its revision. */
+/** Interval at which an idle source is polled for its revision. */
 const LOOK_MS = 500;
 const VERIFY = "verify the source's history";
 
 interface ComparisonOptions {
   /** The last revision before the gap. */
   readonly gapAfter: number;
-  /** The revision that the destination has reached; 0 = none is known. */
+  /** Returns the revision of the destination's checkpoint; 0 = unknown. */
   readonly reached: () => number;
-  /** Called when the source is idle at this revision and the state differs: only a later revision can mend that. */
+  /**
+   * Called when the source is idle at this revision and the local state differs. A repair needs a
+   * later revision.
+   */
   readonly onDifferent: (revision: number) => void;
   readonly signal: AbortSignal;
 }
 
-/** Reads all keys of the source and fetches those that are missing here, while the watches deliver new events. */
+/**
+ * Scans all keys of the source and fetches those that are missing or outdated locally, while the
+ * watches deliver new events. Used after a gap, and for a first copy that does not use the source's
+ * database.
+ */
 export class Comparison {
   readonly #resources: WatchResources;
   readonly #access: SourceAccess;
@@ -34,7 +41,9 @@ export class Comparison {
   readonly #startedMs = performance.now();
   #done = 0;
   #total = 0;
-  /** False when the gap cannot be told from a restore: no key may be deleted then. */
+  /**
+   * False when the gap cannot be distinguished from a restore. No key may be deleted in that case.
+   */
   #isContinuous = true;
 
   private constructor(resources: WatchResources, access: SourceAccess, options: ComparisonOptions) {
@@ -46,9 +55,10 @@ export class Comparison {
   }
 
   /**
-   * Chooses the revision that keys are read at. The keys replace only a state that is older, so the revision has to be
-   * newer than all in our log; if need be, this waits for the source's next write. The watches then have to begin where
-   * the log ends. undefined = nothing is missing after all. Errors: the signal's reason, permanent ones of the client.
+   * Chooses the revision at which keys are read. A snapshot only replaces an older state, so the
+   * revision must be newer than everything in the local log; if necessary, this waits for the
+   * source's next write. The caller must then start the watches at the end of the log. Returns
+   * undefined if nothing turns out to be missing.
    */
   static async begin(
     resources: WatchResources,
@@ -62,14 +72,20 @@ export class Comparison {
     return comparison;
   }
 
-  /** Waits while the first copy is on its way into the state: keys are compared with it, and its users are kept. */
+  /**
+   * Waits until a pending first copy is loaded into the state: keys are compared with it, and its
+   * users are carried over.
+   */
   async #untilLoaded(): Promise<void> {
     const { state } = this.#resources.kept;
     const isLoaded = (): boolean => state.confirmed.index > 0 || this.#isBlank;
     await state.confirmedAdvanced.until(isLoaded, { signal: this.#signal });
   }
 
-  /** Waits until the source has a newer revision than we have. False = it is idle, and the state equals it. */
+  /**
+   * Waits until the source is ahead of the log and the destination. Returns false if it is idle and
+   * the state equals it.
+   */
   async #untilNewer(): Promise<boolean> {
     const { client, log } = this.#resources;
     const { state } = this.#resources.kept;
@@ -105,7 +121,7 @@ export class Comparison {
 
   async #ask(reader: RangeReader): Promise<number> {
     const { readable } = this.#resources;
-    const revision = await this.#retry('ask the source where it stands', () =>
+    const revision = await this.#retry("read the source's revision", () =>
       reader.begin(readable),
     );
     this.#access.questions.heard();
@@ -118,12 +134,14 @@ export class Comparison {
     const { gapAfter } = this.#options;
     const isBlank = this.#isBlank;
     await this.#ask(this.#reader);
-    // Checked after the revision is chosen, and before the log moves: the source may have been restored during the wait.
+    // Verify after choosing the revision and before advancing the log: the source may have been
+    // restored during the wait.
     await this.#retry(VERIFY, async () => {
       if (isBlank) await history.verifyFirstCopy(this.#signal);
       else this.#isContinuous = await history.verifyGap(gapAfter, this.#signal);
     });
-    // Events up to that revision may be missing in the log. Nothing is passed on until all keys were read.
+    // The log may lack events up to this revision, so nothing is committed until all keys have been
+    // read.
     if (isBlank) await log.reset(this.#reader.first);
     else log.append([], this.#reader.first);
   }
@@ -135,7 +153,12 @@ export class Comparison {
     return { step: 'reading', index, done: this.#done, total: this.#total, seconds };
   }
 
-  /** @param kept resolves when the log has all events up to a revision. Errors: those of makePicture */
+  /**
+   * Builds the snapshot. Throws SOURCE_HISTORY_DIVERGED if it would delete keys and a restore
+   * cannot be ruled out.
+   *
+   * @param waitForLog resolves when the log has all events up to a revision
+   */
   async run(kept: (revision: number) => Promise<void>): Promise<MadePicture> {
     const { state } = this.#resources.kept;
     const { history, questions, leases } = this.#access;
@@ -144,7 +167,7 @@ export class Comparison {
     const countSurvivor = (key: ByteString): void => {
       if (state.confirmedReader.getKeyHead(key) !== undefined) survivors += 1;
     };
-    // Deletions can be counted only against a state that no longer moves.
+    // Deletions can only be counted once the state has stopped advancing.
     if (!this.#isContinuous) {
       const isAtGap = (): boolean => state.confirmed.index >= gapAfter;
       await state.confirmedAdvanced.until(isAtGap, { signal: this.#signal });
@@ -174,14 +197,14 @@ export class Comparison {
   }
 
   /**
-   * Returns the users and roles that we have brought to the destination. Pages tell nothing of them, and a picture without
-   * them would have them deleted there.
+   * Returns the users and roles that were already replicated. Range reads do not include them, and
+   * a snapshot without them would delete them at the destination.
    */
   async #auth(): Promise<AuthState> {
     const { state, former } = this.#resources.kept;
     const { logger } = this.#resources.context;
     const before = this.#isBlank ? await former.read(logger) : undefined;
-    // The auth revision of another history must not pass for that of the source.
+    // An auth revision from another history must not be mistaken for the source's.
     return before === undefined ? state.auth : { ...before.auth, revision: 0 };
   }
 

@@ -8,7 +8,7 @@ import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
 import type { PictureWriter } from '../../storage/snapshot/key-snapshot-file.ts';
 import { fieldsOf, type KeyWalkOptions, keyOf, keyWalk } from './key-walk.ts';
 
-/** Most reads of single values that run at the same time. */
+/** Maximum number of concurrent single-key reads. */
 const FETCHES = 32;
 /** When more than one key in this many has changed, whole pages are cheaper than single values. */
 const CHANGED_SHARE = 8;
@@ -18,9 +18,12 @@ type RowSink = Pick<PictureWriter, 'add'>;
 
 export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry' | 'pageBytes'> {
   readonly ranges: readonly KeyRange[];
-  /** The keys that we hold, of whatever revision: only those that differ are fetched. undefined = we hold none. */
+  /**
+   * The local keys, at any revision. Only keys that differ from them are fetched; undefined = there
+   * are none.
+   */
   readonly held: Pick<StateReader, 'getKeyHead' | 'getKey'> | undefined;
-  /** Called with every key that the source has. */
+  /** Called for every key of the source. */
   readonly onKey?: ((key: ByteString) => void) | undefined;
   /** Called with the number of keys copied, and their total. */
   readonly onProgress: (keys: number, total: number) => void;
@@ -28,7 +31,7 @@ export interface CopyOptions extends Pick<KeyWalkOptions, 'reader' | 'retry' | '
 }
 
 export interface Copied {
-  /** IDs of the leases that keys name. */
+  /** IDs of the leases that the keys are attached to. */
   readonly leases: ReadonlySet<bigint>;
   /** Number of keys whose values were fetched. */
   readonly fetched: number;
@@ -37,9 +40,9 @@ export interface Copied {
 }
 
 /**
- * Copies all keys of some ranges into a picture. The mod revision of a key says whether we have it already: revisions
- * are never given twice. Errors: SOURCE_HISTORY_DIVERGED when our copy of a key is newer; those of `retry` and the file
- * system; the signal's reason.
+ * Copies all keys in the ranges into a snapshot. A revision is never reused, so a key's mod
+ * revision shows whether the local copy is current. Throws SOURCE_HISTORY_DIVERGED if the local
+ * copy of a key is newer than the source's.
  */
 export async function copyKeys(picture: RowSink, options: CopyOptions): Promise<Copied> {
   const copy = new KeyCopy(picture, options);
@@ -69,7 +72,8 @@ class KeyCopy implements Copied {
     const pages = keyWalk(range, { reader, retry, pageBytes, keysOnly });
     for await (const { rows, count, isKeysOnly } of pages) {
       if (onKey !== undefined) for (const row of rows) onKey(keyOf(row));
-      // The first page is asked for without an end: its count is of the whole range.
+      // The first page is requested up to the end of the range, so its count covers the whole
+      // range.
       if (this.#seen === before) this.#total += count;
       if (isKeysOnly) await this.#addChanged(rows);
       else await this.#addAll(rows);
@@ -97,7 +101,9 @@ class KeyCopy implements Copied {
     this.fetched += rows.length;
   }
 
-  /** Adds rows that were read without values: only keys that differ from our copy are fetched. */
+  /**
+   * Adds rows that were read without values, and fetches the keys that differ from the local copy.
+   */
   async #addChanged(rows: readonly Uint8Array[]): Promise<void> {
     const { held } = this.#options;
     const changed: ByteString[] = [];
@@ -111,14 +117,17 @@ class KeyCopy implements Copied {
         changed.push(key);
         continue;
       }
-      // Releases from 3.7 on name no lease without the value.
+      // Use the local record's lease: since 3.7, keys-only responses omit it.
       if (record.lease !== 0n) this.leases.add(record.lease);
       await this.#picture.add(encodeKeyValue({ key, ...record }));
     }
     await this.#addAll(await this.#fetch(changed));
   }
 
-  /** Fetches keys with their values. A key deleted meanwhile is left out: the watch reports its deletion. */
+  /**
+   * Fetches keys with their values. A key that was deleted in the meantime is skipped: the watch
+   * reports its deletion.
+   */
   async #fetch(keys: readonly ByteString[]): Promise<readonly Uint8Array[]> {
     const { reader, retry } = this.#options;
     const fetched: Uint8Array[] = [];
@@ -133,6 +142,6 @@ class KeyCopy implements Copied {
 
 /** The error for a key whose mod revision went down, which happens only when a backup was restored. */
 function wentBack(revision: number, held: KeyHead): SyncerError {
-  const text = `a key of the source was written last at revision ${revision}, and at ${held.modRevision} before`;
+  const text = `the mod revision of a key at the source went back from ${held.modRevision} to ${revision}`;
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }

@@ -20,15 +20,18 @@ interface Database {
   readonly landmark: Landmark | undefined;
 }
 
-/** True when all keys are watched. For a part of them the whole database is a waste, and puts others' keys on our disk. */
+/**
+ * Returns true when the whole keyspace is watched. Otherwise, downloading the database would be
+ * wasteful and would put unrelated keys on the local disk.
+ */
 export function isEverything([range]: readonly KeyRange[]): boolean {
   return range?.start === '' && range.end === undefined;
 }
 
 /**
- * A first copy by the source's database (Maintenance.Snapshot), which members give to root, and to everybody while auth
- * is off. That costs the source less than pages of keys do, and brings all leases, users and password hashes of one
- * revision. The watches begin after that revision.
+ * Makes the first copy by downloading the source's database (Maintenance.Snapshot), which requires
+ * the root role if auth is enabled. This costs the source less than paged reads, and provides all
+ * leases, users and password hashes at one revision. The watches start after that revision.
  */
 export class DatabaseCopy {
   readonly #resources: WatchResources;
@@ -49,14 +52,13 @@ export class DatabaseCopy {
   }
 
   /**
-   * Makes the database a pending snapshot, at whose revision our log begins. undefined = the database can't be fetched,
-   * and keys have to be read in pages. Errors: the signal's reason, permanent ones of the client, those of the log and
-   * the file system.
+   * Adds the database to the pending snapshots and resets the log to its revision. Returns
+   * undefined if the download fails; the caller must then read the keys in pages.
    */
   async run(signal: AbortSignal): Promise<MadePicture | undefined> {
     const { context, kept, log } = this.#resources;
     const { leases, questions, history } = this.#access;
-    const what = 'ask the source where it stands';
+    const what = "read the source's revision";
     const least = await questions.retry(what, () => history.check(), signal);
     let database: Database;
     try {
@@ -66,7 +68,7 @@ export class DatabaseCopy {
       const reason = errorText(error);
       context.logger.info(
         { reason },
-        'the database of the source is not to be had: reads its keys instead',
+        "could not download the source's database, reading its keys instead",
       );
       return undefined;
     }
@@ -84,7 +86,10 @@ export class DatabaseCopy {
     return { revision, keys: rows, fetched: rows, landmark };
   }
 
-  /** @param least the source's revision before the fetch: a member cut off from the others sends an older database */
+  /**
+   * @param minRevision the source's revision before the download; a partitioned member would send
+   *   an older database
+   */
   async #fetch(least: number, signal: AbortSignal): Promise<Database> {
     const onProgress = (bytes: number, ofBytes: number): void => {
       this.#done = bytes;
@@ -95,7 +100,7 @@ export class DatabaseCopy {
       await using handle = await open(file, 'r+');
       const [database] = await Promise.all([read(file), handle.sync()]);
       if (database.revision >= least) return database;
-      throw new Error(`it stands at revision ${database.revision}, the source at ${least}`);
+      throw new Error(`the database is at revision ${database.revision}, but the source had already reached ${least}`);
     } catch (error) {
       await rm(file, { force: true });
       throw error;
@@ -103,10 +108,9 @@ export class DatabaseCopy {
   }
 }
 
-/** Errors: those of SnapshotFile. */
 async function read(file: string): Promise<Database> {
   await using snapshot = await SnapshotFile.open(file);
-  if (!snapshot.meta.hasHash) throw new Error('it ends without its hash');
+  if (!snapshot.meta.hasHash) throw new Error('the database has no trailing hash, so it may be truncated');
   let rows = 0;
   for await (const leaf of snapshot.leaves(BucketName.Key)) rows += leaf.count;
   const leases: LeaseNews[] = [];
@@ -117,7 +121,10 @@ async function read(file: string): Promise<Database> {
   return { file, revision: snapshot.meta.revision, rows, leases, landmark };
 }
 
-/** The newest put that its own transaction does not delete again; undefined = there is none. */
+/**
+ * Returns the fingerprint of the newest put that its own transaction does not also delete, if there
+ * is one.
+ */
 async function newestPut(snapshot: SnapshotFile): Promise<Landmark | undefined> {
   const deleted = new Set<ByteString>();
   let deletedAt = 0;

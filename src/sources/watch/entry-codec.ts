@@ -8,17 +8,18 @@ import { Reader, WireError, Writer } from '../../etcd/wire/cursor.ts';
 import { EVENT_TAG } from './messages.ts';
 
 /*
- * The format of a revision, in memory and on disk: fields in any order and number, as in a protobuf message.
+ * The encoding of a revision, in memory and on disk. As in protobuf, fields may repeat and appear
+ * in any order.
  *
- *   1   Lease { 1 ID, 2 TTL }   a lease that the revision is the first to name
- *   11  Event                   as the source sent it
+ *   1   Lease { 1 ID, 2 TTL }   a lease that is first used in this revision
+ *   11  Event                   exactly as the source sent it
  */
 const LEASE_TAG = 0x0a;
 
 /** A lease and its TTL in seconds. */
 export type LeaseNews = readonly [id: bigint, ttl: number];
 
-/** The bytes of a revision, with leases in front. */
+/** Encodes a revision: its new leases, followed by its events. */
 export function stepData(events: Uint8Array, leases: readonly LeaseNews[]): Uint8Array {
   if (leases.length === 0) return events;
   const writer = new Writer(events.length + 32 * leases.length);
@@ -26,7 +27,7 @@ export function stepData(events: Uint8Array, leases: readonly LeaseNews[]): Uint
   return writer.raw(events).take();
 }
 
-/** IDs of the leases that keys are put with. Errors: WireError. */
+/** Returns the IDs of the leases that the events attach keys to. */
 export function leasesIn(events: Uint8Array): ReadonlySet<bigint> {
   const leases = new Set<bigint>();
   const reader = new Reader(events);
@@ -38,7 +39,7 @@ export function leasesIn(events: Uint8Array): ReadonlySet<bigint> {
   return leases;
 }
 
-/** The KeyValues of a revision's events, in order. Errors: WireError. */
+/** Yields the KeyValue of each event in a revision, in order. */
 export function* rowsIn(
   data: Uint8Array,
 ): Generator<{ readonly bytes: Uint8Array; readonly isPut: boolean }> {
@@ -65,20 +66,24 @@ export function* rowsIn(
 export interface Decided {
   readonly applied: Applied;
   /**
-   * True when a key's version does not follow from the one that we hold: an earlier event is missing. The changes of
-   * this revision are right all the same.
+   * True when a key's version does not follow from the local one, which means that an earlier event
+   * is missing. The changes of this revision are still correct.
    */
   readonly isAfterGap: boolean;
-  /** Leases that may have ended, or have been granted anew: they have lost a key, or are told with another TTL. */
+  /**
+   * Leases that may have expired or been granted again: they lost a key, or arrived with a
+   * different TTL.
+   */
   readonly leasesInDoubt: readonly bigint[];
 }
 
-/** Used again for each event. */
+/** Reused for every event, to avoid allocations. */
 const fields = new KeyValueFields();
 
 /**
- * Returns the changes that the events of a revision make to the state before it. A revision can have several events of
- * one key, as when a transaction deletes a range and puts a key in it: the last one counts. Pure. Errors: WireError.
+ * Computes the changes that a revision's events make to the preceding state. A revision can have
+ * several events for one key, as when a transaction deletes a range and puts a key in it; the last
+ * event wins. Pure. Throws WireError on malformed data.
  */
 export function decide(revision: number, data: Uint8Array, before: StateReader): Decided {
   const written = new Map<ByteString, Written>();
@@ -98,7 +103,7 @@ export function decide(revision: number, data: Uint8Array, before: StateReader):
       granted.add(id);
       continue;
     }
-    if (tag !== EVENT_TAG) throw new WireError(`field ${tag >>> 3} in a revision`, reader.pos);
+    if (tag !== EVENT_TAG) throw new WireError(`unexpected field ${tag >>> 3} in a revision`, reader.pos);
     const isPut = readEvent(part);
     const key = sliceToByteString(data, fields.keyStart, fields.keyEnd);
     const versionBefore = written.get(key)?.version ?? before.getKeyHead(key)?.version ?? 0;
@@ -120,7 +125,10 @@ interface Written {
   readonly record: Extract<Change, { kind: 'put' }>['record'] | undefined;
 }
 
-/** The record that `fields` were read from. A lease that had ended when we asked for it binds nothing. */
+/**
+ * Builds the record that `fields` describes. A lease that had expired before its TTL was looked up
+ * is dropped from it.
+ */
 function recordOf(
   data: Uint8Array,
   granted: ReadonlySet<bigint>,
@@ -132,7 +140,7 @@ function recordOf(
   return { createRevision, modRevision, version, lease: isLive ? lease : 0n, value };
 }
 
-/** @param left gets the leases that lose a key */
+/** @param detachedLeases collects the leases that lose a key */
 function changesOf(
   written: ReadonlyMap<ByteString, Written>,
   before: StateReader,
@@ -142,7 +150,7 @@ function changesOf(
   const deleted: ByteString[] = [];
   for (const [key, { record }] of written) {
     const head = before.getKeyHead(key);
-    // The state has this put already when a comparison has fetched the key.
+    // The state already has this put if a key comparison fetched it.
     if (record !== undefined && head?.modRevision === record.modRevision) continue;
     const previousLease = attachedLease(before, key, head);
     if (previousLease !== 0n && previousLease !== record?.lease) left.add(previousLease);
@@ -157,7 +165,7 @@ function changesOf(
   return [{ kind: 'delete-keys', keys: deleted.sort() }, ...puts];
 }
 
-/** Reads an event into `fields`; false = its key was deleted. */
+/** Reads an event into `fields`. Returns true for a put, false for a delete. */
 function readEvent(event: Reader): boolean {
   let isPut = true;
   while (!event.done) {

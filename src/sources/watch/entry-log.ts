@@ -4,32 +4,40 @@ import { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import type { RevisionPart } from './messages.ts';
 
 /*
- * An entry of the log holds revisions that came together, integers big-endian:
+ * Each record of the underlying SegmentedLog holds revisions that arrived together. Integers are
+ * big-endian:
  *
- *   n x { u48 revision, u48 length, data }      see entry-codec.ts; no data = no watched key changed up to there
+ *   n x { u48 revision, u48 length, data } see entry-codec.ts; no data = no watched key changed up
+ * to here
  *
- * An entry's index is only its number, and its term the last revision in it: so the log finds a revision as raft finds
- * a term.
+ * A record's index is only a sequence number. Its term is the last revision in it, so the log's
+ * lookup by term finds a revision.
  */
 const FIELDS_BYTES = 12;
-/** Target size of an entry; a single revision may be larger. */
+/** Target size of a record; a single revision may be larger. */
 const ENTRY_BYTES = 64 * 1024;
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Disk space is freed by whole segments, so a small log gets small segments. */
 const SEGMENTS_OF_FULL_LOG = 8;
 const TYPE = 0;
-/** Entries at the end of the log that are searched for a landmark: so many very rarely hold only deletes. */
+/**
+ * Number of trailing records that are searched for a history fingerprint. That many very rarely
+ * hold only deletes.
+ */
 const NEWEST_ENTRIES = 4;
 
-/** A revision of the source, as the pipeline takes it: its index is the revision. */
+/** One revision of the source, as a pipeline entry. Its index is the revision. */
 export interface RevisionStep extends Entry {
-  /** The revision's leases and events, see entry-codec.ts. `data` stays empty: a watch does not show requests. */
+  /**
+   * The revision's leases and events; see entry-codec.ts. `data` stays empty, because a watch does
+   * not show requests.
+   */
   readonly events: Uint8Array;
 }
 
 /**
- * The revisions that have come and the destination does not have yet. They are safe on disk whatever the source
- * compacts meanwhile, and however long the destination is away.
+ * The on-disk log of revisions that were received but have not reached the destination. It keeps
+ * them safe from the source's compactions while the destination is unavailable.
  */
 export class StepLog {
   readonly #log: SegmentedLog;
@@ -40,7 +48,6 @@ export class StepLog {
     this.#maxBytes = maxBytes;
   }
 
-  /** Errors: those of SegmentedLog.open. */
   static async open(
     dir: string,
     clusterId: bigint,
@@ -75,7 +82,7 @@ export class StepLog {
     return this.sizeBytes >= this.#maxBytes;
   }
 
-  /** Bytes that wait for the disk. */
+  /** Bytes that are not yet written to disk. */
   get unwrittenBytes(): number {
     return this.#log.unwrittenBytes;
   }
@@ -85,8 +92,8 @@ export class StepLog {
   }
 
   /**
-   * Appends revisions in order, all newer than the last one, and notes that nothing else came up to `upTo`. The bytes
-   * are copied. Errors: LOG_WRITE.
+   * Appends revisions, which must be ascending and newer than `last`, and records that there are no
+   * others up to `upTo`. The bytes are copied. Throws LOG_WRITE.
    */
   append(parts: readonly RevisionPart[], upTo: number): void {
     const last = parts.at(-1)?.revision ?? this.last;
@@ -106,12 +113,15 @@ export class StepLog {
     this.#log.append(entries);
   }
 
-  /** Resolves when all is on disk. Errors: LOG_WRITE. */
+  /** Resolves when everything appended is on disk. Throws LOG_WRITE. */
   async sync(): Promise<void> {
     await this.#log.sync();
   }
 
-  /** Reads the first revisions from `from` up to `to`, at least one; the log must cover them. Errors: LOG_DAMAGED. */
+  /**
+   * Reads revisions from `from` up to `to`, or the first few of them; at least one. The log must
+   * cover the range. Throws LOG_DAMAGED.
+   */
   async read(from: number, to: number, maxBytes: number): Promise<readonly RevisionStep[]> {
     const first = this.#log.terms.firstIndexOfTerm(from);
     const steps: RevisionStep[] = [];
@@ -131,7 +141,7 @@ export class StepLog {
     return steps;
   }
 
-  /** Returns the last revisions of the log, newest first; none after a reset. Errors: LOG_DAMAGED. */
+  /** Returns the last few revisions, newest first; none after a reset. */
   async newest(): Promise<readonly RevisionStep[]> {
     const { lastIndex, base } = this.#log;
     if (lastIndex <= base.index) return [];
@@ -140,12 +150,12 @@ export class StepLog {
     return (await this.read(first, this.last, Number.POSITIVE_INFINITY)).toReversed();
   }
 
-  /** Frees the revisions up to this one, which are not needed any more. */
+  /** Frees the space of revisions up to and including this one. */
   async trim(revision: number): Promise<void> {
     await this.#log.trim(this.#log.terms.firstIndexOfTerm(revision + 1) - 1);
   }
 
-  /** Drops everything, and begins anew after a revision. */
+  /** Discards the whole log and restarts it after a revision. */
   async reset(revision: number): Promise<void> {
     await this.#log.reset({ index: this.#log.lastIndex, term: revision });
   }

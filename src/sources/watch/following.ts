@@ -15,43 +15,49 @@ import { isRangeUnchanged } from './unchanged-range.ts';
 import { WatchFeed } from './watch-feed.ts';
 
 const GAP_TEXTS = {
-  compacted: 'the source has compacted events that had not arrived yet',
-  'too large': 'the next events of the source do not fit into one watch response',
-  'events lost': 'events of the source are missing',
+  compacted: 'the source compacted events before they were received',
+  'too large': "the source's next events do not fit into one watch response",
+  'events lost': 'events from the source are missing',
 } as const;
 
 /**
- * Keeps our log of the source's events complete. All keys are read for the first copy; whenever events are missing, the
- * watches begin anew and the keys that differ are fetched. See WatchFeed for how events come, DatabaseCopy and
- * makePicture for how keys come.
+ * Keeps the local log of the source's events complete. It reads all keys for the first copy.
+ * Whenever events are missing, it restarts the watches and fetches the keys that differ. WatchFeed
+ * receives the events; DatabaseCopy and KeyComparison read the keys.
  */
 export class Following {
   readonly #resources: WatchResources;
   readonly #access: SourceAccess;
   readonly #consumer: SourceConsumer;
   readonly #questions: Questions;
-  /** Notified when a read of all keys begins, or turns out to be unnecessary, or has to wait for a later revision. */
+  /**
+   * Notified when a full read starts, turns out to be unnecessary, or has to wait for a later
+   * revision.
+   */
   readonly #gapAssessed = new Condition();
   #feed: WatchFeed | undefined;
-  /** Ends the watches that run. */
+  /** Aborted to stop the current set of watches. */
   #epoch = new AbortController();
   #committed = 0;
-  /** The read of all keys that is under way. */
+  /** The full read in progress. */
   #reading: Comparison | DatabaseCopy | undefined;
-  /** True when part of a revision came too late while all keys were compared. */
+  /** True when part of a revision arrived late during a key comparison. */
   #isLate = false;
-  /** The revision at which all keys were compared or read last. */
+  /** The revision of the last full read or key comparison. */
   #comparedAt = 0;
-  /** The source's revision at the last `look` that found no events missing. */
+  /** The source's revision at the last `poll` that found no missing events. */
   #lookedAt = 0;
-  /** The revision after one at which the state is known to differ: until it has come, we are not caught up. */
+  /**
+   * If the state is known to differ at some revision, the next one. Replication is not caught up
+   * until that arrives.
+   */
   #needed = 0;
   /** The newest revision with events that this process has received. */
   #writtenAt = 0;
   #comparisons = 0;
   #fullPauses = 0;
   #receivedBytes = 0;
-  /** A look ahead of its time, for events that wait for it. */
+  /** An early poll in flight, started because events are held back until it completes. */
   #looking: Promise<void> | undefined;
 
   constructor(resources: WatchResources, access: SourceAccess, consumer: SourceConsumer) {
@@ -71,17 +77,17 @@ export class Following {
     return Math.max(this.#writtenAt, this.#comparedAt);
   }
 
-  /** How often all keys were compared, without the first copy. */
+  /** Number of key comparisons, excluding the first copy. */
   get comparisons(): number {
     return this.#comparisons;
   }
 
-  /** How often the watches were paused because the log was full. */
+  /** Number of times the watches were paused because the log was full. */
   get fullPauses(): number {
     return this.#fullPauses;
   }
 
-  /** Progress of the read of all keys; undefined = none is under way. */
+  /** Progress of the current full read, if there is one. */
   get progress(): PictureProgress | undefined {
     return this.#reading?.progress;
   }
@@ -90,17 +96,20 @@ export class Following {
     return this.#receivedBytes + (this.#feed?.receivedBytes ?? 0);
   }
 
-  /** The member that has sent the last message of a watch; 0 = none has. */
+  /** The member that sent the last watch message; 0 = none yet. */
   get memberId(): bigint {
     return this.#feed?.header?.memberId ?? 0n;
   }
 
-  /** True while the source can send to us: all watches are open, or its database comes. */
+  /** True while all watches are open, or the source's database is being downloaded. */
   get isOpen(): boolean {
     return this.#feed?.isOpen === true || this.#reading instanceof DatabaseCopy;
   }
 
-  /** Follows the source until we stop. Errors: permanent ones of the client, those of the log and the disk. */
+  /**
+   * Follows the source until the consumer's signal is aborted. Rejects on permanent client errors
+   * and on disk errors.
+   */
   async run(): Promise<void> {
     const { signal } = this.#consumer;
     const { worth, log } = this.#resources;
@@ -122,9 +131,9 @@ export class Following {
   }
 
   /**
-   * Asks the source for its revision, and checks whether events can be missing. If the revision that our log had at the
-   * last look is not compacted yet, all compacted events had come to us before. Some releases lose events that are
-   * compacted before they were sent, and don't say so.
+   * Reads the source's revision and checks whether events may be missing. Some etcd versions
+   * silently lose events that are compacted before they were sent. If the revision that the log had
+   * at the previous poll is not compacted yet, every compacted event had already been received.
    */
   async look(): Promise<number | undefined> {
     const { errors } = this.#resources.context;
@@ -144,9 +153,9 @@ export class Following {
   }
 
   /**
-   * Returns the revision that the log has to reach to hold all of the source's `revision`. A cut-over must not end between a
-   * loss of events and the check that finds it, nor before it is known whether keys differ: this waits for both. Errors:
-   * those of the client, the signal's reason.
+   * Returns the revision that the log must reach to contain everything up to the source's
+   * `revision`. A promotion must not complete between a loss of events and the check that detects
+   * it, nor before it is known whether keys differ, so this waits for both.
    */
   async barrier(revision: number, signal: AbortSignal): Promise<number> {
     const { worth, log } = this.#resources;
@@ -156,14 +165,15 @@ export class Following {
       this.#reading === undefined &&
       Math.max(revision, this.#needed) <= log.last;
     await this.#gapAssessed.until(() => !isInDoubt(), { signal });
-    // The source's last writes may be of keys that we do not watch.
+    // The source's latest writes may be to unwatched keys, which produce no events.
     this.#feed?.hurryTo(revision);
     return Math.max(revision, this.#needed);
   }
 
   /**
-   * Handles a revision before which an event is missing. Resolves when a process that restarts would know it; undefined =
-   * a comparison has covered that revision. Errors: DATA_DIR.
+   * Handles an event that is missing before `revision`. Resolves once the gap is recorded on disk,
+   * so that it survives a restart. Returns undefined if a key comparison already covers the
+   * revision.
    */
   gapBefore(revision: number): Promise<void> | undefined {
     if (revision <= this.#comparedAt) return undefined;
@@ -171,14 +181,17 @@ export class Following {
     return this.#resources.worth.note();
   }
 
-  /** Frees the part of the log that the state has on disk, and reads on if the watches waited for that. Errors: those of the log. */
+  /**
+   * Trims the log up to the state's durable position, and resumes watches that were waiting for
+   * space.
+   */
   async trim(): Promise<void> {
     const { kept, log } = this.#resources;
     await log.trim(kept.state.durable.index);
     this.#feed?.roomMade();
   }
 
-  /** Runs the watches once, and reads all keys when that is needed. */
+  /** Runs one set of watches, together with a full read if one is needed. */
   async #watch(signal: AbortSignal): Promise<void> {
     const { worth, ranges } = this.#resources;
     if (worth.broken === 'first copy' && isEverything(ranges)) await this.#copyDatabase(signal);
@@ -211,14 +224,14 @@ export class Following {
         this.#needed = revision + 1;
         this.#gapAssessed.notify();
         const text =
-          'keys differ from those of the source, which rests: write any key there to have them mended';
+          'keys differ from those of the source, which is idle: write any key at the source to trigger the repair';
         errors.report(new SyncerError('SOURCE_EVENTS_LOST', text));
       },
     };
     const comparison = await Comparison.begin(this.#resources, this.#access, options);
     if (comparison === undefined) {
       this.#comparisons += 1;
-      // `mended` takes effect at once, even if its write to disk then fails.
+      // `markResynced` takes effect immediately, even if its write to disk fails later.
       const saved = worth.mended(log.last, undefined);
       this.#gapAssessed.notify();
       await saved;
@@ -258,7 +271,7 @@ export class Following {
       onFull: () => {
         this.#fullPauses += 1;
         errors.report(
-          new SyncerError('LOG_FULL', 'the local log is full: events stay at the source'),
+          new SyncerError('LOG_FULL', 'the local log is full: watches are paused until the destination catches up'),
         );
       },
       onWaiting: () => {
@@ -281,7 +294,7 @@ export class Following {
     if (this.#isLate) this.#lost('events lost');
   }
 
-  /** Runs a read of all keys, and tells the pipeline of the picture if the read makes one. */
+  /** Runs a full read, and notifies the pipeline if it produces a snapshot. */
   async #readAll(
     reading: Comparison | DatabaseCopy,
     run: () => Promise<MadePicture | undefined>,
@@ -312,31 +325,35 @@ export class Following {
     this.#consumer.onCommitted(revision);
   }
 
-  /** Handles parts of a revision that came after the revision had gone to the log without them. */
+  /** Handles parts that arrived after their revision was appended to the log without them. */
   #late(): void {
-    // A comparison under way may have read its keys before the late revision.
+    // A comparison in progress may have read its keys before the late revision.
     if (this.#resources.worth.broken === undefined) this.#lost('events lost');
     else this.#isLate = true;
   }
 
-  /** Handles missing events: the watches begin anew, and all keys are compared. */
+  /** Handles missing events by restarting the watches and comparing all keys. */
   #lost(reason: keyof typeof GAP_TEXTS): void {
     const { worth } = this.#resources;
     if (this.#epoch.signal.aborted) return;
-    // A comparison that is under way has to begin anew, too: no events tell how the keys it has read have changed.
+    // A comparison in progress must restart too: without the events, changes to the keys it has
+    // already read are unknown.
     worth.broken ??= reason;
     const text = `${GAP_TEXTS[reason]}: comparing all keys instead`;
     this.#resources.context.errors.report(new SyncerError('SOURCE_EVENTS_LOST', text, { reason }));
     this.#epoch.abort();
   }
 
-  /** Returns true when a release that may lose events has compacted past the revision known to be whole. */
+  /**
+   * Returns true when an etcd version that can lose events has compacted past the last revision
+   * known to be complete.
+   */
   async #hasLost(): Promise<boolean> {
     const { log, worth } = this.#resources;
     if (worth.broken !== undefined || this.#questions.faults?.losesEvents !== true) return false;
     const released = log.last;
     const isCompacted = await this.#questions.isCompacted(worth.whole);
-    // Another check has found the loss meanwhile.
+    // A concurrent check has already detected the loss.
     if (worth.broken !== undefined) return true;
     if (isCompacted) {
       this.#lost('events lost');
@@ -348,8 +365,9 @@ export class Following {
   }
 
   /**
-   * The highest progress that counts. Where events may be lost, our log must not reach the source's revision unchecked:
-   * a comparison needs a revision newer than the log's last.
+   * The highest revision for which a progress notification is accepted. If the source can lose
+   * events, the log must not reach the source's revision unchecked, because a key comparison needs
+   * a revision newer than the log's last.
    */
   get #mostProgress(): number {
     return this.#questions.faults?.losesEvents === false

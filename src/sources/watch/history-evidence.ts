@@ -1,9 +1,10 @@
 /*
- * Recognizes a source that was restored from a backup under its old cluster ID. Pure.
+ * Detects a source that was restored from a backup under its old cluster ID. Pure.
  *
- * A raft entry creates at most one revision, so within one history the revision never gains on the raft index. A restore
- * starts a new raft log at the backup's revision, plus --bump-revision, which breaks that rule. Unlike a key's history,
- * this evidence survives compaction.
+ * A raft entry creates at most one revision, so within one history the revision never grows faster
+ * than the raft index. A restore starts a new raft log at the backup's revision, plus
+ * --bump-revision, which breaks that rule. Unlike a key's history, this evidence survives
+ * compaction.
  */
 
 /** The header of a linearizable read. */
@@ -18,30 +19,38 @@ export interface SourceHeader {
 export interface RaftPosition {
   readonly revision: number;
   readonly index: number;
-  /** The member that reported it, in hex; undefined = not known. */
+  /** The member that reported it, in hex, if known. */
   readonly memberId?: string;
 }
 
 export interface Observation extends SourceHeader {
-  /** undefined = the source does not show its raft index to our user. */
+  /** undefined = the source user cannot read the raft index. */
   readonly raft: RaftPosition | undefined;
 }
 
-/** What is stored about the source's history. At raft index `index` its revision was at most `revision`. */
+/**
+ * The stored record of the source's history: at raft index `index`, its revision was at most
+ * `revision`.
+ */
 export interface HistoryRecord extends SourceHeader {
-  /** 0 = not known. */
+  /** 0 = unknown. */
   readonly index: number;
-  /** The source's present raft log began at this revision or later. */
+  /** The source's current raft log started at this revision or later. */
   readonly logStart: number;
 }
 
 export interface KnownHistory {
   readonly record: HistoryRecord | undefined;
-  /** Revisions that the source is known to have had: those of our log and of the destination. 0 = none. */
+  /**
+   * Revisions that the source is known to have reached: the local log's and the destination's. 0 =
+   * none.
+   */
   readonly revisions: readonly number[];
 }
 
-/** Says why an observation cannot belong to the known history; undefined = it can. */
+/**
+ * Returns the reason why an observation cannot belong to the known history, or undefined if it can.
+ */
 export function contradiction(known: KnownHistory, seen: Observation): string | undefined {
   const { record, revisions } = known;
   const highest = Math.max(record?.revision ?? 0, ...revisions);
@@ -62,13 +71,21 @@ export function contradiction(known: KnownHistory, seen: Observation): string | 
     .find(reason => reason !== undefined);
 }
 
-/** Says why a raft log that began at `logStart` cannot continue from our `revision`; undefined = it can. */
+/**
+ * Returns the reason why a raft log that started at `logStart` cannot continue from `revision`, or
+ * undefined if it can.
+ */
 export function logStartsAfter(logStart: number, revision: number): string | undefined {
   if (revision === 0 || logStart <= revision) return undefined;
   return `the source's raft log begins at revision ${logStart} or later, and replication had reached revision ${revision}, so the source was restored from a backup in between`;
 }
 
-/** @param after a header that was read after `seen`: its revision covers the raft index of `seen` */
+/**
+ * Merges an observation into the stored record.
+ *
+ * @param after a header read after the observation, so that its revision covers the observed raft
+ *   index
+ */
 export function recordOf(
   before: HistoryRecord | undefined,
   { raft }: Observation,
@@ -79,10 +96,15 @@ export function recordOf(
   return { ...after, index: Math.max(raft?.index ?? 0, before?.index ?? 0), logStart };
 }
 
-/** @param upToDate a member that has just served a linearizable read */
+/**
+ * Returns true when the revision has grown by more than the raft index.
+ *
+ * @param upToDateMember a member that has just served a linearizable read
+ */
 function outruns(now: RaftPosition, before: RaftPosition, upToDate: string): boolean {
   const revisions = now.revision - before.revision;
-  // A member that lags proves nothing. It may have the same revision: logins and lease grants move only the index.
+  // A lagging member proves nothing. It may even have the same revision: logins and lease grants
+  // only advance the index.
   const isCurrent = revisions > 0 || (revisions === 0 && now.memberId === upToDate);
   return isCurrent && revisions > now.index - before.index;
 }

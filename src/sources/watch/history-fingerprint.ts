@@ -6,7 +6,10 @@ import { rowsIn } from './entry-codec.ts';
 import { fieldsOf, keyOf } from './key-walk.ts';
 import { readRangePage } from './messages.ts';
 
-/** A key as the source had it at one revision. History does not change, so this holds until it is compacted. */
+/**
+ * A key as the source had it at one revision. History is immutable, so the same read must give the
+ * same result until that revision is compacted.
+ */
 export interface Landmark {
   readonly key: ByteString;
   readonly revision: number;
@@ -14,7 +17,10 @@ export interface Landmark {
   readonly hash: string;
 }
 
-/** The last put of a revision that the same revision does not delete; undefined = there is none. Errors: WireError. */
+/**
+ * Returns the fingerprint of a revision's last put that the same revision does not delete, if there
+ * is one.
+ */
 export function landmarkOf(revision: number, events: Uint8Array): Landmark | undefined {
   const deleted = new Set<ByteString>();
   for (const { bytes, isPut } of [...rowsIn(events)].reverse()) {
@@ -24,21 +30,22 @@ export function landmarkOf(revision: number, events: Uint8Array): Landmark | und
   return undefined;
 }
 
-/** @param row a KeyValue as the source had it at the revision */
+/** @param row an encoded KeyValue, as the source had it at `revision` */
 export function landmarkAt(revision: number, row: Uint8Array): Landmark {
   return { key: keyOf(row), revision, hash: hashOf(row) };
 }
 
 /**
- * Says how the source differs from a landmark: after a restore and new writes it has other keys at the same revisions.
- * undefined = it does not differ, or has compacted that revision.
+ * Returns a description of the mismatch if the source no longer matches a fingerprint. After a
+ * restore and new writes, the same revisions hold different keys. Returns undefined if it matches,
+ * or if the revision is compacted.
  */
 export async function contradictsLandmark(
   client: Pick<EtcdClient, 'rangeBytes'>,
   landmark: Landmark,
 ): Promise<string | undefined> {
   if (await isThere(client, landmark)) return undefined;
-  return `the source now has other data at revision ${landmark.revision} than it had before`;
+  return `the source's data at revision ${landmark.revision} has changed since it was replicated`;
 }
 
 async function isThere(
@@ -56,7 +63,10 @@ async function isThere(
   }
 }
 
-/** Hashes a row without its lease: a release may name the lease in one answer and not in another. */
+/**
+ * Hashes a row without its lease, which some etcd versions include in one response and omit from
+ * another.
+ */
 function hashOf(row: Uint8Array): string {
   const { createRevision, modRevision, version, valueStart, valueEnd } = fieldsOf(row);
   return createHash('sha256')

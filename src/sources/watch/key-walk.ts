@@ -7,20 +7,26 @@ import { PAGE_BYTES, Pager } from '../../mirror/writer/pager.ts';
 import type { RangePage } from './messages.ts';
 import type { RangeReader } from './range-reader.ts';
 
-/** etcd limits a page by count only, and builds it in memory: this bounds what large values after small ones cost it. */
+/**
+ * etcd limits a page only by key count and builds it in memory. This bounds its cost when large
+ * values follow small ones.
+ */
 const MOST_KEYS = 1_000;
-/** A page of several keys that exceeds this is cancelled at its first bytes, and requested again with fewer keys. */
+/**
+ * A multi-key page above this size is cancelled as it starts to arrive, and requested again with
+ * fewer keys.
+ */
 const MAX_PAGE_BYTES = 8 * PAGE_BYTES;
 const SHRINK_FACTOR = 16;
 const NO_KEY = '' as ByteString;
 
 export interface KeyWalkOptions {
   readonly reader: RangeReader;
-  /** Called for each page; true = values are not wanted. */
+  /** Called for each page; true = omit the values. */
   readonly keysOnly: () => boolean;
-  /** Replaces PAGE_BYTES. */
+  /** Overrides PAGE_BYTES. */
   readonly pageBytes?: number | undefined;
-  /** Repeats an attempt while the source is away. */
+  /** Retries an attempt while the source is unavailable. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
 }
 
@@ -28,10 +34,7 @@ export interface WalkedPage extends RangePage {
   readonly isKeysOnly: boolean;
 }
 
-/**
- * Yields all keys of a range, ascending, in pages of bounded size: each is asked for while the caller is busy with the
- * one before. Errors: those of `retry`.
- */
+/** Yields all keys of a range in ascending order, in pages of bounded size. Prefetches one page. */
 export async function* keyWalk(
   range: KeyRange,
   options: KeyWalkOptions,
@@ -43,7 +46,8 @@ export async function* keyWalk(
   while (next !== undefined) {
     const page = await next;
     next = readNext();
-    // The next round awaits this page and sees its failure; until then that must not count as unhandled.
+    // The next iteration awaits this page and sees its failure. Until then, it must not be an
+    // unhandled rejection.
     next?.catch(() => undefined);
     if (page.rows.length > 0) yield page;
   }
@@ -77,10 +81,10 @@ async function readPage(
   return { ...page, isKeysOnly };
 }
 
-/** Used again for each row. */
+/** Reused for every row, to avoid allocations. */
 const fields = new KeyValueFields();
 
-/** The fields of a row, valid until the next call. Errors: WireError. */
+/** Decodes a row. The result is valid only until the next call. */
 export function fieldsOf(row: Uint8Array): KeyValueFields {
   fields.read(new Reader(row));
   return fields;

@@ -1,32 +1,37 @@
 import type { RevisionPart } from './messages.ts';
 
-/** Time after which the events that a progress notification may have overtaken have come. */
+/** Time within which events that a progress notification overtook are assumed to arrive. */
 const OVERTAKEN_MS = 1_000;
 
-/** The progress of one watch, and its revisions that wait for the other watches. */
+/**
+ * The state of one watch: its progress, and its revisions that are waiting for the other watches.
+ */
 interface Lane {
-  /** Revision of the last event that came. */
+  /** Revision of the last event received. */
   seen: number;
-  /** All events of the watch up to this revision are here, as far as the source says. */
+  /** According to the source, all events of this watch up to this revision have been received. */
   shown: number;
   readonly waiting: RevisionPart[];
   waitingBytes: number;
-  /** A progress notification that may have overtaken events, and when it came. */
+  /**
+   * An unconfirmed progress notification, which may have overtaken events, and its arrival time.
+   */
   claim: { readonly revision: number; readonly atMs: number } | undefined;
 }
 
-/** The revisions that `take` passes on. */
+/** The result of `release`. */
 export interface Released {
-  /** Revisions newer than all that were released before, in order, each once. */
+  /** Revisions newer than all that were released before, in order and without duplicates. */
   readonly whole: readonly RevisionPart[];
   /** Parts of revisions that were already released without them. */
   readonly late: readonly RevisionPart[];
 }
 
 /**
- * Brings the revisions of several watches, each of one range of keys, into one order. A source transaction over several
- * ranges is one revision, of which each watch sends its part at its own time: a revision is whole when every watch has
- * reached it. Pure.
+ * Merges the events of several watches, one per key range, into one sequence of revisions. A
+ * transaction that spans several ranges is one revision, but each watch delivers its part
+ * independently, so a revision is complete only when every watch has reached it. A "lane" is the
+ * state of one watch, addressed by the index of its range. Pure.
  */
 export class Lanes {
   readonly #lanes: readonly Lane[];
@@ -44,22 +49,22 @@ export class Lanes {
     this.#released = from;
   }
 
-  /** The revision up to which everything was released. */
+  /** The revision up to which everything has been released. */
   get released(): number {
     return this.#released;
   }
 
-  /** The highest revision that any of the watches has shown. */
+  /** The highest revision that any watch has reached. */
   get highest(): number {
     return Math.max(...this.#lanes.map(({ shown }) => shown));
   }
 
-  /** Returns the revision up to which all events of a watch are here. */
+  /** Returns the revision up to which all events of a watch have been received. */
   shownBy(lane: number): number {
     return this.#laneAt(lane).shown;
   }
 
-  /** Returns the bytes of a watch's revisions that wait for other watches. */
+  /** Returns the size of a watch's revisions that are waiting for other watches. */
   waitingBytesOf(lane: number): number {
     return this.#laneAt(lane).waitingBytes;
   }
@@ -70,9 +75,10 @@ export class Lanes {
   }
 
   /**
-   * Takes what a watch has sent. Revisions that it has sent before are dropped, as some releases send them again.
+   * Adds what a watch has delivered. Duplicate revisions, which some etcd versions send, are
+   * dropped.
    *
-   * @param progress a revision up to which the watch has no other events
+   * @param progress a revision up to which the watch has no further events
    */
   add(lane: number, parts: readonly RevisionPart[], progress = 0): void {
     const to = this.#laneAt(lane);
@@ -86,8 +92,9 @@ export class Lanes {
   }
 
   /**
-   * Takes a progress notification of a release that may send it before the events that it covers. It counts when another one
-   * follows OVERTAKEN_MS later with nothing in between: the stream was alive all that time, and had nothing to send.
+   * Adds a progress notification from an etcd version that may send it before the events it covers.
+   * It is accepted once another follows OVERTAKEN_MS later with no events in between: the stream
+   * was then alive all that time and had nothing to send.
    */
   claim(lane: number, revision: number, nowMs: number): void {
     const to = this.#laneAt(lane);
@@ -103,7 +110,10 @@ export class Lanes {
     to.shown = Math.max(to.shown, revision);
   }
 
-  /** Drops a watch's claim: events have come since, its stream is a new one, or it is not read. */
+  /**
+   * Discards a watch's unconfirmed progress claim, because events have arrived since, or its stream
+   * is new or paused.
+   */
   doubt(lane: number): void {
     this.#laneAt(lane).claim = undefined;
   }
@@ -111,7 +121,8 @@ export class Lanes {
   /**
    * Releases the revisions that every watch has reached.
    *
-   * @param least release up to this revision in any case; other parts of these revisions may then come late
+   * @param forceUpTo release up to this revision regardless; other parts of these revisions may
+   *   then arrive late
    */
   take(least = 0): Released {
     const upTo = Math.max(least, Math.min(...this.#lanes.map(({ shown }) => shown)));
@@ -128,7 +139,7 @@ export class Lanes {
     }
     const before = this.#released;
     this.#released = Math.max(before, upTo);
-    // Mostly one watch tells each revision once, and in order.
+    // Fast path: a single watch normally delivers each revision once, in order.
     const isInOrder = (parts[0]?.revision ?? upTo) > before;
     if (this.#lanes.length === 1 && isInOrder) return { whole: parts, late: [] };
     const late = parts.filter(({ revision }) => revision <= before);

@@ -7,19 +7,19 @@ const LOOKUPS_IN_FLIGHT = 64;
 
 export interface LeaseBookOptions {
   readonly client: Pick<EtcdClient, 'leaseTimeToLive'>;
-  /** Repeats an attempt while the source is away. */
+  /** Retries an attempt while the source is unavailable. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
 }
 
 /**
- * The known leases of the source. A watch gives only the ID of a key's lease, so the TTL is asked for and remembered.
- * Errors of all methods: those of `retry`.
+ * Caches the TTLs of the source's leases. A watch event carries only the lease ID, so the TTL has
+ * to be looked up.
  */
 export class LeaseBook {
   readonly #options: LeaseBookOptions;
   /** TTLs in seconds. */
   readonly #ttls = new Map<bigint, number>();
-  /** Leases that our log or the state already has: a restart from there knows them. */
+  /** Leases that are already in the log or the state, and so are known after a restart. */
   readonly #told = new Set<bigint>();
 
   constructor(options: LeaseBookOptions) {
@@ -31,7 +31,7 @@ export class LeaseBook {
     return this.#ttls;
   }
 
-  /** Notes leases that the state or a pending snapshot already has. */
+  /** Registers leases that are already in the state or in a pending snapshot. */
   know(leases: Iterable<LeaseNews>): void {
     for (const [id, ttl] of leases) {
       this.#ttls.set(id, ttl);
@@ -39,7 +39,10 @@ export class LeaseBook {
     }
   }
 
-  /** Returns the leases that the log must get before keys name them. An ended one is left out: its keys go next. */
+  /**
+   * Returns the leases that must be written to the log before keys refer to them, and marks them as
+   * recorded. Expired leases are skipped: the deletion of their keys follows.
+   */
   async news(ids: ReadonlySet<bigint>): Promise<readonly LeaseNews[]> {
     const untold = [...ids].filter(id => !this.#told.has(id));
     if (untold.length === 0) return [];
@@ -48,7 +51,7 @@ export class LeaseBook {
     return news;
   }
 
-  /** Returns the TTLs of these leases; a lease that the source no longer has is left out. */
+  /** Returns the TTLs of these leases, skipping those that the source no longer has. */
   async ttls(ids: Iterable<bigint>): Promise<readonly LeaseNews[]> {
     const wanted = [...ids];
     const asked = await this.#ask(wanted.filter(id => !this.#ttls.has(id)));
@@ -59,7 +62,10 @@ export class LeaseBook {
     });
   }
 
-  /** Asks the source for the TTLs of these leases again; 0 = the lease has ended, and is forgotten. */
+  /**
+   * Looks up the TTLs again. A TTL of 0 means that the lease is gone, and removes it from the
+   * cache.
+   */
   async refresh(ids: readonly bigint[]): Promise<readonly LeaseNews[]> {
     const answers = await this.#ask(ids);
     for (const [id, ttl] of answers) {
@@ -72,13 +78,14 @@ export class LeaseBook {
     return answers;
   }
 
-  /** Asks the source for the granted TTLs; 0 = the lease has ended. */
+  /** Looks up the granted TTLs at the source; 0 = the lease is gone. */
   async #ask(ids: readonly bigint[]): Promise<readonly LeaseNews[]> {
     const { client, retry } = this.#options;
     const answers: LeaseNews[] = [];
     await inParallel(ids, LOOKUPS_IN_FLIGHT, async id => {
-      const { granted } = await retry('ask for a lease', () => leaseTimes(client, id));
-      // The time left says nothing: a lease that is overdue lives on when the leader changes before it is revoked.
+      const { granted } = await retry('look up a lease', () => leaseTimes(client, id));
+      // Ignore the remaining TTL: an overdue lease survives if the leader changes before revoking
+      // it.
       answers.push([id, granted]);
     });
     return answers;

@@ -2,16 +2,17 @@ import { KeyValueFields } from '../../etcd/wire/backend.ts';
 import { Reader, WireError } from '../../etcd/wire/cursor.ts';
 
 /*
- * Readers for the source's answers that decode little: events and rows stay bytes until they are needed, and go to our
- * disk as they came.
+ * Minimal decoders for the source's responses. Events and rows stay encoded until they are needed,
+ * and are written to disk as received.
  *
- *   WatchResponse   1 header, 2 watch_id, 3 created, 4 canceled, 5 compact_revision, 6 cancel_reason, 7 fragment, 11 events*
+ *   WatchResponse 1 header, 2 watch_id, 3 created, 4 canceled, 5 compact_revision, 6 cancel_reason,
+ * 7 fragment, 11 events*
  *   Event           1 type (0 put, 1 delete), 2 kv, 3 prev_kv
  *   RangeResponse   1 header, 2 kvs*, 3 more, 4 count
  *   ResponseHeader  1 cluster_id, 2 member_id, 3 revision, 4 raft_term
  */
 
-/** The tag of an event in a WatchResponse, and in a revision in our log. */
+/** The protobuf tag of an event, both in a WatchResponse and in the local log. */
 export const EVENT_TAG = 0x5a;
 
 export interface Header {
@@ -20,7 +21,10 @@ export interface Header {
   readonly revision: number;
 }
 
-/** The events of one revision in one watched range: `events` fields of a WatchResponse, one behind the other. */
+/**
+ * The events of one revision in one watched range, as consecutive `events` fields of a
+ * WatchResponse.
+ */
 export interface RevisionPart {
   readonly revision: number;
   readonly bytes: Uint8Array;
@@ -38,10 +42,12 @@ export interface WatchMessage {
 
 const NO_HEADER: Header = { clusterId: 0n, memberId: 0n, revision: 0 };
 
-/** Used again for each event: most are only looked at. */
+/** Reused for every event, to avoid allocations. */
 const fields = new KeyValueFields();
 
-/** Errors: WireError. */
+/**
+ * Decodes a WatchResponse and groups its events by revision. Throws WireError on malformed data.
+ */
 export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   const reader = new Reader(bytes);
   const events = new PartReader(bytes);
@@ -64,12 +70,15 @@ export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   return { header, isCreated, isCanceled, compactRevision, cancelReason, parts };
 }
 
-/** Fragments are not requested, and a revision that continued in the next message would be applied in part. */
+/**
+ * Fragments are never requested. A revision that continued in the next message would be applied
+ * only in part.
+ */
 function refuseFragment(reader: Reader): void {
-  if (reader.bool()) throw new WireError('a fragment that was not requested', reader.pos);
+  if (reader.bool()) throw new WireError('unexpected fragmented watch response', reader.pos);
 }
 
-/** Groups events, which come in the order of revisions, without copying them. */
+/** Groups events by revision without copying them. Events must be in revision order. */
 class PartReader {
   readonly #bytes: Uint8Array;
   readonly #parts: RevisionPart[] = [];
@@ -84,14 +93,14 @@ class PartReader {
   add(start: number, event: Reader, end: number): void {
     const revision = revisionOf(event);
     if (revision < this.#revision) {
-      throw new WireError(`revision ${revision} behind ${this.#revision}`, start);
+      throw new WireError(`events out of order: revision ${revision} after ${this.#revision}`, start);
     }
     if (revision > this.#revision) {
       this.#close();
       this.#start = start;
       this.#revision = revision;
     } else if (start !== this.#end) {
-      throw new WireError(`another field between the events of revision ${revision}`, start);
+      throw new WireError(`unexpected field between the events of revision ${revision}`, start);
     }
     this.#end = end;
   }
@@ -134,7 +143,7 @@ function readHeader(reader: Reader): Header {
   return { clusterId, memberId, revision };
 }
 
-/** A page of keys, each row as it came: a KeyValue. */
+/** A RangeResponse whose rows are still encoded KeyValues. */
 export interface RangePage {
   readonly header: Header;
   readonly rows: readonly Uint8Array[];
@@ -142,7 +151,7 @@ export interface RangePage {
   readonly count: number;
 }
 
-/** Errors: WireError. */
+/** Decodes a RangeResponse. Throws WireError on malformed data. */
 export function readRangePage(bytes: Uint8Array): RangePage {
   const reader = new Reader(bytes);
   const rows: Uint8Array[] = [];

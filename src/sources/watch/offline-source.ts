@@ -11,16 +11,20 @@ import { readStanding } from './state-file.ts';
 
 const READ_BYTES = 256 * 1024;
 
-/** Says what the source has written after the end. @param revision where it stands; undefined = not known */
+/**
+ * Reports how many revisions the source has written since replication ended.
+ *
+ * @param revision the source's current revision, if known
+ */
 export function givenUp(end: End, revision: number | undefined): GivenUp {
   const isKnown = revision !== undefined && revision >= end.revision;
-  const text = 'there is none: a source keeps nothing for a watch';
+  const text = 'none: a watch leaves nothing to remove at the source';
   return { text, missed: isKnown ? revision - end.revision : undefined };
 }
 
 /**
- * Opens what a watch has left on disk: revisions that had come, which the destination may lack. The source's last
- * revision is not known.
+ * Opens the data directory without following the source. The log may hold revisions that the
+ * destination lacks. The source's last revision is unknown.
  */
 export const openLeftOver: OpenLeftOver = async options => {
   const { config, clusterId } = options;
@@ -30,7 +34,8 @@ export const openLeftOver: OpenLeftOver = async options => {
   const log = await StepLog.open(dataDir.watch, clusterId, logMaxSize);
   const standing = await readStanding(dataDir.watch);
   const reached = keptIndex(kept);
-  // The log is useless after a hole: keys would come that had gone before.
+  // A log with a gap is unusable: applying it would produce keys that the source had already
+  // deleted.
   const isUsable = standing?.isBroken !== true && log.base <= reached;
   const committed = isUsable ? Math.max(log.last, reached) : reached;
   return {
@@ -41,10 +46,10 @@ export const openLeftOver: OpenLeftOver = async options => {
     },
     received: committed,
     committed,
-    // A hole is one revision at least that never came.
+    // A gap means that at least one revision was never received.
     sourceCommitted: standing?.isBroken === true ? committed + 1 : committed,
     met: () => undefined,
-    // The source may be dead: then nobody knows what it has written since.
+    // If the source is down, the number of missed writes stays unknown.
     giveUp: async end => givenUp(end, await askRevision(options).catch(() => undefined)),
     close: async () => {
       await closeKeptState(kept);
@@ -53,7 +58,7 @@ export const openLeftOver: OpenLeftOver = async options => {
   };
 };
 
-/** Returns where the source stands; undefined = another cluster answers. Errors: those of the client. */
+/** Returns the source's current revision, or undefined if a different cluster answers. */
 async function askRevision(options: LeftOverOptions): Promise<number | undefined> {
   const { config, clusterId } = options;
   using client = await openSourceClient(options);

@@ -20,7 +20,7 @@ import { areSameRanges, readStanding } from './state-file.ts';
 import { WatchSource } from './watch-source.ts';
 import { Worth } from './watch-state.ts';
 
-/** Finds out which cluster answers at the client URLs of the source. Errors: those of openSourceClient and the client. */
+/** Identifies the cluster that answers at the source's client URLs. */
 export const meetByClientUrls: MeetSource = async context => {
   const { config } = context;
   const client = await openSourceClient(context);
@@ -33,13 +33,13 @@ export const meetByClientUrls: MeetSource = async context => {
   }
 };
 
-/** Returns the IDs of the source's members; none when our user may not list them. */
+/** Returns the IDs of the source's members, or none if the source user may not list them. */
 async function memberIdsOf(client: EtcdClient): Promise<readonly bigint[]> {
   const { members } = await client.memberList().catch(() => ({ members: [] }));
   return (members ?? []).map(({ ID }) => toId(ID));
 }
 
-/** Errors: those of openSourceClient and StepLog.open. */
+/** Opens the client, the log and the stored state that a WatchSource needs. */
 export async function openWatch(
   context: RunContext,
   clusterId: bigint,
@@ -87,12 +87,18 @@ export async function openWatch(
   }
 }
 
-/** Returns true when a data directory has revisions of a watch, and no entries of a learner. */
+/**
+ * Returns true when the data directory holds a watch's revisions rather than a learner's raft
+ * entries.
+ */
 export async function wasWatched(dataDir: DataDir): Promise<boolean> {
   return (await readStanding(dataDir.watch)) !== undefined;
 }
 
-/** Returns false when the data directory has watched other ranges: it lacks events of the new ones. Errors: DATA_DIR. */
+/**
+ * Returns false when the data directory was used for different ranges, and so lacks the events of
+ * the new ones.
+ */
 export async function watchesSameKeys(config: Config): Promise<boolean> {
   const standing = await readStanding(config.dataDir.watch);
   return standing === undefined || areSameRanges(standing.ranges, rangesOf(config));

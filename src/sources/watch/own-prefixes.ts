@@ -17,14 +17,16 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toPermissions } from '../../etcd/client/read-auth.ts';
 import { readStanding } from './state-file.ts';
 
-/** The value of --prefix that stands for all readable prefixes, with --source=watch. */
+/**
+ * With --source=watch, this value of --prefix selects all prefixes that the source user may read.
+ */
 const AUTO = 'auto';
 const WRITE_ONLY = 1;
 
 /**
- * Returns the configuration with the prefixes that --prefix=auto stands for: those that our user may read. While the
- * source does not answer or refuses our login, the prefixes that were watched last are taken. Errors: CONFIG_INVALID where there are none,
- * those of the client, DATA_DIR.
+ * Returns the configuration with --prefix=auto replaced by the prefixes that the source user may
+ * read. If the source is unreachable or rejects the login, falls back to the prefixes that were
+ * last watched. Throws CONFIG_INVALID if no prefix is readable.
  */
 export async function withOwnPrefixes(context: Context): Promise<Config> {
   const { config, logger } = context;
@@ -40,7 +42,7 @@ export async function withOwnPrefixes(context: Context): Promise<Config> {
     const watched = standing.ranges.map(({ start }) => textOf(start));
     logger.warn(
       { prefixes: watched, reason: errorText(error) },
-      'the source does not say what our user may read: the prefixes are those of before',
+      "could not read the source user's permissions, using the previously watched prefixes",
     );
     return { ...config, prefix: watched.filter(prefix => prefix !== '') };
   } finally {
@@ -49,8 +51,8 @@ export async function withOwnPrefixes(context: Context): Promise<Config> {
 }
 
 /**
- * Returns the prefixes that our user may read; [''] = all keys. Errors: CONFIG_INVALID when there are none, those of
- * the client.
+ * Returns the prefixes that the source user may read; [''] = all keys. Throws CONFIG_INVALID if
+ * there are none.
  */
 async function readablePrefixes(
   client: EtcdClient,
@@ -69,15 +71,18 @@ async function readablePrefixes(
     const keys = others.map(textOf);
     logger.warn(
       { keys },
-      '--prefix=auto takes whole prefixes alone: rights on single keys and other ranges are left out',
+      '--prefix=auto only uses whole prefixes, skipping permissions on single keys and other ranges',
     );
   }
   if (prefixes.length > 0) return prefixes;
-  const text = `--prefix=auto: user ${user} may read no prefix of the source`;
+  const text = `--prefix=auto: user ${user} has no read permission on any prefix of the source`;
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
-/** Returns the readable prefixes, ascending, none within another, and the first keys of other readable ranges. Pure. */
+/**
+ * Returns the readable prefixes, sorted and without nested ones, and the start keys of all other
+ * readable ranges. Pure.
+ */
 export function prefixesIn(permissions: readonly Permission[]): {
   readonly prefixes: readonly ByteString[];
   readonly others: readonly ByteString[];

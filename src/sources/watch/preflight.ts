@@ -23,7 +23,10 @@ import { serversOfSource } from '../../server/status/certificate-watch.ts';
 import { meetByClientUrls } from './open-watch.ts';
 import { faultsOf } from './release-faults.ts';
 
-/** Checks that the source answers at its client URLs, and reports what a watch will lack. Errors: none, all are findings. */
+/**
+ * Checks that the source answers at its client URLs, and reports what a watch cannot replicate.
+ * Failed checks become findings.
+ */
 export async function* lookAtWatch(
   options: LookAtSourceOptions,
 ): AsyncGenerator<Finding, SourceIdentity | undefined> {
@@ -51,10 +54,13 @@ export async function* lookAtWatch(
   return found;
 }
 
-/** Says in one line whether a watch could take a learner's place, and what it would lack. Errors: none. */
+/**
+ * Summarizes in one finding whether --source=watch could replace the learner, and with which
+ * limitations.
+ */
 export async function lookAtWatchInstead(options: LookAtSourceOptions): Promise<Finding> {
   const check = 'without a seat';
-  const lacks = ['the time that leases have left is not known'];
+  const lacks = ['remaining lease TTLs are not available'];
   for await (const { state, code, text } of lookAtWatch(options)) {
     if (state === 'error') return unknown(check, `--source=watch would not work now: ${text}`);
     if (state === 'notice' || code === 'SOURCE_GRPC_PROXY') lacks.push(text);
@@ -71,19 +77,19 @@ async function lookAtKeys({ config }: LookAtSourceOptions, client: EtcdClient): 
       const { code } = toSyncerError(error);
       if (code !== 'SOURCE_PERMISSION') throw error;
       const name = prefix === '' ? 'all keys' : `the keys under ${JSON.stringify(prefix)}`;
-      const text = `our user may not read ${name}: name others with --prefix, or take --prefix=auto`;
+      const text = `the source user may not read ${name}: choose other keys with --prefix, or use --prefix=auto`;
       return failed(check, code, text);
     }
   }
-  return ok(check, 'our user may read all that is replicated');
+  return ok(check, 'the source user may read all replicated keys');
 }
 
 async function lookAtLeases(client: EtcdClient): Promise<Finding> {
   const check = 'source leases';
   const isSeen = await isPermitted(() => leaseIds(client));
   return isSeen
-    ? ok(check, 'all can be seen')
-    : notice(check, 'SOURCE_PERMISSION', 'leases without keys can not be seen, and are left out');
+    ? ok(check, 'all leases can be listed')
+    : notice(check, 'SOURCE_PERMISSION', 'the source user may not list leases, so leases without keys are not replicated');
 }
 
 async function lookAtUsers(client: EtcdClient): Promise<Finding> {
@@ -91,7 +97,7 @@ async function lookAtUsers(client: EtcdClient): Promise<Finding> {
   const isSeen = await isPermitted(() => client.userNames());
   return isSeen
     ? ok(check, 'users and roles can be read')
-    : notice(check, 'SOURCE_PERMISSION', 'only root may read users and roles: they are left out');
+    : notice(check, 'SOURCE_PERMISSION', 'reading users and roles requires the root role, so they are not replicated');
 }
 
 async function lookAtRelease(client: EtcdClient): Promise<Finding> {
@@ -100,22 +106,22 @@ async function lookAtRelease(client: EtcdClient): Promise<Finding> {
   const isSeen = await isPermitted(async () => {
     ({ version } = await client.status());
   });
-  if (!isSeen || !faultsOf(version).losesEvents) return ok(check, 'its watches lose nothing');
-  const text = `${version} can lose events when it compacts: that is noticed, and all keys are compared then`;
+  if (!isSeen || !faultsOf(version).losesEvents) return ok(check, 'this etcd version is not known to lose watch events');
+  const text = `etcd ${version} can lose watch events during a compaction: etcd-syncer detects this and compares all keys`;
   return notice(check, 'SOURCE_EVENTS_LOST', text);
 }
 
 async function checkProxy({ config }: LookAtSourceOptions, client: EtcdClient): Promise<Finding> {
   const check = 'source proxy';
-  if (!(await isGrpcProxy(client))) return ok(check, 'no `etcd grpc-proxy` is in between');
+  if (!(await isGrpcProxy(client))) return ok(check, 'no `etcd grpc-proxy` detected');
   if (keyFilterOf(config).sourcePrefixes.includes('' as ByteString)) {
-    return ok(check, '`etcd grpc-proxy` is in between, which is fine when all keys are watched');
+    return ok(check, 'connected through `etcd grpc-proxy`, which is fine when all keys are watched');
   }
-  const text = `${client.endpoint} is \`etcd grpc-proxy\`, which answers no progress requests: quiet prefixes are read again instead, which adds lag and load`;
+  const text = `${client.endpoint} is \`etcd grpc-proxy\`, which does not answer progress requests: idle prefixes are polled instead, which adds lag and load`;
   return warning(check, 'SOURCE_GRPC_PROXY', text);
 }
 
-/** Returns false when the call is refused for lack of permission. Errors: all others of the call. */
+/** Returns false when the call is denied for lack of permission. Other errors are rethrown. */
 async function isPermitted(call: () => Promise<unknown>): Promise<boolean> {
   try {
     await call();

@@ -5,8 +5,8 @@ import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { type RangePage, readRangePage } from './messages.ts';
 
 /**
- * Reads the source at one revision until that is compacted, and then goes on at a newer one. Earlier pages may then be
- * older than later ones, and a watch has to supply the events in between.
+ * Reads the source at one revision and, if that gets compacted, continues at the current one.
+ * Earlier pages are then older than later ones, and a watch must supply the events in between.
  */
 export class RangeReader {
   readonly #client: Pick<EtcdClient, 'rangeBytes'>;
@@ -31,16 +31,16 @@ export class RangeReader {
     return this.#revision;
   }
 
-  /** Counts the compactions that have overtaken the revision being read. */
+  /** Number of times a compaction has forced the reader to a newer revision. */
   get compactions(): number {
     return this.#count;
   }
 
   /**
-   * Asks the source for its revision, and reads at it from now on. The member that answers has applied all that was
-   * committed before.
+   * Pins all further reads to the source's current revision. The request is linearizable, so the
+   * member that answers has applied everything committed before it.
    *
-   * @param readable a key that our user may read, whether it exists or not
+   * @param readableKey a key that the source user may read; it need not exist
    */
   async begin(readable: ByteString): Promise<number> {
     const { header } = await this.#ask({ key: fromByteString(readable), count_only: true });
@@ -49,7 +49,7 @@ export class RangeReader {
     return header.revision;
   }
 
-  /** @param maxBytes a larger response is refused: see isResponseTooLarge */
+  /** @param maxBytes a larger response is rejected; see isResponseTooLarge */
   async read(
     range: KeyRange,
     limit: number,

@@ -17,22 +17,31 @@ const MAX_DELAY_MS = 2_000;
  */
 const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
 
-/** Why the next events cannot be had from a watch. */
+/** The reason why a watch cannot deliver the next events. */
 export type Gap = 'compacted' | 'too large';
 
 /** The range of one watch, and the receiver of its events. */
 export interface WatchedRange {
   readonly range: KeyRange;
-  /** Returns the revision up to which all events are here: each new stream begins after it. */
+  /**
+   * Returns the revision up to which all events have been received. Each new stream starts after
+   * it.
+   */
   readonly shown: () => number;
-  /** Called with whole revisions, in order; `progress` is a revision up to which there is nothing else. */
+  /**
+   * Called with complete revisions, in order. `progress` is a revision up to which there are no
+   * further events.
+   */
   readonly onRevisions: (parts: readonly RevisionPart[], progress: number, header: Header) => void;
 }
 
 /** The options that the watches of all ranges share. */
 export interface RangeWatchOptions {
   readonly client: Pick<EtcdClient, 'watchBytes' | 'dropToken'>;
-  /** Checks that the source still has our history. No message of a new stream is used until it resolves. */
+  /**
+   * Checks that the source still has the known history. No message of a new stream is used until it
+   * resolves.
+   */
   readonly verify: () => Promise<unknown>;
   readonly onGap: (gap: Gap) => void;
   readonly onTrouble: (error: SyncerError) => void;
@@ -67,15 +76,15 @@ class Attempt {
 }
 
 /**
- * Watches one range, and reopens the watch whenever it ends. Each range has its own stream, because old releases lose
- * events on streams with many watches.
+ * Watches one range, and reopens the watch whenever it ends. Each range has its own stream, because
+ * old etcd versions lose events on streams with many watches.
  */
 export class RangeWatch {
   readonly #options: RangeWatchOptions;
   readonly #watched: WatchedRange;
   #attempt = new Attempt();
   #isPaused = false;
-  /** True when the source has cancelled the last stream, and none was confirmed since. */
+  /** True when the source cancelled the last watch and has not confirmed one since. */
   #wasRefused = false;
 
   constructor(options: RangeWatchOptions, watched: WatchedRange) {
@@ -106,12 +115,12 @@ export class RangeWatch {
     onGap(gap);
   }
 
-  /** Requests a progress notification, which comes after all events up to its revision. */
+  /** Requests a progress notification, which follows all events up to its revision. */
   askForProgress(): void {
     if (this.isOpen) this.#attempt.stream?.requestProgress();
   }
 
-  /** Stops reading the stream: events stay at the source, which sends them later. */
+  /** Stops reading the stream. The source keeps the events and sends them later. */
   pause(): void {
     this.#isPaused = true;
     this.#attempt.stream?.pause();
@@ -206,14 +215,15 @@ export class RangeWatch {
   }
 
   /**
-   * Returns the error for a watch that the source cancels. Old releases also answer "permission denied" to a token that
-   * they have forgotten, as after a restart, so the refusal is final only with a new token.
+   * Returns the error for a watch that the source has cancelled. Old etcd versions also answer
+   * "permission denied" to a token they have forgotten, for example after a restart, so the denial
+   * is only final if it repeats with a new token.
    */
   #refusalOf(reason: string): SyncerError {
     const isFinal = this.#wasRefused && reason.toLowerCase().includes('permission denied');
     this.#wasRefused = true;
     this.#options.client.dropToken();
-    const text = `the source has ended the watch: ${reason || 'no reason given'}`;
+    const text = `the source cancelled the watch: ${reason || 'no reason given'}`;
     return new SyncerError(isFinal ? 'SOURCE_PERMISSION' : 'SOURCE_UNREACHABLE', text);
   }
 }

@@ -1,8 +1,10 @@
 import { numbersOf } from '../../base/model/versions.ts';
 
-/** The known faults of a release's watches. */
+/** The known watch bugs of an etcd version. */
 export interface ReleaseFaults {
-  /** The release can lose events silently, when a compaction overtakes a watch (etcd #17529, #18089, #19179). */
+  /**
+   * Events can be lost silently when a compaction overtakes a watch (etcd #17529, #18089, #19179).
+   */
   readonly losesEvents: boolean;
   /** A requested progress notification may overtake events (etcd #15220). */
   readonly progressOvertakes: boolean;
@@ -12,7 +14,8 @@ const EVENTS_KEPT_FROM = ['3.4.36', '3.5.18'];
 const PROGRESS_TRUE_FROM = ['3.4.25', '3.5.8'];
 
 /**
- * @param version of the member that we watch; undefined = it does not tell our user, as only releases with all fixes do
+ * @param version of the watched member; undefined = it denies Status to the source user, which only
+ *   versions with all fixes do
  */
 export function faultsOf(version: string | undefined): ReleaseFaults {
   return {
@@ -21,7 +24,10 @@ export function faultsOf(version: string | undefined): ReleaseFaults {
   };
 }
 
-/** Returns true when a release is older than its line's patch with the fix. Lines after the last listed have it. */
+/**
+ * Returns true when a version predates the fix for its minor version. Minor versions after the last
+ * one listed have the fix.
+ */
 function isBefore(version: string | undefined, fixes: readonly string[]): boolean {
   if (version === undefined) return false;
   const [major = 0, minor = 0, patch = 0] = numbersOf(version);

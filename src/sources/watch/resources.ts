@@ -8,15 +8,15 @@ import type { StepLog } from './entry-log.ts';
 import type { RaftPosition } from './history-evidence.ts';
 import type { Worth } from './watch-state.ts';
 
-/** The client and the files of an open watch source. Its components share this object: pass it on whole. */
+/** The client and the files of an open watch source. Its components share this one object. */
 export interface WatchResources {
   readonly context: RunContext;
   readonly kept: KeptState;
   readonly client: EtcdClient;
   readonly clusterId: bigint;
-  /** The watched ranges, ascending, none within another. */
+  /** The watched ranges, sorted and not nested. */
   readonly ranges: readonly KeyRange[];
-  /** A key that our user may read, whether it exists or not. */
+  /** A key that the source user may read; it need not exist. */
   readonly readable: ByteString;
   readonly log: StepLog;
   readonly worth: Worth;

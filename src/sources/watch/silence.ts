@@ -3,7 +3,7 @@ const FIRST_TIMEOUT_MS = 10_000;
 const MAX_TIMEOUT_MS = 160_000;
 /** Events that are in flight get this long to arrive before their range is read. */
 const READ_AFTER_MS = 200;
-/** Reads of a range keep the source busy for at most one part in this many of the time. */
+/** Reads of a range take at most 1/READ_SHARE of the time, to limit the load on the source. */
 const READ_SHARE = 10;
 
 /** `read` = read the range to find out whether it has changed; `reopen` = the stream is broken. */
@@ -24,6 +24,8 @@ export class Silence {
   #isChanged = false;
 
   /**
+   * Returns the action to take now.
+   *
    * @param bytes received on the stream; undefined = nothing is expected from it at the moment
    * @param answersProgress false when progress requests are known to go unanswered
    */
@@ -62,7 +64,7 @@ export class Silence {
     this.#timeoutMs = FIRST_TIMEOUT_MS;
   }
 
-  /** Lifts the limit on reads once, for a promotion that is waiting. */
+  /** Lifts the rate limit on reads once, for a waiting promotion. */
   hurry(): void {
     this.#nextReadMs = 0;
   }

@@ -15,18 +15,21 @@ const PARTIAL = 'picture.partial';
 const READ_BYTES = 1024 * 1024;
 
 export interface PictureOptions extends CopyOptions {
-  /** A reader that has begun at a revision after which the log has all events. */
+  /** A reader pinned to a revision after which the log has all events. */
   readonly reader: RangeReader;
   /** Resolves when the log has all events up to a revision. */
   readonly kept: (revision: number) => Promise<void>;
   readonly leases: LeaseBook;
-  /** Users and roles, asked for last: they may change while keys are read, and the picture replaces them. */
+  /**
+   * Returns the users and roles. Called last, because they may change while keys are read and the
+   * snapshot replaces them.
+   */
   readonly auth: () => Promise<AuthState>;
   /** The last check before the file becomes a pending snapshot. It rejects when the keys must not be used. */
   readonly verify: () => Promise<unknown>;
 }
 
-/** Summary of a finished picture. */
+/** Summary of a finished snapshot. All fields but the fingerprint are logged under these names. */
 export interface MadePicture {
   readonly revision: number;
   readonly keys: number;
@@ -37,9 +40,10 @@ export interface MadePicture {
 }
 
 /**
- * Makes a picture (a file with all watched keys) of the source, which becomes a pending snapshot. Keys are read at one
- * revision until that is compacted, and the rest at a newer one. In that case all events in between are appended to the
- * rows, so that applying the file in order gives the last revision. Errors: those of the client, the disk and the log.
+ * Writes all watched keys to a file and adds it to the pending snapshots. Keys are read at one
+ * revision; if that gets compacted, the rest is read at a newer one. In that case all events
+ * between the two are appended to the rows, so that applying the file in order gives the state at
+ * the last revision.
  */
 export async function makePicture(
   resources: WatchResources,

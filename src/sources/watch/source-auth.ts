@@ -8,13 +8,22 @@ import { authDifference } from '../../mirror/writer/auth/auth-difference.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { encodeAuth } from '../../storage/state/meta-codec.ts';
 
-/** Pause between two AuthStatus calls, each of which costs the source a raft entry. */
+/** Interval between AuthStatus calls, each of which costs the source a raft entry. */
 const ASK_MS = 10_000;
-/** Pause between two full reads from a release without AuthStatus: each costs an entry per user and role. */
+/**
+ * Interval between full reads on an etcd version without AuthStatus. Each costs a raft entry per
+ * user and role.
+ */
 const READ_MS = 60_000;
-/** Pause between two fetches of the passwords from such a release, which does not show that one has changed. */
+/**
+ * Interval between password downloads on such a version, which gives no sign that a password has
+ * changed.
+ */
 const PASSWORDS_MS = 3_600_000;
-/** Passwords are in the database alone: fetching it may take at most 1/FETCH_SHARE of the time. */
+/**
+ * Password hashes are only in the database. Downloading it may take at most 1/FETCH_SHARE of the
+ * time.
+ */
 const FETCH_SHARE = 50;
 
 export interface SourceAuthOptions {
@@ -22,18 +31,27 @@ export interface SourceAuthOptions {
     EtcdClient,
     'authStatus' | 'userNames' | 'userRoles' | 'roleNames' | 'rolePermissions'
   >;
-  /** Users and roles that our state has, with their hashes. */
+  /** Returns the users and roles in the local state, with their password hashes. */
   readonly held: () => AuthState;
-  /** Fetches the source's database, which has the hashes of passwords, and returns the file. */
+  /**
+   * Downloads the source's database, which has the password hashes, and returns the path of the
+   * file.
+   */
   readonly saveDatabase: () => Promise<string>;
-  /** Rejects when the source has another history: a restored source lacks the users that were added since its backup. */
+  /**
+   * Rejects when the source has a different history: a restored source lacks the users that were
+   * added since its backup.
+   */
   readonly verify: () => Promise<unknown>;
 }
 
-/** Users, roles and rights of the source, as far as our user may read them. */
+/** Reads the source's users, roles and permissions, if the source user is allowed to. */
 export class SourceAuth {
   readonly #options: SourceAuthOptions;
-  /** The auth status, or without one the encoded users and roles, at the last change that was read. */
+  /**
+   * Identifies the last version that was read: the auth status or, without AuthStatus, the encoded
+   * users and roles.
+   */
   #seen = '';
   #last: AuthState | undefined;
   #isReadable = true;
@@ -45,21 +63,21 @@ export class SourceAuth {
     this.#options = options;
   }
 
-  /** false = our user lacks the role root: users and roles are not replicated. */
+  /** False when the source user lacks the root role, so that users and roles are not replicated. */
   get isReadable(): boolean {
     return this.#isReadable;
   }
 
-  /** How long to wait for the next `read`, in milliseconds. */
+  /** Time to wait before the next `read`. */
   get pauseMs(): number {
     return this.#tellsChanges ? ASK_MS : READ_MS;
   }
 
   /**
-   * Returns the users and roles of the source, changed or not, so that a state which has lost them is mended. undefined =
-   * they can't be had now. Errors: those of the client and `saveDatabase`.
+   * Returns the source's users and roles even if they are unchanged, so that a state that has lost
+   * them is repaired. Returns undefined if they cannot be read now.
    *
-   * @param isUrgent true = fetch the database if needed, however recent the last fetch is
+   * @param isUrgent download the database if needed, ignoring the rate limit
    */
   async read(isUrgent = false): Promise<AuthState | undefined> {
     const { client } = this.#options;
@@ -87,7 +105,10 @@ export class SourceAuth {
     }
   }
 
-  /** Returns the state's users and roles if they are current, as after a restart or a first copy by the database. */
+  /**
+   * Returns the state's users and roles if they are current, as after a restart or a first copy
+   * from the database.
+   */
   #heldAt({ enabled, revision }: Pick<AuthState, 'enabled' | 'revision'>): AuthState | undefined {
     const held = this.#options.held();
     return held.revision === revision && held.enabled === enabled ? held : undefined;
@@ -121,8 +142,9 @@ export function authChanges(held: AuthState, wanted: AuthState): readonly Change
 }
 
 /**
- * Returns the changes that give the destination the source's users and roles, whatever was done to them there since it
- * had `held`: each user and role of the source is added once more, which takes away anything extra that it has there.
+ * Returns the changes that give the destination the source's users and roles, whatever was done to
+ * them there since it had `current`. Every user and role of the source is added again, which
+ * removes any extra grants.
  */
 export function authAnew(held: AuthState, wanted: AuthState): readonly Change[] {
   const without = <T>(from: ReadonlyMap<ByteString, T>, others: ReadonlyMap<ByteString, unknown>) =>
@@ -136,7 +158,7 @@ export function authAnew(held: AuthState, wanted: AuthState): readonly Change[] 
   return authChanges(gone, wanted);
 }
 
-/** Returns the users and roles that either has; auth is on if either has it on. */
+/** Returns the union of two sets of users and roles. Auth is enabled if it is in either. */
 export function together(some: AuthState, others: AuthState): AuthState {
   return {
     ...others,

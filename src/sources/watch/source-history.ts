@@ -7,21 +7,26 @@ import { contradictsLandmark } from './history-fingerprint.ts';
 import type { WatchResources } from './resources.ts';
 import type { Questions } from './source-queries.ts';
 
-/** A contradiction counts only when it is seen again after this time: a member that has just started may lag. */
+/**
+ * A contradiction only counts if it persists for this long: a member that has just started may lag.
+ */
 const RECHECK_MS = 2_000;
 /** Errors which show that something other than the source answers. */
 const FOREIGN = ['SOURCE_HISTORY_DIVERGED', 'SOURCE_CLUSTER_MISMATCH', 'SOURCE_NOT_ETCD'];
 
 /**
- * Checks that the server at the source's address still has the history that the destination was built from. Anything
- * that can delete data at the destination passes through here first. Evidence of another history ends replication,
- * whatever the caller does with the rejection.
+ * Checks that the server at the source's address still has the history that the destination was
+ * built from. Anything that can delete data at the destination is verified here first. Evidence of
+ * a different history stops replication, even if the caller ignores the rejection.
  */
 export class SourceHistory {
   readonly #resources: WatchResources;
   readonly #questions: Questions;
   readonly #consumer: SourceConsumer;
-  /** The revision of the destination's checkpoint at the start; 0 = it had none, or is not known yet. */
+  /**
+   * The revision of the destination's checkpoint at startup; 0 = it had none, or it is not known
+   * yet.
+   */
   #destination = 0;
   readonly #destinationKnown: Promise<void>;
   #onDestinationKnown: () => void = () => undefined;
@@ -55,21 +60,23 @@ export class SourceHistory {
 
   /** A full check. Returns true when the raft index could be read, which rules out a restore with a revision bump. */
   verify(): Promise<boolean> {
-    // All streams reopen together. They share one check, which must not have started before they asked.
+    // All streams reopen together and share one check, which must not have started before they
+    // requested it.
     this.#queued ??= this.#verifying.then(async () => {
       this.#queued = undefined;
       const seen = await this.#observe(true);
       await this.#record(seen);
       return seen.raft !== undefined;
     });
-    // The callers of this check see its failure; the next check only waits for its end.
+    // Callers of this check see its failure; the next check only waits for it to finish.
     this.#verifying = this.#queued.catch(() => undefined);
     return this.#queued;
   }
 
   /**
-   * Checks the gap after `revision`. Returns false when a restore cannot be ruled out, so that no key of the state may be
-   * deleted. Errors: SOURCE_HISTORY_DIVERGED if the destination may also hold keys that the state does not know.
+   * Checks the gap after `revision`. Returns false when a restore cannot be ruled out, in which
+   * case no key of the state may be deleted. Throws SOURCE_HISTORY_DIVERGED if the destination may
+   * also hold keys that the state does not know.
    */
   async verifyGap(revision: number, signal: AbortSignal): Promise<boolean> {
     if (await this.#continuesFrom(revision)) return true;
@@ -81,7 +88,10 @@ export class SourceHistory {
     if (!(await this.verify())) await this.#verifyDestinationBeyond(0, signal);
   }
 
-  /** Returns false when the destination is not beyond `revision`. Otherwise the source has to continue from it. */
+  /**
+   * Returns false when the destination is not beyond `revision`. Otherwise, throws unless the
+   * source continues from the destination's position.
+   */
   async #verifyDestinationBeyond(revision: number, signal: AbortSignal): Promise<boolean> {
     await orAborted(this.#destinationKnown, signal);
     if (this.#destination <= revision) return false;
@@ -92,7 +102,7 @@ export class SourceHistory {
   /** Returns false when the source has compacted `revision`, and a restore since then cannot be ruled out. */
   async #continuesFrom(revision: number): Promise<boolean> {
     if ((await this.verify()) || !(await this.#questions.isCompacted(revision))) return true;
-    // One slow response of /metrics must not stop replication.
+    // Try once more: a single slow response from /metrics must not stop replication.
     await pause(RECHECK_MS, this.#consumer.signal);
     return await this.verify();
   }
@@ -116,14 +126,15 @@ export class SourceHistory {
   async #observeOnce(isFull: boolean): Promise<{ seen: Observation; reason: string | undefined }> {
     const { client, worth, log, raftFromMetrics } = this.#resources;
     const questions = this.#questions;
-    // Taken first: events that arrive during the requests may be newer than the responses.
+    // Captured first: events that arrive during the requests may be newer than the responses.
     const known = { record: worth.history, revisions: [log.last, this.#destination] };
     const landmark = isFull ? worth.landmark : undefined;
     const header = await questions.header();
     const told = isFull
       ? ((await questions.learnServer()) ?? (await raftFromMetrics()))
       : await questions.raftPosition();
-    // A member that is behind us proves nothing. Its revision may have been read after its index; the header's was not.
+    // A member that lags behind the known revisions proves nothing. Its revision may have been read
+    // after its index, so it is capped at the header's, which was read before.
     const isUsable = told !== undefined && told.revision >= Math.max(...known.revisions);
     const raft = isUsable
       ? { ...told, revision: Math.min(told.revision, header.revision) }
@@ -142,7 +153,11 @@ export class SourceHistory {
   }
 }
 
-/** The error for a gap that looks the same as a restore. @param risk what going on would do to the destination */
+/**
+ * Returns the error for a gap that cannot be distinguished from a restore.
+ *
+ * @param risk what continuing would do to the destination
+ */
 export function unprovenGap(revision: number, risk: string): SyncerError {
   const text = `the source has compacted revision ${revision} and does not show its raft index (Status or /metrics), so a restore from a backup cannot be ruled out, and ${risk} at the destination. If it was not restored, run \`etcd-syncer resync\``;
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);

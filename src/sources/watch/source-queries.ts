@@ -13,38 +13,41 @@ import type { WatchResources } from './resources.ts';
 
 const MAX_DELAY_MS = 2_000;
 
-/** Asks the source about itself: its revision, what it has compacted, and the known faults of its watches. */
+/**
+ * Queries the source about itself: its revision, what it has compacted, and its version with its
+ * known watch bugs.
+ */
 export class Questions {
   readonly #resources: WatchResources;
   readonly #signal: AbortSignal;
   #version: string | undefined;
-  /** undefined until the source has been asked. */
+  /** undefined until Status has been tried. */
   #mayCallStatus: boolean | undefined;
   #isProxy = false;
   #heardMs: number | undefined;
 
-  /** @param signal ends retries */
+  /** @param signal cancels retries */
   constructor(resources: WatchResources, signal: AbortSignal) {
     this.#resources = resources;
     this.#signal = signal;
   }
 
-  /** Milliseconds since the source said anything; undefined = it has said nothing yet. */
+  /** Milliseconds since the last response or message from the source; undefined = none yet. */
   get silentMs(): number | undefined {
     return this.#heardMs === undefined ? undefined : performance.now() - this.#heardMs;
   }
 
-  /** Notes that the source said something, asked or not. */
+  /** Records that a response or a watch message has arrived. */
   heard(): void {
     this.#heardMs = performance.now();
   }
 
-  /** Release of the member that is asked; undefined = it does not tell our user. */
+  /** The etcd version of the member that answers; undefined = the source user may not read it. */
   get version(): string | undefined {
     return this.#version;
   }
 
-  /** The known faults of that release; undefined = the member was not asked yet. */
+  /** The known watch bugs of that version; undefined until Status has been tried. */
   get faults(): ReleaseFaults | undefined {
     return this.#mayCallStatus === undefined ? undefined : faultsOf(this.#version);
   }
@@ -54,13 +57,19 @@ export class Questions {
     return this.#isProxy;
   }
 
-  /** Finds out what answers on a new connection, since one address may lead to several servers. Returns `raftPosition`. */
+  /**
+   * Detects the kind and version of the server on a new connection, since one address may lead to
+   * several servers. Returns the same as `raftPosition`.
+   */
   async learnServer(): Promise<RaftPosition | undefined> {
     this.#isProxy = await isGrpcProxy(this.#resources.client);
     return await this.#status();
   }
 
-  /** The answering member's revision and commit index; undefined = our user may not call Status. */
+  /**
+   * Returns the answering member's revision and commit index; undefined = the source user may not
+   * call Status.
+   */
   async raftPosition(): Promise<RaftPosition | undefined> {
     return this.#mayCallStatus === false ? undefined : await this.#status();
   }
@@ -73,7 +82,7 @@ export class Questions {
       return { revision: toNumber(header?.revision), index: toNumber(raftIndex), memberId };
     } catch (error) {
       if (toSyncerError(error).code !== 'SOURCE_PERMISSION') throw error;
-      // Only releases without known watch faults refuse it.
+      // Only versions without known watch bugs deny Status.
       [this.#version, this.#mayCallStatus] = [undefined, false];
       return undefined;
     }
@@ -87,7 +96,7 @@ export class Questions {
     return { revision, term, memberId: memberId.toString(16) };
   }
 
-  /** Returns true when the source has compacted this revision. Errors: those of the client. */
+  /** Returns true when the source has compacted this revision. */
   async isCompacted(revision: number): Promise<boolean> {
     const { client, readable } = this.#resources;
     const key = fromByteString(readable);
@@ -100,7 +109,10 @@ export class Questions {
     }
   }
 
-  /** Repeats a question for the source's revision until the time is over; undefined then. Errors: permanent ones. */
+  /**
+   * Retries a query for the source's revision. Returns undefined on timeout, and rejects on
+   * permanent errors.
+   */
   async within(
     timeoutMs: number,
     signal: AbortSignal,
@@ -109,7 +121,7 @@ export class Questions {
     const late = withTimeout(signal, timeoutMs);
     try {
       return await this.retry(
-        'ask the source where it stands',
+        "read the source's revision",
         () => orAborted(ask(late), late),
         late,
       );
@@ -119,7 +131,7 @@ export class Questions {
     }
   }
 
-  /** Repeats an attempt while the source is away. Errors: permanent ones, the signal's reason. */
+  /** Retries an attempt while the source is unavailable. Rejects on permanent errors. */
   async retry<T>(what: string, attempt: () => Promise<T>, signal = this.#signal): Promise<T> {
     const { logger, errors } = this.#resources.context;
     return await retry(attempt, {

@@ -6,7 +6,9 @@ import { meetByClientUrls, openWatch, watchesSameKeys } from './open-watch.ts';
 import { withOwnPrefixes } from './own-prefixes.ts';
 import { lookAtWatch } from './preflight.ts';
 
-/* --source=watch: follows an etcd cluster through its client API alone. Read watch-source.ts first. */
+/*
+ * --source=watch: follows an etcd cluster using only its client API. Read watch-source.ts first.
+ */
 export const watchSource: Source = {
   identify: meetByClientUrls,
   preflight: lookAtWatch,

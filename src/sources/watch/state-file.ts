@@ -9,15 +9,24 @@ import type { Landmark } from './history-fingerprint.ts';
 const FILE = 'standing.json';
 const FORMAT = 1;
 
-/** The record on disk of how far the log and the state of a watch source are complete, and of which history. */
+/**
+ * The stored form of WatchState: how far the log and the state are complete, and which history they
+ * belong to.
+ */
 export interface Standing {
   /** The watched ranges. */
   readonly ranges: readonly KeyRange[];
-  /** Up to this revision nothing is missing. */
+  /** No event is missing up to this revision. */
   readonly whole: number;
-  /** True when events after `whole` are known to be missing: all keys must be compared before anything goes on. */
+  /**
+   * True when events after `completeUpTo` are known to be missing. All keys must be compared before
+   * replication continues.
+   */
   readonly isBroken: boolean;
-  /** Tells the source's history from that of a restored source; undefined = no key was put yet. */
+  /**
+   * Distinguishes the source's history from that of a restored source; undefined = no key was put
+   * yet.
+   */
   readonly landmark: Landmark | undefined;
   /** undefined = the source has not answered yet. */
   readonly history: HistoryRecord | undefined;
@@ -29,7 +38,7 @@ interface Stored {
   readonly whole: number;
   readonly broken: boolean;
   readonly landmark?: { readonly key: string; readonly revision: number; readonly hash: string };
-  /** Optional in format 1: releases that do not know it ignore it. */
+  /** Optional in format 1; older versions of etcd-syncer ignore it. */
   readonly raft?: {
     readonly revision: number;
     readonly index: number;
@@ -39,14 +48,14 @@ interface Stored {
   };
 }
 
-/** undefined = nothing was watched yet. Errors: DATA_DIR. */
+/** Reads standing.json; undefined = nothing has been watched yet. Throws DATA_DIR. */
 export async function readStanding(dir: string): Promise<Standing | undefined> {
   const path = join(dir, FILE);
   try {
     const text = await readIfThere(path);
     if (text === undefined) return undefined;
     const { format, ranges, whole, broken, landmark, raft } = JSON.parse(text) as Stored;
-    if (format !== FORMAT) throw new Error(`it has format ${format}, this is ${FORMAT}`);
+    if (format !== FORMAT) throw new Error(`unsupported format ${format}, expected ${FORMAT}`);
     return {
       ranges: ranges.map(([start, end]) => ({
         start: decode(start),
@@ -68,7 +77,7 @@ export async function readStanding(dir: string): Promise<Standing | undefined> {
   }
 }
 
-/** Errors: DATA_DIR. */
+/** Replaces standing.json atomically. Throws DATA_DIR. */
 export async function writeStanding(dir: string, standing: Standing): Promise<void> {
   const path = join(dir, FILE);
   const { landmark, history } = standing;

@@ -5,9 +5,10 @@ import { fieldsOf, keyWalk } from './key-walk.ts';
 import { RangeReader } from './range-reader.ts';
 
 /**
- * Returns true when a range has the same keys, at the same mod revisions, at two revisions of the source. This takes the
- * place of a progress notification behind a proxy. It reads every key of the range, without values. Keys that were both
- * created and deleted in between go unnoticed, which leaves the same state.
+ * Returns true when a range has the same keys, with the same mod revisions, at two revisions of the
+ * source. This replaces progress notifications behind a proxy. It reads every key of the range,
+ * without values. Keys that were both created and deleted in between go unnoticed, but the
+ * resulting state is the same.
  */
 export async function isRangeUnchanged(
   client: Pick<EtcdClient, 'rangeBytes'>,

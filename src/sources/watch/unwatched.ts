@@ -7,14 +7,22 @@ import { leaseIds } from '../../etcd/client/leases.ts';
 import type { LeaseBook } from './lease-book.ts';
 import { authAnew, authChanges, type SourceAuth, together } from './source-auth.ts';
 
-/** Shortest pause between two listings of all leases; with many it is 1 ms for every LEASES_A_MS leases. */
+/**
+ * Minimum interval between lease listings. With many leases, the interval is 1 ms per LEASES_PER_MS
+ * leases.
+ */
 const LEASES_MS = 5_000;
 const LEASES_A_MS = 2;
-/** Leases whose TTL is asked for again at each listing, all in turn: one without keys is granted anew without any event. */
+/**
+ * Number of leases whose TTL is rechecked at each listing, round-robin. A lease without keys can be
+ * granted again with another TTL without causing any event.
+ */
 const REFRESHED_LEASES = 100;
-/** Pause between two looks whether users and roles are due. */
+/** Interval of checking whether users and roles are due to be read. */
 const DUE_MS = 500;
-/** Wait before asking about leases that may have ended, so that those that end together are asked for together. */
+/**
+ * Delay before rechecking leases, so that those that expire together are looked up in one batch.
+ */
 const DOUBTS_MS = 100;
 
 export interface UnwatchedOptions {
@@ -25,13 +33,16 @@ export interface UnwatchedOptions {
   };
   readonly leases: LeaseBook;
   readonly auth: SourceAuth;
-  /** True while another replica writes: users and roles then go into our state alone. */
+  /** True on a passive instance, where users and roles only go into the local state. */
   readonly isStandingBy: () => boolean;
-  /** True when other replicas may have written to the destination since it matched our state. */
+  /**
+   * True when other instances may have written to the destination since it last matched the local
+   * state.
+   */
   readonly isShared: boolean;
-  /** Asks the source for its current revision. */
+  /** Reads the source's current revision. */
   readonly askRevision: () => Promise<number>;
-  /** Called when `take` has something. */
+  /** Called when `take` has changes to return. */
   readonly onNews: () => void;
   readonly onTrouble: (error: SyncerError) => void;
   readonly signal: AbortSignal;
@@ -43,21 +54,26 @@ export interface UnwatchedOptions {
  */
 export class Unwatched {
   readonly #options: UnwatchedOptions;
-  /** TTLs in seconds of leases that the source has, and the state may lack or have with another TTL. */
+  /** TTLs in seconds of source leases that the state may lack, or have with a different TTL. */
   readonly #granted = new Map<bigint, number>();
-  /** Leases that have ended, each with a revision by which all its keys are deleted. */
+  /**
+   * Leases that are gone at the source, each with a revision by which all its keys were deleted.
+   */
   readonly #ended = new Map<bigint, number>();
-  /** Leases that may have ended, or may have been granted anew under their IDs. */
+  /** Leases that may have expired, or been granted again under the same ID. */
   readonly #doubts = new Set<bigint>();
   #asking: Promise<void> | undefined;
   #reading: Promise<void> = Promise.resolve();
   #auth: AuthState | undefined;
-  /** True when the users and roles of our state are those of the destination. */
+  /** True when the destination is known to have the same users and roles as the local state. */
   #knowsAuth: boolean;
-  /** All users and roles that our state has had meanwhile: the writer before us may not have deleted those that went. */
+  /**
+   * Every user and role that the state has had in the meantime: the previous active instance may
+   * not have deleted those that were removed.
+   */
   #everHeld = NEW_AUTH_STATE;
   #mayListLeases = true;
-  /** The place among the state's leases where the next REFRESHED_LEASES begin. */
+  /** Offset in the state's leases at which the next REFRESHED_LEASES start. */
   #refreshFrom = 0;
 
   constructor(options: UnwatchedOptions) {
@@ -65,12 +81,12 @@ export class Unwatched {
     this.#knowsAuth = !options.isShared;
   }
 
-  /** True when all leases can be listed, and not only those that keys name. */
+  /** True when all leases can be listed, not only those that have keys. */
   get seesLeases(): boolean {
     return this.#mayListLeases;
   }
 
-  /** True when our user may read users and roles. */
+  /** True when the source user may read users and roles. */
   get seesAuth(): boolean {
     return this.#options.auth.isReadable;
   }
@@ -81,17 +97,20 @@ export class Unwatched {
     await Promise.all([this.#asking, this.#reading]);
   }
 
-  /** Polls at once, for a cut-over: a later poll would be too late. Errors: those of the client. */
+  /** Polls immediately, for a promotion, which cannot wait for the next regular poll. */
   async lookNow(): Promise<void> {
     await Promise.all([this.#compareLeases(), this.#readAuth(true)]);
   }
 
-  /** Notes that the destination may have other users and roles than our state: all are written once more. */
+  /**
+   * Records that the destination's users and roles may differ from the state's, so that all are
+   * written again.
+   */
   doubtAuth(): void {
     this.#knowsAuth = false;
   }
 
-  /** Asks the source, soon, whether it still has these leases, and with which TTLs. */
+  /** Schedules a check of whether the source still has these leases, and with which TTLs. */
   doubtLeases(ids: readonly bigint[]): void {
     if (ids.length === 0) return;
     for (const id of ids) this.#doubts.add(id);
@@ -100,9 +119,10 @@ export class Unwatched {
     });
   }
 
-  /** Returns the changes that are due, judged by the current state; undefined = none. */
+  /** Returns the pending changes relative to the current state, if there are any. */
   take(): Applied | undefined {
-    // The first copy takes the destination for empty: a lease granted before it, and missing in it, would stay there.
+    // The first copy assumes an empty destination: a lease that was granted before it, and is not
+    // in it, would never be revoked.
     if (this.#options.state.resolved.index === 0) return undefined;
     if (this.#granted.size + this.#ended.size === 0 && this.#auth === undefined) return undefined;
     const changes = [...this.#leaseChanges(), ...this.#authChanges()];
@@ -118,10 +138,10 @@ export class Unwatched {
     }
     this.#granted.clear();
     for (const [id, revision] of this.#ended) {
-      // The lease's keys go first, by events of their own.
+      // The lease's keys must be deleted first, by their own events.
       if (state.resolved.index < revision) continue;
       this.#ended.delete(id);
-      // A lease that still has keys was granted anew under its ID.
+      // A lease that still has keys was granted again under the same ID.
       if (state.getLease(id) !== undefined && isEmpty(state, id))
         yield { kind: 'lease-revoke', id };
     }
@@ -151,7 +171,7 @@ export class Unwatched {
     }
   }
 
-  /** Compares the source's leases with those of the state, and returns their number. */
+  /** Compares the source's leases with the state's, and returns their number. */
   async #compareLeases(): Promise<number> {
     const { client, state, leases, onNews } = this.#options;
     const there = await this.#listLeases(client);
@@ -170,7 +190,10 @@ export class Unwatched {
     return there.size;
   }
 
-  /** Lists the source's leases; undefined = refused, as some releases do when our user may not read one of their keys. */
+  /**
+   * Lists the source's leases. Returns undefined if that is denied, as it is by some etcd versions
+   * when the user may not read one of the attached keys.
+   */
   async #listLeases(client: EtcdClient): Promise<ReadonlySet<bigint> | undefined> {
     try {
       const ids = new Set(await leaseIds(client));
@@ -204,7 +227,10 @@ export class Unwatched {
     }
   }
 
-  /** Notes the TTL that the source has told of a lease, 0 = none, in place of all that it has told before. */
+  /**
+   * Records the TTL that the source has reported for a lease (0 = gone), replacing any earlier
+   * report.
+   */
   #note(id: bigint, ttl: number): void {
     this.#ended.delete(id);
     if (ttl === 0 || ttl === this.#options.state.getLease(id)?.ttl) this.#granted.delete(id);
@@ -217,7 +243,8 @@ export class Unwatched {
     let wasStandingBy = isStandingBy();
     while (!signal.aborted) {
       const isDue = performance.now() >= dueMs || wasStandingBy !== isStandingBy();
-      // The first copy may bring them, which saves a second database.
+      // Wait for the first copy: it may include users and roles, which saves a second database
+      // download.
       if (isDue && state.resolved.index > 0) {
         wasStandingBy = isStandingBy();
         await this.#readAuth(false);
@@ -227,7 +254,7 @@ export class Unwatched {
     }
   }
 
-  /** One read at a time: an older answer must not replace a newer one. */
+  /** Reads are serialized, so that an older response never replaces a newer one. */
   async #readAuth(isUrgent: boolean): Promise<void> {
     const { auth, onNews, signal } = this.#options;
     this.#reading = this.#reading.then(async () => {

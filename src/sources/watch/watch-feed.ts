@@ -11,15 +11,24 @@ import type { Header, RevisionPart } from './messages.ts';
 import { RangeWatch, type RangeWatchOptions } from './range-watch.ts';
 import { Silence } from './silence.ts';
 
-/** Pause between two fsyncs: on a disk shared with the source, the source's fsyncs would wait for ours. */
+/**
+ * Delay between fsyncs. On a disk shared with the source, constant syncing would delay the source's
+ * own fsyncs.
+ */
 const SYNC_MS = 10;
-/** Most bytes that may wait in memory for our disk, or for the TTL of a lease. */
+/** Maximum bytes buffered in memory while waiting for the disk or for a lease's TTL. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
-/** Most bytes of one range that may wait for the watches of other ranges. */
+/** Maximum bytes of one range that may wait for the watches of other ranges. */
 const MAX_AHEAD_BYTES = 16 * 1024 * 1024;
-/** Time that a revision waits for its parts in other ranges, when progress notifications can't be trusted. */
+/**
+ * How long a revision waits for its parts in other ranges when progress notifications are
+ * unreliable.
+ */
 const TOGETHER_MS = 1_000;
-/** Interval of repeating a progress request: a member drops it silently while the watch is behind. */
+/**
+ * Interval of repeating a progress request, which a member drops silently while the watch is
+ * behind.
+ */
 const ASK_AGAIN_MS = 250;
 
 export interface WatchFeedOptions extends RangeWatchOptions {
@@ -28,50 +37,58 @@ export interface WatchFeedOptions extends RangeWatchOptions {
   readonly leases: LeaseBook;
   /** Returns false when the source is known to ignore progress requests. */
   readonly answersProgress: () => boolean;
-  /** Reads whether a range is the same at two revisions, in place of a progress notification. */
+  /**
+   * Reads whether a range is the same at two revisions, as a substitute for a progress
+   * notification.
+   */
   readonly isUnchanged: (range: KeyRange, revisions: [number, number]) => Promise<boolean>;
-  /** Returns true when a requested progress notification comes after all events that it covers. */
+  /**
+   * Returns true when a requested progress notification is guaranteed to follow all events that it
+   * covers.
+   */
   readonly isProgressTrue: () => boolean;
-  /** Returns the highest revision that a progress notification counts for: later events may have been lost. */
+  /**
+   * Returns the highest revision for which progress is accepted; later events may have been lost.
+   */
   readonly mostProgress: () => number;
-  /** Called while events wait for other ranges, whose progress does not count that far yet. */
+  /** Called while events are waiting for other ranges whose progress is capped by `maxProgress`. */
   readonly onHeldBack: () => void;
-  /** Called for each message of the source. */
+  /** Called for every message from the source. */
   readonly onHeard: () => void;
   /** Called when the log has all events up to this revision, with the parts just appended. */
   readonly onKept: (revision: number, parts: readonly RevisionPart[]) => void;
-  /** Called when the log is full: events stay at the source until there is room. */
+  /** Called when the log is full. The watches are paused until there is space. */
   readonly onFull: () => void;
-  /** Called again and again while the watches wait for room, which `roomMade` announces. */
+  /** Called repeatedly while the watches are paused. Call `resumeIfSpace` after freeing space. */
   readonly onWaiting: () => void;
   /** Called with parts of revisions that were already released without them. */
   readonly onLate: (parts: readonly RevisionPart[]) => void;
-  /** Called with an error after which nothing more goes into the log. */
+  /** Called on a fatal error, after which nothing more is appended to the log. */
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** Watches all ranges and appends their events to the log, whole revisions in order. */
+/** Watches all ranges and appends their events to the log, as complete revisions in order. */
 export class WatchFeed {
   readonly #options: WatchFeedOptions;
   readonly #lanes: Lanes;
   readonly #watches: readonly RangeWatch[];
   readonly #silences: readonly Silence[];
-  /** Watches that were asked for their progress and have not answered. */
+  /** Watches with an unanswered progress request. */
   readonly #asked = new Set<number>();
-  /** The highest revision that a progress was asked for. */
+  /** The highest revision for which progress was requested. */
   #wanted = 0;
   #waiting: RevisionPart[] = [];
   #waitingBytes = 0;
   #header: Header | undefined;
   #wake: (() => void) | undefined;
   #together: NodeJS.Timeout | undefined;
-  /** Callers of `kept` that wait: they are woken whenever the log grows, and at the end. */
+  /** Pending calls of `waitForLog`. They are woken whenever the log grows, and on abort. */
   #awaitsKept: (() => void)[] = [];
   #syncing: Promise<void> | undefined;
   #isPaused = false;
   #receivedBytes = 0;
 
-  /** @param from the revision that the log ends with: the watches begin after it */
+  /** @param from the log's last revision; the watches start after it */
   constructor(options: WatchFeedOptions, from: number) {
     this.#options = options;
     this.#lanes = new Lanes(options.ranges.length, from);
@@ -79,7 +96,7 @@ export class WatchFeed {
     this.#silences = options.ranges.map(() => new Silence());
   }
 
-  /** The revision up to which all events have come. */
+  /** The revision up to which all events have been received. */
   get released(): number {
     return this.#lanes.released;
   }
@@ -98,7 +115,10 @@ export class WatchFeed {
     return this.#receivedBytes;
   }
 
-  /** Follows until the signal is aborted, which the caller has to do after `onGap`. Rejects with permanent errors. */
+  /**
+   * Runs until the signal is aborted, which the caller must do after `onGap`. Rejects on permanent
+   * errors.
+   */
   async run(): Promise<void> {
     const keeping = this.#keep().catch((error: unknown) => {
       if (!this.#options.signal.aborted) this.#options.onFailed(toSyncerError(error));
@@ -133,13 +153,16 @@ export class WatchFeed {
     }
   }
 
-  /** Like `askForProgress`, for a promotion: reads that replace progress notifications are not rate-limited. */
+  /**
+   * Like `requestProgress`, for a promotion: reads that replace progress notifications skip their
+   * rate limit.
+   */
   hurryTo(revision: number): void {
     for (const silence of this.#silences) silence.hurry();
     this.askForProgress(revision);
   }
 
-  /** Resolves when the log has all events up to a revision. Errors: the signal's reason. */
+  /** Resolves when the log has all events up to a revision. */
   async kept(revision: number): Promise<void> {
     const { log, signal } = this.#options;
     this.askForProgress(revision);
@@ -149,7 +172,7 @@ export class WatchFeed {
     }
   }
 
-  /** Resumes paused watches if the log and the memory have room again. */
+  /** Resumes paused watches if the log and the memory buffer have space again. */
   roomMade(): void {
     if (!this.#isPaused || this.#isFull) return;
     this.#isPaused = false;
@@ -164,11 +187,12 @@ export class WatchFeed {
     });
   }
 
-  /** Deals with watches that are behind the source and receive nothing. */
+  /** Handles watches that are behind the source and receive nothing. */
   #checkSilence(): void {
     const { ranges, mostProgress, answersProgress } = this.#options;
     const target = Math.min(this.#wanted, mostProgress());
-    // Every revision has an event in a watch of all keys, so that needs no progress notifications.
+    // A watch of the whole keyspace gets an event for every revision, so it needs no progress
+    // notifications.
     const isAnswered = answersProgress() || isEverything(ranges);
     for (const [lane, watch] of this.#watches.entries()) {
       const shown = this.#lanes.shownBy(lane);
@@ -210,7 +234,7 @@ export class WatchFeed {
     lanes.add(lane, parts, isTrue ? progress : 0);
     if (told === 0) lanes.doubt(lane);
     else if (!isTrue) lanes.claim(lane, progress, performance.now());
-    // An answer that has brought nothing is not asked for again at once.
+    // If the response brought no progress, the request is not repeated until the next interval.
     if (lanes.shownBy(lane) > before) {
       this.#asked.delete(lane);
       this.#silences[lane]?.delivered();
@@ -221,18 +245,18 @@ export class WatchFeed {
     else this.#releaseSoon();
   }
 
-  /** Releases what has come so far when its parts in other ranges have had their time to come. */
+  /** Releases everything received so far, after giving the parts in other ranges time to arrive. */
   #releaseSoon(): void {
     const { highest } = this.#lanes;
     this.#together ??= setTimeout(() => {
       this.#together = undefined;
-      // The other parts can't come while the watches are not read.
+      // The other parts cannot arrive while the watches are paused.
       if (!this.#isPaused) this.#release(highest);
       if (this.#lanes.released < this.#lanes.highest) this.#releaseSoon();
     }, TOGETHER_MS);
   }
 
-  /** @param least see Lanes.take */
+  /** @param forceUpTo see RevisionMerger.release */
   #release(least = 0): void {
     const { whole, late } = this.#lanes.take(least);
     if (late.length > 0) this.#options.onLate(late);
@@ -249,7 +273,10 @@ export class WatchFeed {
     this.#throttle();
   }
 
-  /** Reads all watches while there is room, but those that are far ahead of the slowest. */
+  /**
+   * Pauses all watches when out of space, and otherwise only those that are far ahead of the
+   * slowest.
+   */
   #throttle(): void {
     for (const [lane, watch] of this.#watches.entries()) {
       if (this.#isPaused || this.#lanes.waitingBytesOf(lane) >= MAX_AHEAD_BYTES) {
@@ -264,7 +291,7 @@ export class WatchFeed {
     return log.isFull || this.#waitingBytes + log.unwrittenBytes >= MAX_WAITING_BYTES;
   }
 
-  /** Appends released revisions to the log. Errors: LOG_WRITE. */
+  /** Appends released revisions to the log until the signal is aborted. */
   async #keep(): Promise<void> {
     const { log, signal, onKept } = this.#options;
     signal.addEventListener('abort', () => {
@@ -285,7 +312,7 @@ export class WatchFeed {
       onKept(upTo, parts);
       this.#tellKept();
       this.#syncing ??= this.#sync();
-      // Revisions that come meanwhile share the next entry of the log.
+      // Revisions that arrive in the meantime share the next log record.
       await yieldTurn();
     }
     await this.#syncing;
@@ -297,7 +324,7 @@ export class WatchFeed {
     for (const wake of waiting) wake();
   }
 
-  /** Syncs until the disk has all, also what is appended meanwhile. */
+  /** Syncs until everything is on disk, including what is appended in the meantime. */
   async #sync(): Promise<void> {
     const { log, signal, onFailed } = this.#options;
     try {
@@ -312,7 +339,10 @@ export class WatchFeed {
     this.#syncing = undefined;
   }
 
-  /** Takes all waiting revisions, and puts in front of each the TTLs of the leases that it is the first to name. */
+  /**
+   * Takes all waiting revisions, and prepends to each the TTLs of the leases that it is the first
+   * to use.
+   */
   async #take(): Promise<readonly RevisionPart[]> {
     const parts = this.#waiting;
     this.#waiting = [];

@@ -33,15 +33,16 @@ import { Questions } from './source-queries.ts';
 import { Unwatched } from './unwatched.ts';
 
 const READ_BYTES = 256 * 1024;
-/** Longest wait of a cut-over for the source's revision, after replication has ended. */
+/** How long a promotion waits for the source's revision after replication has ended. */
 const LAST_LOOK_MS = 5_000;
 
 /**
- * An etcd cluster that is followed by watches of its client port: the kind of source to use when a learner's seat can't
- * be had.
+ * Follows an etcd cluster through watches on its client port. This is the source to use when
+ * etcd-syncer cannot join as a learner.
  *
- * Events go to our log as soon as they come, and are read from there. See Following for how the log is filled, `decide`
- * for what a revision does, Unwatched for what no event tells.
+ * Events are appended to the local log as they arrive, and the pipeline reads them from there.
+ * WatchFollower fills the log, evaluateRevision turns a revision into changes, and LeaseAuthPoller
+ * covers what produces no events.
  */
 export class WatchSource implements SourceStream {
   readonly identity: StreamIdentity;
@@ -156,7 +157,7 @@ export class WatchSource implements SourceStream {
     const url = this.#resources.client.endpoint;
     return {
       cluster_id: this.identity.clusterId.toString(16),
-      // A watch is no member of the source.
+      // A watch client is not a member of the source.
       member_id: '0',
       leader: server,
       term: 0,
@@ -194,12 +195,13 @@ export class WatchSource implements SourceStream {
 
   holds({ index }: Position): boolean {
     const { log, worth } = this.#resources;
-    // Missing events leave a hole in the log.
+    // Missing events leave a gap in the log.
     return worth.broken === undefined && index >= log.base && index <= log.last;
   }
 
   async verify({ index }: Checkpoint): Promise<void> {
-    // Users change without a revision: a first copy at the checkpoint's own may have others than the destination.
+    // Auth changes create no revision, so a first copy at the checkpoint's revision may still have
+    // different users than the destination.
     if (index > 0 && this.#resources.kept.state.confirmed.index === 0) this.#unwatched.doubtAuth();
     this.#history.expect(index);
   }
@@ -224,14 +226,16 @@ export class WatchSource implements SourceStream {
       const ask = (): Promise<number> => this.#history.check();
       return givenUp(end, await this.#questions.within(LAST_LOOK_MS, signal, ask));
     } catch (error) {
-      // The destination is already marked as promoted: a refusal only leaves the source's last revision unknown.
+      // The destination is already marked as promoted, so this error only leaves the source's last
+      // revision unknown.
       this.#resources.context.errors.note(toSyncerError(error));
       return givenUp(end, undefined);
     }
   }
 
   async writesAfter(index: number): Promise<number | undefined> {
-    // The log may be trimmed, and a comparison does not count writes: only that there were none is known.
+    // The log may be trimmed and a key comparison does not count writes, so only a count of zero is
+    // certain.
     return this.#following.changedAt <= index ? 0 : undefined;
   }
 

@@ -6,7 +6,10 @@ import type { RevisionPart } from './messages.ts';
 import type { Gap } from './range-watch.ts';
 import { readStanding, writeStanding } from './state-file.ts';
 
-/** Why all keys are read: there is nothing yet, or events are missing that the source can't send any more. */
+/**
+ * Why all keys must be read: there is no copy yet, or events are missing that the source can no
+ * longer send.
+ */
 export type Reason = 'first copy' | Gap | 'events lost';
 
 export interface WorthOptions {
@@ -18,17 +21,23 @@ export interface WorthOptions {
   readonly position: number;
 }
 
-/** Tracks how far our log and state are complete, and of which history, and writes that down for the next start. */
+/**
+ * Tracks how far the local log and state are complete and which history they belong to, and stores
+ * that for the next start.
+ */
 export class Worth {
   readonly #options: WorthOptions;
-  /** Up to this revision nothing is missing. */
+  /** No event is missing up to this revision. */
   whole: number;
-  /** Set when events are missing or nothing is here yet: the log may not be read until all keys were compared. */
+  /**
+   * Set when events are missing or there is no copy yet. The log must not be read until all keys
+   * have been compared.
+   */
   broken: Reason | undefined;
   /** The source's raft position when it was last verified. */
   history: HistoryRecord | undefined;
   #landmark: Landmark | undefined;
-  /** The revision that the next landmark is made of. */
+  /** The revision from which the next fingerprint is computed, on demand. */
   #newest: RevisionPart | undefined;
   #writing: Promise<void> = Promise.resolve();
 
@@ -38,7 +47,10 @@ export class Worth {
     this.#landmark = landmark;
   }
 
-  /** Errors: DATA_DIR, LOG_DAMAGED. */
+  /**
+   * Loads the stored state, and takes the fingerprint from the end of the log if possible. Throws
+   * DATA_DIR or LOG_DAMAGED.
+   */
   static async open(options: WorthOptions): Promise<Worth> {
     const { dir, log, position } = options;
     const standing = await readStanding(dir);
@@ -49,7 +61,7 @@ export class Worth {
       landmark = newer;
       break;
     }
-    // Without standing.json, a learner has brought the state to this position, and nothing is missing.
+    // Without standing.json, the state was built by a learner and is complete up to its position.
     const worth = new Worth(options, standing?.whole ?? position, landmark);
     worth.history = standing?.history;
     if (position === 0) worth.broken = 'first copy';
@@ -58,12 +70,12 @@ export class Worth {
     return worth;
   }
 
-  /** Notes revisions that were appended to the log: the newest gives the next landmark. */
+  /** Records revisions that were appended to the log. The newest provides the next fingerprint. */
   told(parts: readonly RevisionPart[]): void {
     this.#newest = parts.at(-1) ?? this.#newest;
   }
 
-  /** Notes that all keys were read at a revision, so nothing is missing up to it. Errors: DATA_DIR. */
+  /** Records that all keys were read at a revision, so that nothing is missing up to it. */
   async mended(revision: number, landmark: Landmark | undefined): Promise<void> {
     this.whole = revision;
     this.broken = undefined;
@@ -71,7 +83,7 @@ export class Worth {
     await this.note();
   }
 
-  /** A recent put of the source; undefined = no key was put yet. */
+  /** The fingerprint of a recent put at the source; undefined = no key was put yet. */
   get landmark(): Landmark | undefined {
     const newest = this.#newest;
     this.#newest = undefined;
@@ -81,7 +93,7 @@ export class Worth {
     return this.#landmark;
   }
 
-  /** Writes standing.json, one write at a time. Errors: DATA_DIR. */
+  /** Writes standing.json. Writes are serialized. Throws DATA_DIR. */
   async note(): Promise<void> {
     const { dir, ranges } = this.#options;
     const write = async (): Promise<void> => {
@@ -93,7 +105,7 @@ export class Worth {
     await this.#writing;
   }
 
-  /** Waits for the writes under way. */
+  /** Waits for the writes in flight. */
   async idle(): Promise<void> {
     await this.#writing.catch(() => undefined);
   }

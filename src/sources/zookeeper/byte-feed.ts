@@ -1,15 +1,15 @@
 import { CutOff, JuteReader } from './jute.ts';
 
 /**
- * Buffers the unread bytes of a connection. Packets of the quorum port have no length prefix, so their end shows only by
- * parsing.
+ * Buffers the unread bytes of a connection. Quorum packets have no length prefix, so only parsing
+ * reveals where they end.
  */
 export class ByteFeed {
   #chunks: Buffer[] = [];
   #bytes: Buffer = Buffer.alloc(0);
   #pos = 0;
   #arrived = 0;
-  /** Bytes from `#pos` on that the next record takes at least. */
+  /** Minimum size of the next record, counted from `#pos`. */
   #needed = 1;
 
   push(chunk: Buffer): void {
@@ -17,7 +17,10 @@ export class ByteFeed {
     this.#arrived += chunk.length;
   }
 
-  /** The next record, whose buffers stay valid; undefined = it has not come to its end. Errors: JuteError. */
+  /**
+   * Parses the next record, or returns undefined if it is incomplete. Its buffers stay valid.
+   * Throws JuteError.
+   */
   read<T>(parse: (reader: JuteReader) => T): T | undefined {
     if (this.#bytes.length - this.#pos < this.#needed && !this.#join()) return undefined;
     const reader = new JuteReader(this.#bytes, this.#pos);
@@ -33,7 +36,7 @@ export class ByteFeed {
     }
   }
 
-  /** Appends the chunks that have arrived to the unread bytes, once they are enough for the next record. */
+  /** Appends the received chunks to the unread bytes, once there are enough for the next record. */
   #join(): boolean {
     const left = this.#bytes.length - this.#pos;
     if (this.#chunks.length === 0 || left + this.#arrived < this.#needed) return false;

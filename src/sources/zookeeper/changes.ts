@@ -14,9 +14,9 @@ import {
 import { isTtl, type Operation, type Transaction } from './transaction.ts';
 
 /**
- * Returns the changes that a transaction makes to the keys. A path is a key; a session is a lease, to which its ephemeral
- * nodes are bound. Container, TTL and sequential nodes are ordinary keys, since servers delete them by ordinary
- * transactions. A key records the zxid that wrote it in place of a revision.
+ * Maps a transaction to etcd changes. A path becomes a key, and a session becomes the lease of its
+ * ephemeral nodes. Container, TTL and sequential nodes are ordinary keys, since the servers delete
+ * them with ordinary transactions. A key stores the zxid that wrote it in place of a revision.
  *
  * @param before the state before the transaction
  */
@@ -34,7 +34,8 @@ export function changesOf(transaction: Transaction, before: StateReader): Applie
   }
   keys.deleteLeased(id);
   if (before.getLease(id) === undefined) {
-    // Nodes that outlived their session are bound to no lease, so only the list names them all.
+    // Nodes that outlived their session have no lease, so only the transaction's path list covers
+    // them.
     for (const path of closes.paths ?? []) change(keys, { kind: 'delete', path });
     return applied(finished(keys));
   }
@@ -42,8 +43,8 @@ export function changesOf(transaction: Transaction, before: StateReader): Applie
 }
 
 /**
- * Says what a client's reading does to the keys. Clients see no sessions, only the owners of nodes: a lease begins with its
- * first key and ends with its last.
+ * Maps a client's batch of changed nodes to etcd changes. A client cannot see sessions, only the
+ * owners of nodes, so a lease is granted with its first key and revoked with its last.
  */
 export function changesOfReading({ zxid, nodes }: Reading, before: StateReader): Applied {
   const keys = new WriteTxn(before, zxid);
@@ -74,7 +75,10 @@ export function changesOfReading({ zxid, nodes }: Reading, before: StateReader):
   ]);
 }
 
-/** Returns the changes; if there are any, the last one sets the fixed REVISION. */
+/**
+ * Finishes the transaction and returns its changes. If there are any, the last one sets the fixed
+ * REVISION.
+ */
 function finished(keys: WriteTxn): Change[] {
   const changes = keys.finish();
   if (changes.length > 0) changes[changes.length - 1] = { kind: 'revision', revision: REVISION };
@@ -87,11 +91,15 @@ function change(keys: WriteTxn, operation: Operation): void {
   if (operation.kind === 'delete' || isEmptyRoot(key, operation.data))
     keys.deleteRange(key, successor(key));
   else if (operation.kind === 'set') keys.put(key, operation.data, keys.get(key)?.lease ?? 0n);
-  // The record names the session even if that has ended: it marks the key as ephemeral, and is written without a lease.
+  // The record keeps the session even if it has ended. That marks the key as ephemeral; it is
+  // written without a lease.
   else keys.put(key, operation.data, leaseOfOwner(operation.owner, keys.state));
 }
 
-/** The owner of a TTL node is no session, unless server 255 has opened one that looks the same. */
+/**
+ * The owner of a TTL node is not a session, unless server 255 has opened a session with the same
+ * ID.
+ */
 function leaseOfOwner(owner: bigint, state: StateReader): bigint {
   const lease = leaseOf(owner);
   return isTtl(owner) && state.getLease(lease) === undefined ? 0n : lease;

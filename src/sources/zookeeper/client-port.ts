@@ -9,14 +9,20 @@ import { READS, readNodes } from './read-nodes.ts';
 import { covers, type Scope } from './scope.ts';
 import type { Listener, Port, Visit } from './visit.ts';
 
-/** The interval at which the server is synced with its leader. */
+/** Interval of `sync` requests, which bring the server up to date with its leader. */
 const SYNC_MS = 1_000;
-/** Rounds of reads after which a reading ends although its nodes go on changing. */
+/** Rounds of reads after which a batch is closed even if its nodes keep changing. */
 const ROUNDS = 8;
-/** Bytes of the paths that wait to be read, and of the values of one reading. Beyond either all nodes are read anew. */
+/**
+ * Limit on the paths waiting to be read, and on the values in one batch. Beyond either, all nodes
+ * are read again.
+ */
 const MAX_BYTES = 32 * 1024 * 1024;
 
-/** Follows an ensemble as one of its clients, with recursive watches (3.6 and later). Less exact than QuorumPort. */
+/**
+ * Follows an ensemble as a client, with recursive watches (ZooKeeper 3.6 and later). Less exact
+ * than QuorumPort.
+ */
 export class ClientPort implements Port {
   readonly way = 'client';
   readonly heartbeatMs = undefined;
@@ -30,10 +36,9 @@ export class ClientPort implements Port {
     this.#scope = scope;
   }
 
-  /** Errors: those of ZooKeeperClient.open, and of its `watch`. */
   async visit(listener: Listener): Promise<Visit> {
-    // An earlier process ended its readings at other zxids, so only a picture newer than the checkpoint can continue
-    // them.
+    // The batches of an earlier process ended at different zxids, so replication can only continue
+    // from a snapshot that is newer than the checkpoint.
     await listener.meetDestination();
     const { signal } = listener;
     const client = await ZooKeeperClient.open({ ...this.#access, after: this.#previous, signal });
@@ -50,11 +55,12 @@ export class ClientPort implements Port {
 }
 
 /**
- * Follows the nodes of a scope in one session. A watch names what has changed, without its value, and never makes up for what
- * happened while nobody was connected: so all nodes are read first, and then each one that is named.
+ * Follows the nodes of a scope in one session. A watch event has the path but not the value, and
+ * changes made while disconnected are never replayed. So all nodes are read first, and then each
+ * node that an event marks as dirty.
  *
- * A server sends the event of a change before any answer that shows it. Hence, when all that was named has been read, we hold
- * the nodes exactly as they were at the zxid of the last answer.
+ * A server sends the event for a change before any response that reflects it. Once no dirty node is
+ * left, the local copy therefore matches the tree exactly at the zxid of the last response.
  */
 class Watcher implements Visit {
   readonly #client: ZooKeeperClient;
@@ -83,7 +89,7 @@ class Watcher implements Visit {
     await this.#client.sync();
   }
 
-  /** Errors: those of ZooKeeperClient and of the listener; ZOOKEEPER_LEFT when nodes change faster than they are read. */
+  /** Throws ZOOKEEPER_LEFT when nodes change faster than they can be read. */
   async follow(): Promise<never> {
     const { history, onSettled, onPing } = this.#listener;
     await this.#readAll();
@@ -132,7 +138,8 @@ class Watcher implements Visit {
       history.tree.see(path, node, history.zxid);
       await onNodes([{ path, data: node.data }]);
     });
-    // A deleted root shows in the nodes above it, which tells a deletion from another history.
+    // Read the ancestors of missing roots: their pzxid distinguishes a deletion from a different
+    // history.
     const missing = this.#scope.roots.filter(root => !history.tree.has(fromByteString(root)));
     for (const above of new Set(missing.flatMap(pathsAbove))) {
       const node = await this.#client.read(above);
@@ -140,7 +147,10 @@ class Watcher implements Visit {
     }
   }
 
-  /** Reads and reports all nodes that have changed by now, or just a zxid that changes elsewhere have moved. */
+  /**
+   * Reads and reports the dirty nodes. Reports an empty batch if only changes outside the scope
+   * have advanced the zxid.
+   */
   async #readNamed(): Promise<void> {
     const { history, onReading } = this.#listener;
     const reading = await this.#read();
@@ -149,7 +159,10 @@ class Watcher implements Visit {
     onReading(reading);
   }
 
-  /** Reads the changed nodes. Nodes that keep changing are read at different moments, none before the reading's zxid. */
+  /**
+   * Reads the dirty nodes. Nodes that keep changing are read at different moments, but none before
+   * the batch's zxid.
+   */
   async #read(): Promise<Reading> {
     const client = this.#client;
     const nodes = new Map<ByteString, ClientNode | undefined>();

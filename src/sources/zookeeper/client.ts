@@ -9,9 +9,11 @@ import { resolveAll } from './resolve.ts';
 import { Code, serverError } from './server-errors.ts';
 import type { SeenNode } from './tree.ts';
 
-/** How long a server keeps our session without a word of ours; it may grant less. */
+/** The requested session timeout; the server may grant less. */
 const SESSION_MS = 30_000;
-/** A session that is ended in order has its nodes removed at once: it is waited for as long as this. */
+/**
+ * How long to wait for a graceful close, which removes the session's ephemeral nodes immediately.
+ */
 const CLOSE_MS = 2_000;
 
 /** ZooDefs.OpCode, as clients use them. */
@@ -28,26 +30,29 @@ const Op = {
   CloseSession: -11,
 } as const;
 
-/** Numbers of answers that belong to no request in the queue. */
+/** Reserved xids: of watch events, pings and authentication. */
 const EVENT = -1;
 const PING = -2;
 const AUTH = -4;
 
-/** The largest list of children that is read. It takes about three times its size in memory while it is parsed. */
+/** Size limit of a list of children. Parsing takes about three times that much memory. */
 const MAX_LIST_BYTES = 256 * 1024 * 1024;
-/** Pauses before a throttled request is sent again. A new session would have to read every node again. */
+/**
+ * Delays before a throttled request is retried. Failing instead would mean a new session, which
+ * reads every node again.
+ */
 const THROTTLED_PAUSES_MS = [100, 200, 400, 800, 1_600, 3_200];
 
 /** Flags of a new node (CreateMode.java). */
 const EPHEMERAL = 1;
 const CONTAINER = 4;
-/** All permissions, which the nodes that we create give to everybody. */
+/** Perms.ALL. Nodes created by this client have an open ACL. */
 const ALL = 31;
 
 const ANY_VERSION = -1;
-/** AddWatchMode: a watch that stays, for a node and all below it. */
+/** AddWatchMode.PERSISTENT_RECURSIVE. */
 const RECURSIVE = 1;
-/** The highest request number; numbers are positive ints, and start again after this one. */
+/** xids are positive ints, and wrap around after this one. */
 const LAST_NUMBER = 2 ** 31 - 1;
 
 /** A request about a node. */
@@ -56,22 +61,22 @@ interface Request {
   /** The verb for error messages, such as "read". */
   readonly what: string;
   readonly path: ByteString;
-  /** Writes what follows the path; undefined = nothing does. */
+  /** Writes the fields after the path, if there are any. */
   readonly write?: (body: JuteWriter) => JuteWriter;
 }
 
-/** A node as its server shows it to a client. */
+/** A node as returned by getData. */
 export interface ClientNode extends SeenNode {
   readonly children: number;
 }
 
 export interface ZooKeeperClientOptions {
-  /** The servers' client ports; the first that serves us is used. */
+  /** The servers' client ports. The first that grants a session is used. */
   readonly addresses: readonly Address[];
   readonly login: { readonly user: string | undefined; readonly password: string | undefined };
   /** The `server` of a session that failed; it is tried last, so that one faulty server does not block the others. */
   readonly after?: string | undefined;
-  /** Ends the connection. */
+  /** Closes the connection when aborted. */
   readonly signal: AbortSignal;
 }
 
@@ -82,17 +87,18 @@ interface Answer {
 
 interface Question {
   readonly number: number;
-  /** The parent, if the answer is a list of children. */
+  /** The parent's path, if this is a getChildren request. */
   readonly listOf: ByteString | undefined;
   readonly resolve: (answer: Answer) => void;
   readonly reject: (error: SyncerError) => void;
 }
 
 /**
- * A session with a ZooKeeper server, as any client has one. It ends with its connection: whoever needs more than that opens
- * another one and begins anew. Many questions may be under way at a time; they are answered in order.
+ * A minimal ZooKeeper client for one session. It never reconnects: when the connection ends, the
+ * caller must open a new client and start over. Requests are pipelined, and answered in order.
  *
- * All methods throw SOURCE_UNREACHABLE when the connection ends; see serverError for the errors that a server returns.
+ * All methods throw SOURCE_UNREACHABLE when the connection ends; see serverError for the errors
+ * that a server returns.
  */
 export class ZooKeeperClient {
   readonly #connection: Connection;
@@ -111,7 +117,10 @@ export class ZooKeeperClient {
     signal.addEventListener('abort', this.#abort);
   }
 
-  /** Errors: TLS_*, SOURCE_UNAUTHORISED, ZOOKEEPER_CLIENT_PORT, SOURCE_UNREACHABLE when no server serves; the signal's reason. */
+  /**
+   * Tries each server in turn. Throws the first specific error (TLS_*, SOURCE_UNAUTHORISED,
+   * ZOOKEEPER_CLIENT_PORT) if none grants a session, and otherwise SOURCE_UNREACHABLE.
+   */
   static async open({
     addresses,
     login,
@@ -132,7 +141,7 @@ export class ZooKeeperClient {
     const telling = errors.find(({ code }) => code !== 'SOURCE_UNREACHABLE');
     if (telling !== undefined) throw telling;
     const texts = errors.map(({ message }) => message).join('; ');
-    throw new SyncerError('SOURCE_UNREACHABLE', `no ZooKeeper server serves clients: ${texts}`);
+    throw new SyncerError('SOURCE_UNREACHABLE', `could not open a session with any ZooKeeper server: ${texts}`);
   }
 
   static async #meet(
@@ -148,12 +157,12 @@ export class ZooKeeperClient {
       return client;
     } catch (error) {
       client.#end(toSyncerError(error));
-      // A server that refuses our certificate says so only after the handshake.
+      // A server's rejection of the client certificate only shows after the TLS handshake.
       throw (await explain(address, error)) ?? error;
     }
   }
 
-  /** The last transaction that the server had applied when it answered last. */
+  /** The last transaction that the server had applied at its latest reply. */
   get zxid(): number {
     return this.#zxid;
   }
@@ -168,8 +177,9 @@ export class ZooKeeperClient {
   }
 
   /**
-   * Calls `onChange` for each node at or below the roots that is created, set or deleted from now on; if it throws, the
-   * session ends. Errors: ZOOKEEPER_NO_WATCH.
+   * Calls `onChange` for each node at or below the roots that is created, set or deleted from now
+   * on. If it throws, the session ends. Throws ZOOKEEPER_NO_WATCH if the server has no recursive
+   * watches.
    */
   async watch(roots: readonly ByteString[], onChange: (path: ByteString) => void): Promise<void> {
     this.#onChange = onChange;
@@ -179,12 +189,15 @@ export class ZooKeeperClient {
     }
   }
 
-  /** Waits until the server has applied all that was committed before: it may be behind its leader. */
+  /**
+   * Waits until the server, which may lag behind its leader, has applied everything committed
+   * before this call.
+   */
   async sync(): Promise<void> {
-    await this.#ask({ type: Op.Sync, what: 'wait for', path: ROOT }, () => true);
+    await this.#ask({ type: Op.Sync, what: 'sync', path: ROOT }, () => true);
   }
 
-  /** undefined = there is no such node. */
+  /** Returns undefined if the node does not exist. */
   async read(path: ByteString): Promise<ClientNode | undefined> {
     const request = { type: Op.GetData, what: 'read', path, write: withoutWatch };
     return await this.#ask(request, reader => {
@@ -198,7 +211,7 @@ export class ZooKeeperClient {
     });
   }
 
-  /** Names of the nodes below one; none where there is no such node. */
+  /** Returns the names of a node's children; none if the node does not exist. */
   async children(path: ByteString): Promise<readonly ByteString[]> {
     const request = { type: Op.GetChildren, what: 'list', path, write: withoutWatch };
     const found = await this.#ask(request, reader => {
@@ -210,31 +223,30 @@ export class ZooKeeperClient {
     return found ?? [];
   }
 
-  /** Makes a node that goes with our session. */
   async createEphemeral(path: ByteString, data: Uint8Array): Promise<void> {
     await this.#create(Op.Create, path, data, EPHEMERAL);
   }
 
-  /** Makes a node that its server removes when it has lost its last child. */
+  /** Creates a node that the server removes once its last child is gone. */
   async createContainer(path: ByteString): Promise<void> {
     await this.#create(Op.CreateContainer, path, Buffer.alloc(0), CONTAINER);
   }
 
-  /** Removes a node; a missing node is no error. */
+  /** Removes a node, if it exists. */
   async remove(path: ByteString): Promise<void> {
     const write = (body: JuteWriter): JuteWriter => body.int(ANY_VERSION);
     await this.#ask({ type: Op.Delete, what: 'remove', path, write }, () => true);
   }
 
-  /** Ends the session, and with it its nodes. */
+  /** Closes the session, which removes its ephemeral nodes. */
   async close(): Promise<void> {
     if (this.#failure === undefined) {
       const late = setTimeout(() => this.#connection.close(), CLOSE_MS);
-      // A server may close the connection in place of an answer.
+      // The server may close the connection instead of replying.
       await this.#send(Op.CloseSession, body => body).catch(() => undefined);
       clearTimeout(late);
     }
-    this.#end(new SyncerError('SOURCE_UNREACHABLE', 'the session with ZooKeeper was ended'));
+    this.#end(new SyncerError('SOURCE_UNREACHABLE', 'the ZooKeeper session was closed'));
   }
 
   async #begin(): Promise<void> {
@@ -253,7 +265,7 @@ export class ZooKeeperClient {
       reader.skip(4); // Version of the protocol.
       return reader.int();
     });
-    if (timeoutMs <= 0) throw notForClients(connection, 'it grants no session');
+    if (timeoutMs <= 0) throw notForClients(connection, 'it did not grant a session');
     this.#pinging = setInterval(() => {
       connection.send(framed(new JuteWriter().int(PING).int(Op.Ping).finish()));
     }, Math.min(timeoutMs, SESSION_MS) / 3);
@@ -274,7 +286,10 @@ export class ZooKeeperClient {
     throw serverError(Code.NoNode, this.server, `create ${quoted(path)}`);
   }
 
-  /** undefined = there is no such node. */
+  /**
+   * Sends a request, retrying while it is throttled, and parses the reply. Returns undefined if the
+   * node does not exist.
+   */
   async #ask<T>(
     { type, what, path, write = body => body }: Request,
     read: (reader: JuteReader) => T,
@@ -292,7 +307,7 @@ export class ZooKeeperClient {
     if (code === Code.Ok) return readSafely(this.#connection, reader, read);
     if (code === Code.NoNode) return undefined;
     if (type === Op.AddWatch && (code === Code.Unimplemented || code === Code.Marshalling)) {
-      const text = `${this.#connection.name} has no recursive watches`;
+      const text = `${this.#connection.name} does not support recursive watches`;
       throw new SyncerError('ZOOKEEPER_NO_WATCH', text);
     }
     throw serverError(code, this.server, `${what} ${quoted(path)}`);
@@ -326,7 +341,10 @@ export class ZooKeeperClient {
     }
   }
 
-  /** Reads a frame. Only the answer to a request for children may exceed the usual limit: `jute.maxbuffer` does not bound it. */
+  /**
+   * Reads a frame. Only a getChildren reply may exceed the usual limit, because `jute.maxbuffer`
+   * does not bound it.
+   */
   readonly #readAnswer = (reader: JuteReader): Buffer => {
     const start = reader.pos;
     const length = reader.int();
@@ -360,10 +378,11 @@ export class ZooKeeperClient {
       this.#onChange(readSafely(this.#connection, reader, readEvent));
       return;
     }
-    // Answers alone count: an event names a transaction whose other events may be still to come.
+    // Only replies advance the zxid: an event belongs to a transaction whose other events may not
+    // have arrived yet.
     this.#zxid = Math.max(this.#zxid, zxid);
     const [question] = this.#questions;
-    if (question?.number !== number) throw new JuteError(`an answer to question ${number}`);
+    if (question?.number !== number) throw new JuteError(`unexpected reply with xid ${number}`);
     this.#questions.shift();
     question.resolve({ code, reader });
   }
@@ -381,7 +400,7 @@ function quoted(path: ByteString): string {
   return JSON.stringify(Buffer.from(path, 'latin1').toString());
 }
 
-/** Bytes with their length before them, which is how a buffer is written. */
+/** Adds a length prefix. A frame has the same encoding as a Jute buffer. */
 function framed(bytes: Uint8Array): Buffer {
   return new JuteWriter().buffer(bytes).finish();
 }
@@ -390,18 +409,20 @@ function readFrame(reader: JuteReader): Buffer {
   return reader.buffer();
 }
 
-/** WatcherEvent: type, state, path. The path is read anew whatever has happened to it. */
+/**
+ * Parses a WatcherEvent (type, state, path). The type is ignored, since the node is read again in
+ * any case.
+ */
 function readEvent(reader: JuteReader): ByteString {
   reader.skip(4 + 4);
   return toByteString(reader.buffer());
 }
 
-/** Writes the flag that asks for no watch. */
 function withoutWatch(body: JuteWriter): JuteWriter {
   return body.bool(false);
 }
 
-/** Errors: ZOOKEEPER_CLIENT_PORT when the bytes are not what they should be. */
+/** Runs a parser, and converts malformed or truncated data to ZOOKEEPER_CLIENT_PORT. */
 function readSafely<T>(
   connection: Connection,
   reader: JuteReader,
@@ -416,6 +437,6 @@ function readSafely<T>(
 }
 
 function notForClients({ name }: Connection, reason: unknown): SyncerError {
-  const text = `${name} does not answer as ZooKeeper answers clients: ${errorText(reason)}`;
+  const text = `${name} does not respond like a ZooKeeper client port: ${errorText(reason)}`;
   return new SyncerError('ZOOKEEPER_CLIENT_PORT', text);
 }

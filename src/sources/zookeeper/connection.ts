@@ -8,20 +8,23 @@ import type { JuteReader } from './jute.ts';
 const CONNECT_MS = 5_000;
 /** The read timeout, unless `expectHeartbeat` raises it. */
 const SILENT_MS = 20_000;
-/** Unread bytes above which the server has to wait: its snapshots may come faster than our disk writes. */
+/**
+ * Reading pauses above this many unread bytes: a snapshot may arrive faster than the disk can write
+ * it.
+ */
 const MAX_UNREAD = 2 * 1024 * 1024;
 
-/** A server's port, and how to speak to it. */
+/** A server's host and port, with the TLS settings for it. */
 export interface Address {
   readonly host: string;
   readonly port: number;
-  /** One of the addresses of `host`, which is dialed in its place; see resolveAll. */
+  /** A resolved address of `host`, which is dialed instead of it; see resolveAll. */
   readonly ip?: string;
-  /** undefined = without TLS. */
+  /** undefined = plaintext. */
   readonly tls: Pick<TlsSource, 'material' | 'explain'> | undefined;
 }
 
-/** A connection to a ZooKeeper server, of which records are read one after the other. */
+/** A TCP or TLS connection to a ZooKeeper server, from which Jute records are read in sequence. */
 export class Connection {
   readonly address: Address;
   readonly #socket: Socket;
@@ -39,7 +42,7 @@ export class Connection {
     this.address = address;
     this.#socket = socket;
     socket.setNoDelay(true);
-    // The socket's own timeout begins anew with each write, so our pings would hide a server that hangs.
+    // The socket's own timeout restarts on every write, so outgoing pings would hide a hung server.
     socket.setTimeout(0);
     this.#silence = this.#startReadTimeout();
     socket.on('data', chunk => this.#take(chunk));
@@ -47,7 +50,7 @@ export class Connection {
     socket.on('close', () => this.#fail('closed the connection'));
   }
 
-  /** Errors: SOURCE_UNREACHABLE, TLS_*, the signal's reason. */
+  /** Throws SOURCE_UNREACHABLE, or a TLS_* error if TLS is the cause. */
   static async open(address: Address, signal: AbortSignal): Promise<Connection> {
     signal.throwIfAborted();
     const { host, port, tls, ip = host } = address;
@@ -61,7 +64,7 @@ export class Connection {
     signal.addEventListener('abort', abort);
     try {
       await new Promise<void>((resolve, reject) => {
-        socket.setTimeout(CONNECT_MS, () => reject(new Error('no answer')));
+        socket.setTimeout(CONNECT_MS, () => reject(new Error('connection timed out')));
         socket.once(tls === undefined ? 'connect' : 'secureConnect', resolve);
         socket.once('error', reject);
         socket.once('close', () => reject(new Error('it closed the connection')));
@@ -79,12 +82,11 @@ export class Connection {
     }
   }
 
-  /** When anything came last, by performance.now(). */
+  /** When data last arrived, by performance.now(). */
   get heardMs(): number {
     return this.#heardMs;
   }
 
-  /** Bytes that have come. */
   get received(): number {
     return this.#received;
   }
@@ -106,7 +108,10 @@ export class Connection {
     this.#silence = this.#startReadTimeout();
   }
 
-  /** The next record. Errors: SOURCE_UNREACHABLE when the connection ends before, JuteError. */
+  /**
+   * Waits for the next record. Throws SOURCE_UNREACHABLE if the connection ends first, and
+   * JuteError on malformed data.
+   */
   async read<T>(parse: (reader: JuteReader) => T): Promise<T> {
     for (;;) {
       const record = this.readHere(parse);
@@ -115,12 +120,12 @@ export class Connection {
     }
   }
 
-  /** The next record when all of it is here. Errors: JuteError. */
+  /** Returns the next record if it is completely buffered. Throws JuteError on malformed data. */
   readHere<T>(parse: (reader: JuteReader) => T): T | undefined {
     return this.#feed.read(parse);
   }
 
-  /** Waits until more has come. Errors: SOURCE_UNREACHABLE. */
+  /** Waits for more data. Throws SOURCE_UNREACHABLE if the connection has ended. */
   async more(): Promise<void> {
     if (this.#unread === 0) {
       if (this.#failure !== undefined) throw this.#failure;
@@ -138,7 +143,7 @@ export class Connection {
   }
 
   close(): void {
-    this.#fail('was left');
+    this.#fail('was disconnected by etcd-syncer');
     this.#socket.destroy();
   }
 
@@ -155,7 +160,7 @@ export class Connection {
   #startReadTimeout(): NodeJS.Timeout {
     return setTimeout(() => {
       this.#hasTimedOut = true;
-      this.#fail(`said nothing for ${Math.round(this.#silentMs / 1_000)} seconds`);
+      this.#fail(`sent nothing for ${Math.round(this.#silentMs / 1_000)} seconds`);
     }, this.#silentMs);
   }
 
@@ -173,7 +178,7 @@ export function describeAddress({ host, port, ip }: Address): string {
   return ip === undefined ? `${host}:${port}` : `${host}:${port} (${ip})`;
 }
 
-/** Why a connection has failed, where TLS is the cause. */
+/** Returns a specific error if TLS caused the connection failure. */
 export async function explain(
   { host, port, tls }: Address,
   failure: unknown,
@@ -182,7 +187,7 @@ export async function explain(
   return await tls?.explain(`https://${name}:${port}`, failure);
 }
 
-/** Server names are for hosts, not for addresses (RFC 6066). */
+/** SNI is only for host names, not IP addresses (RFC 6066). */
 function serverName(host: string): string {
   return /^[\d.]+$|:/.test(host) ? '' : host;
 }

@@ -1,13 +1,17 @@
-/** The least time between two snapshots that are requested because of a digest mismatch, and between two reports. */
+/**
+ * Minimum interval between snapshots that are requested because of a digest mismatch, and between
+ * reports.
+ */
 const INTERVAL_MS = 3_600_000;
 
-/** `snapshot`: request a new one. `report`: continue without the proof, and say so. */
+/** `snapshot`: request a new one. `report`: continue without digest verification, and warn. */
 export type DigestAction = 'none' | 'snapshot' | 'report';
 
 /**
- * Decides what to do when the leader's digest differs from ours. A fault in our copy is repaired by one snapshot. A
- * mismatch that survives it is the leader's own (a JVM charset other than UTF-8, or a digest that has drifted from its
- * tree), and more snapshots would only load the leader and stall replication.
+ * Decides what to do when the leader's digest differs from the local one. One snapshot repairs any
+ * fault in the local copy. A mismatch that survives it comes from the leader (a JVM charset other
+ * than UTF-8, or a digest that has drifted from its tree), and more snapshots would only load the
+ * leader and stall replication.
  */
 export class DigestPolicy {
   #snapshotMs = Number.NEGATIVE_INFINITY;

@@ -11,38 +11,53 @@ import { hex } from './packets.ts';
 import { PictureIntake, type PictureIntakeOptions } from './snapshot-intake.ts';
 import type { Port, Visit } from './visit.ts';
 
-/** The least time between two requests for a snapshot, for which a leader reads its whole tree. */
+/**
+ * Minimum interval between snapshot requests, each of which makes the leader serialize its whole
+ * tree.
+ */
 const BETWEEN_SNAPSHOTS_MS = 10_000;
-/** Bytes that may wait for the destination. Beyond them we leave the ensemble, and come back when there is room. */
+/**
+ * Limit on the bytes queued for the destination. Above it, the link disconnects until the queue has
+ * drained to half.
+ */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 const LOOK_MS = 500;
 const MAX_DELAY_MS = 2_000;
-/** The longest pause after a server has accepted the connection and then dropped it: it may be shedding load. */
+/**
+ * Maximum retry delay after a server has accepted the connection and then dropped it: it may be
+ * shedding load.
+ */
 const MAX_TURNED_AWAY_MS = 15_000;
 
 type LinkContext = Pick<RunContext, 'logger' | 'errors'>;
 
 export interface EnsembleLinkOptions extends PictureIntakeOptions {
   readonly port: Port;
-  /** Bytes that wait for the destination. */
+  /** Returns the bytes queued for the destination. */
   readonly waitingBytes: () => number;
-  /** Drops the steps that no longer wait; called again and again while too many do. */
+  /**
+   * Drops the entries that the destination already has. Called repeatedly while the queue is too
+   * large.
+   */
   readonly makeRoom: () => void;
-  /** Called with the next step. While `isPictureComing`, the step comes after that picture. */
+  /** Called with the next entry. While `isSnapshotPending`, the entry comes after that snapshot. */
   readonly onStep: (step: ZooKeeperStep) => void;
-  /** A snapshot begins: transactions behind `history.committed` are not the ensemble's. */
+  /**
+   * A snapshot is starting. Transactions after `history.committed` are no longer part of the
+   * ensemble's history.
+   */
   readonly onSnapshot: () => void;
-  /** The ensemble follows the leader whom we have met. */
+  /** The local tree is in sync with a leader that has a quorum. */
   readonly onSettled: () => void;
-  /** The last transaction that the leader has proposed. */
+  /** Called with the last zxid that the leader has proposed. */
   readonly onPing: (zxid: number) => void;
   /** The ensemble has this transaction, which cannot be applied until a snapshot has arrived. */
   readonly onAhead: (zxid: number) => void;
 }
 
 /**
- * Follows an ensemble through its changes of leaders. It yields the steps behind those that we have or, where the
- * ensemble does not tell what lies between, a picture of the whole.
+ * Follows an ensemble across reconnects and leader changes. It emits the entries after the last one
+ * received or, if the ensemble cannot supply them, a full snapshot.
  */
 export class EnsembleLink {
   readonly history = new History();
@@ -51,7 +66,10 @@ export class EnsembleLink {
   readonly #picture: PictureIntake;
   readonly #digests = new DigestPolicy();
   #visit: Visit | undefined;
-  /** The current connection got as far as a ping, so the server did not turn us away. */
+  /**
+   * True once the current connection has received a ping, which shows that the server did not
+   * reject it.
+   */
   #wasPinged = false;
   #epoch = 0;
   #heardMs: number | undefined;
@@ -70,7 +88,7 @@ export class EnsembleLink {
   }
 
   /**
-   * True while the connection is alive and is expected to deliver the source's position: waiting is worthwhile.
+   * True while the connection is alive and can be expected to report the source's position.
    *
    * @param silentLimitMs the silence after which the connection counts as dead
    */
@@ -87,7 +105,7 @@ export class EnsembleLink {
     return { step: 'reading', index: zxid, done: tree.size, total: 0, seconds };
   }
 
-  /** The address of the server that we follow; undefined = none. */
+  /** The address of the connected server, if any. */
   get server(): string | undefined {
     return this.#visit?.connection.name;
   }
@@ -97,7 +115,7 @@ export class EnsembleLink {
     return this.#epoch;
   }
 
-  /** Milliseconds since anything was heard; undefined = nothing yet. */
+  /** Milliseconds since data last arrived; undefined = none yet. */
   get silentMs(): number | undefined {
     const heardMs = this.#visit?.connection.heardMs ?? this.#heardMs;
     return heardMs === undefined ? undefined : performance.now() - heardMs;
@@ -107,13 +125,13 @@ export class EnsembleLink {
     return this.#receivedBefore + (this.#visit?.connection.received ?? 0);
   }
 
-  /** How many snapshots have come. */
+  /** Number of snapshots that the ensemble has started to send. */
   get snapshots(): number {
     return this.#snapshots;
   }
 
   /**
-   * Follows until the signal is aborted. Errors: its reason, and those that a retry can't mend, such as
+   * Follows until the signal is aborted. Rejects with its reason, or with a permanent error such as
    * ZOOKEEPER_UNKNOWN.
    */
   async run(): Promise<never> {
@@ -135,14 +153,17 @@ export class EnsembleLink {
     }
   }
 
-  /** True while the link stays disconnected because too many transactions wait for the destination. */
+  /**
+   * True while the link stays disconnected because too many transactions are queued for the
+   * destination.
+   */
   get isWaitingForRoom(): boolean {
     return this.#visit === undefined && this.#options.waitingBytes() > MAX_WAITING_BYTES / 2;
   }
 
   /**
-   * Waits while there is no room for what would come, and until the ensemble may be asked for a snapshot again: whether it sends
-   * one is up to it.
+   * Waits until the queue has space and another snapshot is allowed. Any join may cause one: the
+   * server decides.
    */
   async #mayJoin(): Promise<void> {
     const { signal, makeRoom } = this.#options;
@@ -153,7 +174,6 @@ export class EnsembleLink {
     await pause(this.#snapshotMs + BETWEEN_SNAPSHOTS_MS - performance.now(), signal);
   }
 
-  /** Errors: those of the port. */
   async #join(): Promise<Visit> {
     const { port, signal, onPing, onAhead } = this.#options;
     const picture = this.#picture;
@@ -200,14 +220,17 @@ export class EnsembleLink {
     return this.#visit;
   }
 
-  /** Returns when a working connection has ended. Throws if it never worked, so that the caller backs off. */
+  /**
+   * Returns when a working connection has ended. Throws if it never worked, so that the caller
+   * backs off.
+   */
   async #follow(visit: Visit): Promise<void> {
     const { errors, logger } = this.#context;
     const { signal } = this.#options;
     const { server } = this;
     logger.info(
       { server, epoch: this.#epoch, as: this.#options.port.way },
-      'follows the ZooKeeper ensemble',
+      'following the ZooKeeper ensemble',
     );
     try {
       await visit.follow();
@@ -220,7 +243,7 @@ export class EnsembleLink {
         this.history.forget();
       } else if (!this.#wasPinged) throw error;
       errors.note(error);
-      logger.warn({ code: error.code, server, error }, 'left the ZooKeeper ensemble');
+      logger.warn({ code: error.code, server, error }, 'disconnected from the ZooKeeper ensemble');
     } finally {
       await this.#leave();
     }
@@ -233,10 +256,10 @@ export class EnsembleLink {
     const canSnapshot = !this.#picture.isComing && nowMs - this.#snapshotMs >= BETWEEN_SNAPSHOTS_MS;
     const action = this.#digests.decide(digestDiffers, canSnapshot, nowMs);
     if (action === 'none') return;
-    const text = `after transaction ${hex(zxid)} the leader's digest differs from that of our copy`;
+    const text = `after transaction ${hex(zxid)} the leader's digest differs from the local copy's`;
     if (action === 'snapshot') throw new BrokenHistory(`${text}: requesting a snapshot`);
     const advice =
-      'replication continues without the digest as proof. Run `etcd-syncer check` to verify the destination';
+      'replication continues without digest verification. Run `etcd-syncer check` to verify the destination';
     this.#warn(
       new SyncerError('ZOOKEEPER_DIGEST_MISMATCH', `${text}, even after a new snapshot: ${advice}`),
     );
@@ -252,7 +275,7 @@ export class EnsembleLink {
     const { onStep, waitingBytes } = this.#options;
     onStep(step);
     if (waitingBytes() <= MAX_WAITING_BYTES) return;
-    throw new SyncerError('ZOOKEEPER_LEFT', 'too much waits for the destination');
+    throw new SyncerError('ZOOKEEPER_LEFT', 'too many changes are queued for the destination');
   }
 
   async #leave(): Promise<void> {
@@ -261,7 +284,8 @@ export class EnsembleLink {
     this.#receivedBefore += visit?.connection.received ?? 0;
     this.#heardMs = visit?.connection.heardMs ?? this.#heardMs;
     await visit?.leave();
-    // A picture that was held back goes with the connection, and only a new snapshot makes another.
+    // An unfinished snapshot is discarded with the connection, so the next connection must request
+    // a new one.
     if (!this.history.isSettled || this.#picture.isGathering) this.history.forget();
     await this.#picture.abandon();
   }

@@ -6,19 +6,22 @@ import { changesOf, changesOfReading } from './changes.ts';
 import type { Reading } from './history.ts';
 import type { Transaction } from './transaction.ts';
 
-/** Memory that a step, or a node of a reading, takes beside paths and values, about. */
+/** Approximate memory overhead of an entry, or of a node in a batch, on top of paths and values. */
 const OVERHEAD_BYTES = 400;
 
-/** A step of an ensemble; its index is a zxid. */
+/** An entry from an ensemble. Its index is a zxid. */
 export interface ZooKeeperStep extends Step {
-  /** Memory that it takes while it waits. */
+  /** Estimated memory use while it is queued. */
   readonly bytes: number;
-  /** A client has changed nodes with it. */
+  /** True when it contains a client's write. */
   readonly isWrite: boolean;
   changes(before: StateReader): Applied;
 }
 
-/** A transaction that an observer was sent. The digest of the tree after it tells it from those of other histories. */
+/**
+ * A transaction received as an observer. The tree's digest after it distinguishes it from those of
+ * other histories.
+ */
 export class TransactionStep implements ZooKeeperStep {
   readonly index: number;
   readonly term = 0;
@@ -35,7 +38,7 @@ export class TransactionStep implements ZooKeeperStep {
     for (const path of transaction.closes?.paths ?? []) this.bytes += path.length;
   }
 
-  /** The bytes are made when they are asked for, which is once for each batch. */
+  /** Encoded on demand, which happens once per batch of writes to the destination. */
   get data(): Uint8Array {
     return entryOfId(this.index, this.#transaction.digest ?? 0n).data;
   }
@@ -49,7 +52,10 @@ export class TransactionStep implements ZooKeeperStep {
   }
 }
 
-/** A client's reading, which stands for all transactions since the one before. */
+/**
+ * Changed nodes that were read as a client. It stands in for all transactions since the previous
+ * batch.
+ */
 export class ReadingStep implements ZooKeeperStep {
   readonly index: number;
   readonly term = 0;

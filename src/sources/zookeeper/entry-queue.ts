@@ -1,11 +1,14 @@
 import { ReadingStep, type ZooKeeperStep } from './entries.ts';
 
-/** Steps that have come and are not at the destination yet. */
+/**
+ * The in-memory queue of entries that were received but have not reached the destination, in zxid
+ * order.
+ */
 export class StepQueue {
   #steps: ZooKeeperStep[] = [];
-  /** Running totals of bytes, up to and including each step. */
+  /** Cumulative bytes up to and including each entry. */
   #ends: number[] = [];
-  /** Array index of the first step that was not dropped. */
+  /** Array offset of the first entry that was not dropped. */
   #first = 0;
   /** Index of the newest write that was dropped. */
   #droppedWrite = 0;
@@ -19,22 +22,24 @@ export class StepQueue {
     this.#steps.push(step);
   }
 
-  /** Returns the steps with indexes from `from` up to `to`, at most `limit`. */
+  /** Returns at most `limit` entries with indexes from `from` up to `to`. */
   read(from: number, to: number, limit: number): readonly ZooKeeperStep[] {
     const start = this.#placeOf(from);
     const steps = this.#steps.slice(start, Math.min(this.#placeOf(to + 1), start + limit));
-    // The zxid at which an epoch begins is no transaction, but another replica's snapshot may stand there.
+    // The first zxid of an epoch is not a transaction, but another instance's snapshot may have
+    // that position.
     const isEpochStart = steps.length === 0 && to % 2 ** 32 === 0;
     return isEpochStart ? [new ReadingStep({ zxid: to, nodes: new Map() })] : steps;
   }
 
-  /** Drops the steps up to an index. */
+  /** Drops the entries up to and including an index. */
   drop(index: number): void {
     const first = this.#placeOf(index + 1);
     const write = this.#steps.slice(this.#first, first).findLast(({ isWrite }) => isWrite);
     this.#droppedWrite = write?.index ?? this.#droppedWrite;
     this.#first = first;
-    // Compact only when half is dropped: doing it for each step would move all others each time.
+    // Compact only once half is dropped: doing it for every entry would move all the others each
+    // time.
     if (this.#first < this.#steps.length / 2) return;
     const gone = this.#end(this.#first);
     this.#steps = this.#steps.slice(this.#first);
@@ -42,7 +47,7 @@ export class StepQueue {
     this.#first = 0;
   }
 
-  /** Drops the steps after an index, which are not the ensemble's any more. */
+  /** Drops the entries after an index, which are no longer part of the ensemble's history. */
   cut(index: number): void {
     const end = this.#placeOf(index + 1);
     this.#steps.length = end;
@@ -63,12 +68,12 @@ export class StepQueue {
     return this.#steps.slice(this.#placeOf(index + 1)).filter(({ isWrite }) => isWrite).length;
   }
 
-  /** Bytes before a place. */
+  /** Returns the cumulative bytes before an array offset. */
   #end(place: number): number {
     return this.#ends[place - 1] ?? 0;
   }
 
-  /** Finds the array position of the first step with this index or a higher one. */
+  /** Finds the array offset of the first entry with this index or a higher one. */
   #placeOf(index: number): number {
     let [low, high] = [this.#first, this.#steps.length];
     while (low < high) {

@@ -1,6 +1,6 @@
 /** The interval assumed until one is measured. */
 const FIRST_GUESS_MS = 10_000;
-/** Longer intervals are not expected: this one is a tickTime of 160 s. */
+/** Upper bound of the interval. It corresponds to a tickTime of 160 s. */
 const MAX_INTERVAL_MS = 80_000;
 /** The median of this many intervals ignores a pause of the leader and a burst of delayed pings. */
 const SAMPLES = 5;
@@ -23,10 +23,12 @@ export class Heartbeat {
   }
 
   /**
-   * Call when a connection ends. A timeout may mean that the interval is longer than believed, as after a restart with
-   * another tickTime: then the next connection waits longer, until it has measured the interval.
+   * Call when a connection ends. A timeout may mean that the interval is longer than assumed, as
+   * after a restart with a different tickTime. The next connection then waits longer, until it has
+   * measured the interval.
    *
-   * @param hasTimedOut the leader had accepted us, and then sent nothing until the read timeout
+   * @param hasTimedOut the leader had accepted the observer, and then sent nothing until the read
+   *   timeout
    */
   disconnected(hasTimedOut: boolean): void {
     this.#lastMs = undefined;

@@ -5,14 +5,17 @@ import { epochOf, hex } from './packets.ts';
 import type { Transaction } from './transaction.ts';
 import { DataTree, type SeenNode, STAT_BYTES } from './tree.ts';
 
-/** Nodes that a client has read because they had changed: all changes up to `zxid` are in them. */
+/** Nodes that a client has read again after watch events. They reflect all changes up to `zxid`. */
 export interface Reading {
   readonly zxid: number;
-  /** undefined = the server has said that there is no such node. */
+  /** undefined = the server reported that the node does not exist. */
   readonly nodes: ReadonlyMap<ByteString, SeenNode | undefined>;
 }
 
-/** The transactions received have a gap, or belong to another history: only a snapshot helps. */
+/**
+ * The received transactions have a gap, or belong to a different history. Only a snapshot can
+ * recover from this.
+ */
 export class BrokenHistory extends SyncerError {
   constructor(text: string) {
     super('ZOOKEEPER_COPY', text);
@@ -20,11 +23,12 @@ export class BrokenHistory extends SyncerError {
 }
 
 /**
- * Our copy of an ensemble, from a snapshot on: the tree after the last transaction, and the proof that none is missing.
- * Outlives connections: a server that still has the later transactions goes on after `zxid`.
+ * The local copy of an ensemble since its last snapshot: the tree after the last transaction, and
+ * the checks that no transaction is missing. It outlives connections, so a server that still has
+ * the later transactions can resume after `zxid`.
  */
 export class History {
-  /** Notified when a transaction or a reading was applied. The start of a snapshot does not count. */
+  /** Notified when a transaction or a batch was applied, but not when a snapshot starts. */
   readonly advanced = new Condition();
   #tree = new DataTree();
   #zxid = 0;
@@ -32,10 +36,11 @@ export class History {
   #isLed = false;
   #committed = 0;
   #proven = 0;
-  /** Transactions came without a digest. */
   #unproven = 0;
   #mismatches = 0;
-  /** The outcome for the last transaction since the snapshot; undefined = there was none. */
+  /**
+   * The result of the digest check for the last transaction since the snapshot, if there was one.
+   */
   #proof: 'equal' | 'differs' | 'absent' | undefined;
   /** The current connection continues the tree of an earlier one, so only the digest shows that the ensemble is the same. */
   #isResumed = false;
@@ -44,53 +49,59 @@ export class History {
     return this.#tree;
   }
 
-  /** The last transaction that is in the tree; 0 = there is none. */
+  /** The last transaction in the tree; 0 = none. */
   get zxid(): number {
     return this.#zxid;
   }
 
-  /** The tree is exactly that of the ensemble at `zxid`. */
+  /** True when the tree is exactly the ensemble's at `zxid`. */
   get isSettled(): boolean {
     return this.#isSettled;
   }
 
   /**
-   * The last transaction from a leader that the ensemble follows; 0 = none yet. Transactions that a leader sends before
-   * it is followed are lost if it ends too soon, so they must not be passed on.
+   * The last transaction from an established leader; 0 = none yet. Transactions that a leader sends
+   * before it has a quorum are lost if it fails early, so they must not be replicated.
    */
   get committed(): number {
     return this.#committed;
   }
 
-  /** Transactions after which our tree had the digest of the leader's. */
+  /** Number of transactions after which the local digest matched the leader's. */
   get proven(): number {
     return this.#proven;
   }
 
-  /** Transactions that came without a digest: before 3.6, or with `zookeeper.digest.enabled=false`. */
+  /**
+   * Number of transactions without a digest: before ZooKeeper 3.6, or with
+   * `zookeeper.digest.enabled=false`.
+   */
   get unproven(): number {
     return this.#unproven;
   }
 
-  /** Transactions after which the leader's digest differed from ours. */
+  /** Number of transactions after which the local digest differed from the leader's. */
   get mismatches(): number {
     return this.#mismatches;
   }
 
-  /** The digests differed after the last transaction. */
+  /** True when the digests differed after the last transaction. */
   get digestDiffers(): boolean {
     return this.#proof === 'differs';
   }
 
   /**
-   * The zxid after which the next server should continue; 0 requests a snapshot. Without a matching digest, another
-   * ensemble at the same address would go unnoticed: only a snapshot can be compared with our state.
+   * The zxid after which the next server should resume; 0 requests a snapshot. Without a matching
+   * digest, a different ensemble at the same address would go unnoticed, because only a snapshot
+   * can be compared with the local state.
    */
   get resumeAfter(): number {
     return this.#proof === undefined || this.#proof === 'equal' ? this.#zxid : 0;
   }
 
-  /** A snapshot follows, which is taken while transactions go on from `zxid`. */
+  /**
+   * Starts an empty tree for a fuzzy snapshot, which may also include transactions after `zxid`.
+   */
   begin(zxid: number): void {
     // Use a new seed, in case the hashes of two paths have collided.
     this.#tree = new DataTree(Math.floor(Math.random() * 2 ** 32));
@@ -100,7 +111,10 @@ export class History {
     this.#proof = undefined;
   }
 
-  /** An ensemble without a transaction sends no snapshot: each server begins with these (DataTree.java). */
+  /**
+   * An ensemble without transactions sends no snapshot. Every server starts with these nodes
+   * (DataTree.java).
+   */
   beginEmpty(): void {
     this.begin(0);
     const [data, stat] = [Buffer.alloc(0), Buffer.alloc(STAT_BYTES)];
@@ -109,30 +123,36 @@ export class History {
     }
   }
 
-  /** Discards the tree as untrustworthy: the next server is asked for a snapshot. */
+  /** Discards an untrustworthy tree, so that the next server is asked for a snapshot. */
   forget(): void {
     this.begin(0);
   }
 
-  /** Another leader is met, whom the ensemble may not follow in the end. */
+  /** Records a connection to a new leader, which may not have a quorum yet. */
   meet(): void {
     this.#isLed = false;
     this.#isResumed = true;
   }
 
-  /** The ensemble follows its leader, and all that was under way while a snapshot was taken has come. */
+  /**
+   * Records that the leader has a quorum, and that all transactions concurrent with the snapshot
+   * have arrived.
+   */
   settle(): void {
     this.#isSettled = true;
     this.#isLed = true;
     this.#committed = Math.max(this.#committed, this.#zxid);
   }
 
-  /** Takes a client's reading in place of the transactions that it stands for. Errors: BrokenHistory. */
+  /**
+   * Applies a client's batch in place of the transactions that it covers. Throws
+   * BrokenHistoryError.
+   */
   see({ zxid, nodes }: Reading): void {
     if (this.#isSettled && zxid <= this.#zxid) {
-      throw new BrokenHistory(`nodes have changed, and the server still stands at ${hex(zxid)}`);
+      throw new BrokenHistory(`nodes have changed, but the server's zxid is still ${hex(zxid)}`);
     }
-    // Deletions come last: a parent that was read before them lacks their mark.
+    // Apply deletions last: a parent that was read before them has an outdated pzxid.
     for (const isGone of [false, true]) {
       for (const [path, node] of nodes) {
         if ((node === undefined) === isGone) this.#tree.see(fromByteString(path), node, zxid);
@@ -144,14 +164,14 @@ export class History {
   }
 
   /**
-   * Takes the next transaction. False when it is not new, but was in the snapshot, or partly. Errors: BrokenHistory, after
-   * which only a snapshot helps.
+   * Applies the next transaction. Returns false if it is not new, because the snapshot covered it
+   * at least in part. Throws BrokenHistoryError if it is out of sequence.
    */
   take(transaction: Transaction): boolean {
     const { zxid } = transaction;
     const isNew = zxid > this.#zxid;
     if (isNew ? !follows(zxid, this.#zxid) : this.#isSettled) {
-      throw new BrokenHistory(`behind transaction ${hex(this.#zxid)} came ${hex(zxid)}`);
+      throw new BrokenHistory(`transaction ${hex(zxid)} is out of sequence: the previous one was ${hex(this.#zxid)}`);
     }
     this.#tree.apply(transaction);
     if (isNew) this.#zxid = zxid;
@@ -173,19 +193,22 @@ export class History {
     else this.#mismatches += 1;
     this.#proof = digest === undefined ? 'absent' : 'differs';
     if (!this.#isResumed) return;
-    const reason = digest === undefined ? 'has no digest' : 'has another digest than our copy';
+    const reason = digest === undefined ? 'has no digest' : "has a digest that differs from the local copy's";
     throw new BrokenHistory(
       `after a reconnect, transaction ${hex(zxid)} ${reason}: requesting a snapshot to verify the ensemble`,
     );
   }
 }
 
-/** Returns true for a transaction that a server has refused: it does nothing, and has no digest. */
+/** Returns true for a failed transaction, which changes nothing and has no digest. */
 function isVoid({ operations, opens, closes }: Transaction): boolean {
   return operations.length === 0 && opens === undefined && closes === undefined;
 }
 
-/** Leaders count from 1, each in an epoch of its own. */
+/**
+ * Returns true when `zxid` directly follows `before`. Each leader has its own epoch, and counts
+ * from 1 within it.
+ */
 function follows(zxid: number, before: number): boolean {
   return zxid === before + 1 || (epochOf(zxid) > epochOf(before) && zxid % 2 ** 32 === 1);
 }

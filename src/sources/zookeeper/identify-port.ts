@@ -4,16 +4,19 @@ import { JuteError, type JuteReader, JuteWriter } from './jute.ts';
 import { encodePacket, Packet } from './packets.ts';
 
 /*
- * Finds out which of a ZooKeeper server's ports an address is. A kind is reported only when the server answers in that
- * port's protocol: a closed connection proves nothing, because proxies and servers in an election close them too.
+ * Finds out which of a ZooKeeper server's ports an address is. A kind is reported only when the
+ * server answers in that port's protocol: a closed connection proves nothing, because proxies and
+ * servers in an election close them too.
  *
  * The probes must not affect the ensemble:
  * - ACKEPOCH is never sent. A leader sends a snapshot or a diff only after it (LearnerHandler.run).
- * - The epoch we announce is 0 and our server ID is no member's, so a new leader neither counts us nor changes its epoch.
- * - An election port reads the first eight bytes as a server ID. That of every probe is far outside the members' range, and
- *   messages of non-voters are answered without entering the election (FastLeaderElection.WorkerReceiver).
- * - Every probe has at least eight bytes. Election ports, and leaders with SASL, accept no other connection until they
- *   have read that many.
+ * - A probe announces epoch 0 and a non-member's server ID, so a new leader neither counts it nor
+ *   changes its epoch.
+ * - An election port reads the first eight bytes as a server ID. That of every probe is far outside
+ *   the members' range, and messages of non-voters are answered without entering the election
+ *   (FastLeaderElection.WorkerReceiver).
+ * - Every probe has at least eight bytes. Election ports, and leaders with SASL, accept no other
+ *   connection until they have read that many.
  */
 
 /** `quorum` includes a follower's `observerMasterPort`. `quorum-sasl` is a quorum port that requires SASL. */
@@ -59,7 +62,10 @@ const SASL_REQUEST = new JuteWriter()
   .finish();
 /** `srvr`, padded to the size of a quorum packet so that other ports reject it at once. */
 const SRVR = Buffer.concat([Buffer.from('srvr'), Buffer.alloc(16, 0xff)]);
-/** The start of the answer to `srvr`: from a serving server, one without a quorum, and one that has disabled it. */
+/**
+ * The start of the reply to `srvr` from a serving server, one without a quorum, and one that has
+ * disabled the command.
+ */
 const SRVR_ANSWER = /^(Zookeeper versio|This ZooKeeper i|srvr is not exec)/i;
 
 const introduce: Probe = async connection => {
@@ -70,7 +76,7 @@ const introduce: Probe = async connection => {
     const serverState = reader.int();
     const isNotification = typeOrLength >= NOTIFICATION_BYTES && typeOrLength < 2 ** 20;
     if (isNotification && serverState >= 0 && serverState <= 3) return 'election';
-    throw new JuteError(`an answer of type ${typeOrLength}`);
+    throw new JuteError(`unexpected reply of type ${typeOrLength}`);
   });
 };
 
@@ -152,9 +158,9 @@ async function runProbe(
   signal.addEventListener('abort', close);
   try {
     const kind = await probe(connection);
-    // After a timeout it was we who closed the connection, which says nothing about the server.
+    // After a timeout the connection was closed locally, which says nothing about the server.
     if (kind !== undefined && !isTimedOut) return { kind };
-    throw new JuteError('an answer in another protocol');
+    throw new JuteError('the reply is in an unknown protocol');
   } catch (failure) {
     const silence = new Error(`no answer within ${ANSWER_TIMEOUT_MS / 1_000} s`);
     return { failure: isTimedOut ? silence : failure, isTimedOut };
@@ -166,7 +172,7 @@ async function runProbe(
 }
 
 function readSaslStatus(reader: JuteReader): number {
-  if (reader.long() !== SASL_MAGIC) throw new JuteError('an answer that is no SASL packet');
+  if (reader.long() !== SASL_MAGIC) throw new JuteError('the reply is not a SASL packet');
   const status = reader.int();
   reader.buffer(); // Token.
   return status;

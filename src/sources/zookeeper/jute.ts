@@ -1,24 +1,25 @@
 /**
- * Jute, ZooKeeper's way to write records: numbers of 4 and 8 bytes, big-endian; strings, buffers and lists with their
- * length before them, where -1 stands for null. Nothing is copied: what is read are views of the bytes.
+ * Jute, ZooKeeper's serialization format. Numbers are big-endian, of 4 or 8 bytes. Strings, buffers
+ * and lists have a length prefix, where -1 means null. The reader copies nothing: it returns views
+ * of its input.
  */
 
-/** No string, buffer or list of a sane ensemble is larger: `jute.maxbuffer` is 1 MB unless somebody raised it. */
+/** Sanity limit for strings, buffers and lists. `jute.maxbuffer` is 1 MB by default. */
 export const MAX_LENGTH = 64 * 1024 * 1024;
 
-/** Bytes that are not what their grammar says. */
+/** The data is malformed. */
 export class JuteError extends Error {
   override readonly name = 'JuteError';
 }
 
-/** The bytes end within a record: the rest may still be on its way. */
+/** The data ends in the middle of a record. The rest may still be in flight. */
 export class CutOff extends Error {
   override readonly name = 'CutOff';
-  /** The offset that the bytes have to reach at least. */
+  /** The minimum length that the data must have. */
   readonly end: number;
 
   constructor(end: number) {
-    super('the bytes end within a record');
+    super('the record is truncated');
     this.end = end;
   }
 }
@@ -32,7 +33,6 @@ export class JuteReader {
     this.pos = pos;
   }
 
-  /** Bytes that are left. */
   get rest(): number {
     return this.bytes.length - this.pos;
   }
@@ -45,7 +45,7 @@ export class JuteReader {
     return this.bytes.readBigInt64BE(this.#take(8));
   }
 
-  /** A long that has to be a safe integer of no less than `least`. */
+  /** Reads a long that must be a safe integer of at least `min`. */
   safe(least = 0): number {
     const at = this.#take(8);
     const value = this.bytes.readInt32BE(at) * 2 ** 32 + this.bytes.readUInt32BE(at + 4);
@@ -58,7 +58,7 @@ export class JuteReader {
     return this.bytes[this.#take(1)] !== 0;
   }
 
-  /** Bytes or text; null and empty are one. */
+  /** Reads a buffer or a string as bytes. Null is returned as empty. */
   buffer(): Buffer {
     const length = this.#length();
     const at = this.#take(length);
@@ -69,7 +69,7 @@ export class JuteReader {
     return this.buffer().toString('utf8');
   }
 
-  /** How many items follow; null is none. */
+  /** Reads the length of a list. Null counts as 0. */
   count(): number {
     return this.#length();
   }
@@ -80,7 +80,7 @@ export class JuteReader {
 
   #length(): number {
     const length = this.int();
-    if (length < -1 || length > MAX_LENGTH) throw new JuteError(`impossible length ${length}`);
+    if (length < -1 || length > MAX_LENGTH) throw new JuteError(`invalid length ${length}`);
     return Math.max(0, length);
   }
 
@@ -92,7 +92,7 @@ export class JuteReader {
   }
 }
 
-/** Puts records together that are sent: few and small. */
+/** Encodes outgoing records. They are few and small, so it is not optimized. */
 export class JuteWriter {
   readonly #parts: Buffer[] = [];
 
@@ -112,7 +112,7 @@ export class JuteWriter {
     return this.#add(Buffer.from([value ? 1 : 0]));
   }
 
-  /** undefined = null. */
+  /** undefined is encoded as null. */
   buffer(value: Uint8Array | undefined): this {
     if (value === undefined) return this.int(-1);
     return this.int(value.length).#add(Buffer.from(value));

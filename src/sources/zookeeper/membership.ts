@@ -55,7 +55,8 @@ export class Membership {
       ),
     );
     const unlisted = voters.filter((_, i) => isListed[i] !== true);
-    // Behind NAT or a proxy, or with observerMasterPort, no address matches. Then only the count says anything.
+    // Behind NAT or a proxy, or with observerMasterPort, no address matches. Only the number of
+    // servers can be compared then.
     const isTranslated = unlisted.length === voters.length;
     const isEnough = endpoints.length >= voters.length;
     return unlisted

@@ -18,62 +18,68 @@ import type { SentNode } from './tree.ts';
 
 /** Callbacks for the data that an ensemble sends, in order. */
 export interface ObserverEvents {
-  /** A snapshot begins, into a new tree. */
+  /** A snapshot is starting, and will be loaded into a new tree. */
   readonly onSnapshot: () => Promise<void>;
   /** Nodes of the snapshot, already in the tree; the next ones are read when the promise resolves. */
   readonly onNodes: (nodes: readonly SentNode[]) => Promise<void>;
-  /** A transaction, already in the tree. `isNew` is false when the snapshot that is settling had it already. */
+  /**
+   * A transaction, already in the tree. `isNew` is false when the snapshot being synced already
+   * covered it.
+   */
   readonly onTransaction: (transaction: Transaction, isNew: boolean) => void;
-  /** The ensemble follows this leader, and the tree is that of the ensemble from now on. */
+  /** The leader has a quorum, and the tree matches the ensemble's from now on. */
   readonly onSettled: () => void;
-  /** The last transaction that the leader has proposed. */
+  /** Called with the last zxid that the leader has proposed. */
   readonly onPing: (zxid: number) => void;
 }
 
 export interface ObserverOptions extends ObserverEvents {
   readonly connection: Connection;
-  /** Our copy so far: the server sends the transactions after it, or a snapshot. */
+  /** The local copy. The server sends the transactions after it, or a snapshot. */
   readonly history: History;
-  /** Our server ID, which must not be in the ensemble's configuration. */
+  /** The observer's server ID, which must not be in the ensemble's configuration. */
   readonly serverId: bigint;
   /** Called with the ensemble's configuration at the start, and after each `reconfig`. ZooKeeper 3.4 sends ''. */
   readonly onConfiguration?: (configuration: string) => void;
 }
 
 const EMPTY = Buffer.alloc(0);
-/** The first eight bytes of an INFORMANDACTIVATE name a server. */
+/** The first eight bytes of an INFORMANDACTIVATE are a server ID. */
 const LEADER_BYTES = 8;
 const CONFIG_NODE = Buffer.from('/zookeeper/config');
 
 /**
- * Follows an ensemble as an observer: a server that gets every transaction when it is committed, and has no say. Leaders let
- * in whoever speaks the protocol, also where the configuration does not name it (LearnerHandler.java).
+ * Follows an ensemble as an observer: a non-voting server that receives every committed
+ * transaction. A leader accepts any peer that speaks the protocol, even one that is not in its
+ * configuration (LearnerHandler.java).
  *
- * The ensemble must not be affected. Everything that we ever send is in this class: who we are, where we stand, the two
- * acknowledgements that end a start, and the answers to pings. No transaction is acknowledged, none is asked for.
+ * The ensemble must not be affected. This class sends only OBSERVERINFO, ACKEPOCH, the ACKs for
+ * NEWLEADER and UPTODATE, and replies to pings. It never acknowledges a transaction or submits a
+ * request.
  */
 export class Observer {
   readonly #options: ObserverOptions;
-  /** Proposals that are committed at the leader, and whose COMMIT packet is still to come. */
+  /** Proposals that the leader has committed, but whose COMMIT packet has not arrived yet. */
   readonly #proposed: Buffer[] = [];
   #epoch = 0;
   /** The zxid after which the server was asked to continue. */
   #resumeAfter = 0;
-  /** The server has begun to send data. */
+  /** True once the server has started to send data. */
   #isAdmitted = false;
 
   constructor(options: ObserverOptions) {
     this.#options = options;
   }
 
-  /** The epoch of the leader that we follow; 0 = none has answered yet. */
+  /** The leader's epoch; 0 until it has answered. */
   get epoch(): number {
     return this.#epoch;
   }
 
   /**
-   * Meets the leader, which then sends what we lack. Errors: SOURCE_UNREACHABLE; ZOOKEEPER_PORT when it is no leader;
-   * BrokenHistory.
+   * Registers with the leader, which then sends a diff or a snapshot. Throws ZOOKEEPER_PORT if the
+   * server does not answer as a leader, and BrokenHistoryError if its epoch is older than the local
+   * copy's.
    */
   async join(): Promise<void> {
     const { connection, history, serverId } = this.#options;
@@ -82,10 +88,10 @@ export class Observer {
     const { type, zxid } = await connection.read(readPacket).catch((error: unknown) => {
       throw notALeader(connection.name, errorText(error));
     });
-    if (type !== Packet.LeaderInfo) throw notALeader(connection.name, `packet of type ${type}`);
+    if (type !== Packet.LeaderInfo) throw notALeader(connection.name, `unexpected packet of type ${type}`);
     this.#epoch = epochOf(zxid);
     if (this.#epoch < epochOf(history.zxid)) {
-      const text = `its leader is number ${this.#epoch}, and we have had transaction ${hex(history.zxid)}`;
+      const text = `the leader's epoch, ${this.#epoch}, is older than that of transaction ${hex(history.zxid)}, which was already received`;
       throw new BrokenHistory(text);
     }
     this.#resumeAfter = history.resumeAfter;
@@ -93,8 +99,8 @@ export class Observer {
   }
 
   /**
-   * Follows until the connection ends. Errors: SOURCE_UNREACHABLE; BrokenHistory, after which only a snapshot helps;
-   * ZOOKEEPER_UNKNOWN, ZOOKEEPER_SERVER_ID; those of the events.
+   * Follows until the connection ends. Throws SOURCE_UNREACHABLE, BrokenHistoryError,
+   * ZOOKEEPER_UNKNOWN or ZOOKEEPER_SERVER_ID, and passes on errors from the callbacks.
    */
   async follow(): Promise<never> {
     try {
@@ -122,7 +128,9 @@ export class Observer {
     if (handling !== undefined) await handling;
   }
 
-  /** A promise only where there is something to wait for. */
+  /**
+   * Returns a promise only when there is something to wait for, to keep the hot path free of them.
+   */
   #handle({ type, zxid, data }: QuorumPacket): Promise<void> | undefined {
     const { connection, history } = this.#options;
     switch (type) {
@@ -140,7 +148,7 @@ export class Observer {
         this.#commit(zxid);
         return undefined;
       case Packet.Ping:
-        // Not null: the leader reads what is in it.
+        // The data must not be null, because the leader parses it.
         connection.send(encodePacket(Packet.Ping, zxid, EMPTY));
         this.#options.onPing(zxid);
         return undefined;
@@ -150,7 +158,7 @@ export class Observer {
         return this.#options.onSnapshot();
       case Packet.Truncate:
         throw new BrokenHistory(
-          `the ensemble stands at ${hex(zxid)} and knows nothing of ${hex(history.zxid)}`,
+          `the ensemble is at ${hex(zxid)} and does not have transaction ${hex(history.zxid)}`,
         );
       case Packet.Snapshot:
         return this.#snapshot(zxid);
@@ -164,7 +172,7 @@ export class Observer {
         this.#options.onSettled();
         return undefined;
       default:
-        throw new JuteError(`packet of type ${type}`);
+        throw new JuteError(`unexpected packet of type ${type}`);
     }
   }
 
@@ -179,7 +187,7 @@ export class Observer {
     const data = this.#proposed.shift();
     const committed = data === undefined ? undefined : this.#take(data);
     if (committed !== zxid) {
-      throw new JuteError(`commit of ${hex(zxid)} behind proposal ${hex(committed ?? 0)}`);
+      throw new JuteError(`the commit of ${hex(zxid)} does not match proposal ${hex(committed ?? 0)}`);
     }
   }
 
@@ -200,18 +208,21 @@ export class Observer {
     this.#options.onConfiguration?.(configuration);
   }
 
-  /** A server of the configuration counts for the quorum. Errors: ZOOKEEPER_SERVER_ID. */
+  /**
+   * Throws ZOOKEEPER_SERVER_ID if the configuration contains this observer's ID, since it could
+   * then count toward the quorum.
+   */
   #refuseOwnId(configuration: string): void {
     const { serverId, connection } = this.#options;
     const ids = [...configuration.matchAll(/^server\.(\d+)=/gm)];
     if (!ids.some(([, id]) => BigInt(id ?? 0) === serverId)) return;
     throw new SyncerError(
       'ZOOKEEPER_SERVER_ID',
-      `${connection.name}: server.${serverId} is in the configuration of the ensemble`,
+      `${connection.name}: etcd-syncer's server ID is in use: server.${serverId} is in the ensemble's configuration`,
     );
   }
 }
 
 function notALeader(name: string, said: string): SyncerError {
-  return new SyncerError('ZOOKEEPER_PORT', `${name} does not answer as a leader does: ${said}`);
+  return new SyncerError('ZOOKEEPER_PORT', `${name} does not respond like a ZooKeeper leader: ${said}`);
 }

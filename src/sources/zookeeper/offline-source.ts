@@ -2,8 +2,9 @@ import type { OpenLeftOver } from '../../mirror/source/source.ts';
 import { closeKeptState, keptIndex, openKeptState } from '../../storage/data-dir/storage.ts';
 
 /**
- * Opens the data that an ensemble has left: its state as the destination has it, and any snapshot on its way there.
- * Transactions are kept in memory alone, and nearly always confirmed within milliseconds.
+ * Opens the data directory without following the ensemble. It holds the state that the destination
+ * has, and possibly a pending snapshot. Transactions are only kept in memory, and are nearly always
+ * confirmed within milliseconds.
  */
 export const openLeftOver: OpenLeftOver = async ({ config, clusterId }) => {
   const kept = await openKeptState(config.dataDir, clusterId, 'zookeeper');
@@ -23,5 +24,5 @@ export const openLeftOver: OpenLeftOver = async ({ config, clusterId }) => {
   };
 };
 
-/** The text about our seat when we leave an ensemble. */
-export const NO_PLACE = 'there is none: an ensemble keeps nothing for an observer';
+/** The promotion report's text about the learner, which a ZooKeeper source does not have. */
+export const NO_PLACE = 'none: there is nothing to remove from a ZooKeeper ensemble';

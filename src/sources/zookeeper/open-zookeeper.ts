@@ -14,7 +14,7 @@ import { StateScope, scopeOf, WHOLE_TREE } from './scope.ts';
 import { CheckedPort } from './wrong-port.ts';
 import { ZooKeeperSource } from './zookeeper-source.ts';
 
-/** Derives the ensemble's ID from the name that it was given: ZooKeeper has no cluster ID. */
+/** Derives the ensemble's ID from --source-name, because ZooKeeper has no cluster ID. */
 export const nameEnsemble: MeetSource = async ({ config }) => ({
   clusterId: idOf(config),
   memberIds: [],
@@ -28,7 +28,10 @@ function numberOf(name: string): bigint {
   return createHash('sha256').update(name).digest().readBigUInt64BE(0);
 }
 
-/** Errors: SOURCE_CLUSTER_MISMATCH when the data directory is of another source, DATA_DIR, TLS_FILES. */
+/**
+ * Prepares the port and the files that a ZooKeeperSource needs. Throws SOURCE_CLUSTER_MISMATCH if
+ * the data directory belongs to a different source.
+ */
 export async function openZooKeeper(
   context: RunContext,
   id: bigint,
@@ -36,10 +39,10 @@ export async function openZooKeeper(
 ): Promise<Connection> {
   const { config, environment, logger, errors } = context;
   if (id !== idOf(config)) {
-    const text = `${config.dataDir} is of another source than "${config.sourceName}"`;
+    const text = `${config.dataDir} belongs to a source other than "${config.sourceName}": check --source-name and --data-dir`;
     throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
   }
-  // Replicas observe at the same time, so each needs its own server ID.
+  // With --ha all instances observe at the same time, so each needs its own server ID.
   const serverId = serverIdOf(config.ha ? numberOf(await config.dataDir.replicaId()) : id);
   await config.dataDir.identity.write({
     clusterId: id,
@@ -70,14 +73,15 @@ export async function openZooKeeper(
 }
 
 /**
- * Returns the server ID under which we observe. It is far above 255, the highest of an ensemble's own IDs, which count
- * for the quorum. It is always the same, since leaders keep metrics for each ID.
+ * Returns the observer's server ID. It is far above 255, the highest ID of the ensemble's own
+ * servers, which count toward the quorum. It is stable across restarts, because leaders keep
+ * metrics for each ID.
  */
 function serverIdOf(id: bigint): bigint {
   return 0x4000_0000n | (id & 0x3fff_ffffn);
 }
 
-/** Ports of servers, as an option names them. */
+/** Parses the endpoints of an option into addresses. */
 export function addressesOf(endpoints: readonly string[], tls: TlsSource): readonly Address[] {
   return endpoints.map(endpoint => addressOf(endpoint, tls));
 }

@@ -31,7 +31,7 @@ export interface QuorumPacket {
 }
 
 export function readPacket(reader: JuteReader): QuorumPacket {
-  // -1 where there is none: UPTODATE of 3.5.
+  // The zxid is -1 in packets that have none, such as UPTODATE in 3.5.
   const packet = { type: reader.int(), zxid: reader.safe(-1), data: reader.buffer() };
   for (let left = reader.count(); left > 0; left -= 1) {
     reader.buffer();
@@ -40,26 +40,29 @@ export function readPacket(reader: JuteReader): QuorumPacket {
   return packet;
 }
 
-/** @param data undefined = null */
+/** @param data undefined is encoded as null */
 export function encodePacket(type: number, zxid: number, data?: Uint8Array): Buffer {
   return new JuteWriter().int(type).long(BigInt(zxid)).buffer(data).int(-1).finish();
 }
 
 /**
- * How we introduce ourselves. The epoch that we have seen stays 0: a leader that is about to begin takes one above all that
- * it is told, whoever tells it (Leader.getEpochToPropose).
+ * Encodes OBSERVERINFO. The accepted epoch is always 0: a new leader picks an epoch above all that
+ * are reported to it, even by non-members (Leader.getEpochToPropose).
  */
 export function observerInfo(serverId: bigint): Buffer {
   const info = new JuteWriter().long(serverId).int(PROTOCOL).long(0n).finish();
   return encodePacket(Packet.ObserverInfo, 0, info);
 }
 
-/** -1: our epoch is not to be counted when the leader settles on its own (Learner.registerWithLeader). */
+/**
+ * Encodes ACKEPOCH. An epoch of -1 tells the leader not to count this acknowledgement
+ * (Learner.registerWithLeader).
+ */
 export function ackEpoch(lastZxid: number): Buffer {
   return encodePacket(Packet.AckEpoch, lastZxid, new JuteWriter().int(-1).finish());
 }
 
-/** The upper half of a zxid: how many leaders there were before. */
+/** Returns the upper half of a zxid, which increases with every new leader. */
 export function epochOf(zxid: number): number {
   return Math.floor(zxid / 2 ** 32);
 }

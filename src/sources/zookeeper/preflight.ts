@@ -45,7 +45,9 @@ export async function* lookAtEnsemble(
   return await nameEnsemble(options);
 }
 
-/** An ensemble counts as answering when it could be followed: it has a leader, or lets a client read. */
+/**
+ * An ensemble counts as answering when it can be followed: it has a leader, or lets a client read.
+ */
 export const isEnsembleAnswering: IsAnswering = async options => {
   for await (const { state, code, text } of lookAtEnsemble({ ...options, withInbound: false })) {
     if (state === 'ok') return true;
@@ -54,7 +56,10 @@ export const isEnsembleAnswering: IsAnswering = async options => {
   return false;
 };
 
-/** Only the leader listens at its quorum port, so one answer is enough. A wrong port is an error even then. */
+/**
+ * Only the leader listens on its quorum port, so one answer is enough. A wrong port is still an
+ * error.
+ */
 async function checkQuorumPorts(
   addresses: readonly Address[],
   signal: AbortSignal,
@@ -64,7 +69,7 @@ async function checkQuorumPorts(
   if (leaders.length === 0 && wrong.length === 0) throw await noLeaderError(found);
   if (leaders.length === 0) return wrong;
   const names = leaders.map(({ address }) => endpointOf(address)).join(' and ');
-  return [ok(SOURCE, `${names} of ${found.length} accepts observers`), ...wrong];
+  return [ok(SOURCE, `${names} accepts observers (addresses tried: ${found.length})`), ...wrong];
 }
 
 async function noLeaderError(found: readonly PortIdentity[]): Promise<SyncerError> {
@@ -82,7 +87,7 @@ async function noLeaderError(found: readonly PortIdentity[]): Promise<SyncerErro
 
 async function notALeaderError(address: Address, cause: SyncerError): Promise<SyncerError> {
   const text = `${endpointOf(address)} accepts connections but does not answer as a ZooKeeper leader: ${cause.message}`;
-  // A server that refuses our certificate says so only after the handshake.
+  // A server's rejection of the client certificate only shows after the TLS handshake.
   return (await explain(address, cause)) ?? new SyncerError('ZOOKEEPER_PORT', text);
 }
 
@@ -100,8 +105,8 @@ async function checkAsClient(
   try {
     await client.watch(roots, () => undefined);
     for (const root of roots) await client.read(root);
-    const lacks = 'no digest, no timeouts of sessions; the quorum ports give both';
-    return [ok(SOURCE, `${client.connection.name} lets us watch as a client: ${lacks}`), ...wrong];
+    const lacks = 'digests and session timeouts are only available through the quorum ports';
+    return [ok(SOURCE, `${client.connection.name} can be watched as a client: ${lacks}`), ...wrong];
   } finally {
     await client.close();
   }

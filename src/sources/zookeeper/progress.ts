@@ -1,24 +1,32 @@
 import { ProgressTracker } from '../../mirror/source/progress-tracker.ts';
 
-/** Decay factor of the peak rate per ping, so that it halves in an hour. */
+/**
+ * Decay factor of the peak rate per ping. At one ping per second, the rate halves in about an hour.
+ */
 const KEPT_SHARE = 0.9998;
-/** A ping may have been on its way already when somebody asks: the one after it was not. */
+/** The first ping after a request may already have been in flight. The second cannot have been. */
 const PINGS_TO_WAIT = 2;
-/** With a long tick, one ping is enough if it arrives this long after the question: it was not in flight that long. */
+/**
+ * With a long tick, one ping is enough if it arrives this long after the request: no ping is in
+ * flight for that long.
+ */
 const IN_FLIGHT_MS = 2_000;
 const POLL_MS = 100;
 /** The longest wait for a position, even from a server that keeps sending. */
 const MAX_WAIT_MS = 180_000;
 
 export interface StandOptions {
-  /** The last transaction that is here. */
+  /** Returns the last zxid received. */
   readonly received: () => number;
   readonly onTold: () => void;
   /** True while the connection is alive, so that a ping can be expected. */
   readonly isResponsive: () => boolean;
 }
 
-/** How far the ensemble is by the word of its leader, whose pings name the last transaction that it has proposed. */
+/**
+ * Tracks the latest zxid reported by the leader, whose pings carry the last transaction that it has
+ * proposed.
+ */
 export class Stand extends ProgressTracker {
   readonly #options: StandOptions;
   #pings = 0;
@@ -29,7 +37,7 @@ export class Stand extends ProgressTracker {
     this.#options = options;
   }
 
-  /** The leader has said how far it is. A new one names the beginning of its epoch, which is no transaction. */
+  /** Records a ping. A new leader reports the start of its epoch, which is not a transaction. */
   told(zxid: number): void {
     const { received, onTold } = this.#options;
     const nowMs = performance.now();
@@ -37,22 +45,26 @@ export class Stand extends ProgressTracker {
     const index = isEpochStart ? received() : zxid;
     // The distance between zxids of different epochs is not a number of transactions.
     if (index - this.index < 2 ** 32) this.measureRate(index, nowMs);
-    // A ping names a proposal, which is lost if its leader fails before committing it.
+    // A ping reports a proposal, which is lost if its leader fails before committing it.
     this.record(isEpochStart ? index : Math.max(this.index, index), nowMs);
     this.#pings += 1;
     onTold();
     for (const wake of this.#waiting) wake();
   }
 
-  /** The ensemble has a transaction that cannot be applied until a snapshot has arrived. */
+  /**
+   * Records that the ensemble has a transaction that cannot be applied until a snapshot has
+   * arrived.
+   */
   ahead(zxid: number): void {
     this.recordMissing(zxid);
     this.#options.onTold();
   }
 
   /**
-   * Returns an index that was committed when this was called, or undefined. The timeout only runs while the server is
-   * unresponsive: a healthy one takes up to half a tick for its next ping, and longer while it sends a snapshot.
+   * Returns an index that covers everything committed before this call, or undefined on timeout.
+   * The timeout only runs while the server is unresponsive: a healthy one takes up to half a tick
+   * for its next ping, and longer while it sends a snapshot.
    */
   async next(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
     const enough = this.#pings + PINGS_TO_WAIT;

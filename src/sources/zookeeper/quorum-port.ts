@@ -8,12 +8,18 @@ import { Observer } from './observer.ts';
 import { resolveAll } from './resolve.ts';
 import type { Listener, Port, Visit } from './visit.ts';
 
-/** The exact way into an ensemble: as an observer, at the quorum port of its leader. */
+/**
+ * Follows an ensemble as an observer, through its leader's quorum port. This delivers every
+ * transaction exactly.
+ */
 export class QuorumPort implements Port {
   readonly way = 'observer';
   readonly #addresses: readonly Address[];
   readonly #serverId: bigint;
-  /** Addresses where somebody who is no leader has taken our connection, such as a proxy: the others are tried first. */
+  /**
+   * Addresses that accepted a connection but were not a leader, such as proxies. The others are
+   * tried first.
+   */
   readonly #idle = new Set<string>();
   readonly #heartbeat = new Heartbeat();
   readonly #membership: Membership;
@@ -31,7 +37,6 @@ export class QuorumPort implements Port {
     return this.#heartbeat.intervalMs;
   }
 
-  /** Errors: SOURCE_UNREACHABLE, TLS_*, those of Observer.join. */
   async visit(listener: Listener): Promise<Visit> {
     const { signal, history } = listener;
     const connection = await this.#dial(signal);
@@ -69,14 +74,17 @@ export class QuorumPort implements Port {
       if (error instanceof BrokenHistory) history.forget();
       else this.#idle.add(describeAddress(connection.address));
       await leave();
-      // A server that refuses our certificate says so after the handshake.
+      // A server's rejection of the client certificate only shows after the TLS handshake.
       throw (await explain(connection.address, error)) ?? error;
     }
     this.#idle.clear();
     return { connection, epoch: observer.epoch, follow: () => observer.follow(), leave };
   }
 
-  /** Warns, once for each configuration, of ZooKeeper 3.4 and of servers that we could not follow. */
+  /**
+   * Warns, once per configuration, about ZooKeeper 3.4 and about voters that --source-endpoints
+   * lacks.
+   */
   async #checkConfiguration(configuration: string, { signal, onWarning }: Listener): Promise<void> {
     if (configuration === this.#configuration) return;
     this.#configuration = configuration;
@@ -94,7 +102,10 @@ export class QuorumPort implements Port {
     onWarning(new SyncerError('ZOOKEEPER_SERVER_UNLISTED', text));
   }
 
-  /** The first server that answers: only the leader listens there, or a follower with `observerMasterPort`. */
+  /**
+   * Connects to the first server that accepts. Only the leader listens there, or a follower with
+   * `observerMasterPort`.
+   */
   async #dial(signal: AbortSignal): Promise<Connection> {
     const all = await resolveAll(this.#addresses, signal);
     const isIdle = (address: Address): boolean => this.#idle.has(describeAddress(address));
@@ -116,7 +127,7 @@ export class QuorumPort implements Port {
       if (ofTls !== undefined) throw ofTls;
       const texts = errors.map(({ message }) => message).join('; ');
       const unlisted = this.#missing.map(server => `; ${server} is not in --source-endpoints`);
-      const text = `no server of the ensemble answers as its leader: ${texts}${unlisted.join('')}`;
+      const text = `could not connect to the ensemble's leader: ${texts}${unlisted.join('')}`;
       throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
     } finally {
       others.abort();

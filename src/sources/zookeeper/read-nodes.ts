@@ -3,14 +3,17 @@ import type { ClientNode, ZooKeeperClient } from './client.ts';
 import { ROOT } from './keys.ts';
 import { covers, type Scope } from './scope.ts';
 
-/** Reads under way at a time: a server answers some thousands a second, one after the other some hundreds. */
+/**
+ * Pipelined reads in flight. A server answers thousands per second that way, but only hundreds one
+ * at a time.
+ */
 export const READS = 200;
-/** Lists of children under way at a time: one of Dubbo's can have megabytes. */
+/** getChildren requests in flight. In a Dubbo registry, one reply can have megabytes. */
 const LISTS = 8;
 
 /**
- * Reads the nodes of a scope as a client does, parents first, while others write: the result is not of a single moment.
- * Throws unless all were read.
+ * Reads the nodes of a scope as a client, parents first. Writes continue meanwhile, so the result
+ * is not a point-in-time view. Throws unless all nodes were read.
  *
  * @param onNode called with one node at a time
  */

@@ -12,11 +12,11 @@ import { isAccountedFor, Survivors } from './same-history.ts';
 import type { DataTree } from './tree.ts';
 
 /**
- * Why a snapshot can't be of the ensemble that the destination was written from; undefined = it can. For a data directory that
- * was lost, when only keys are left to tell: nodes that are as old as the checkpoint have to be there, and what is there has to
- * be such a node, or one that was deleted since. Keys with a lease say nothing: they may have gone with it.
- *
- * Errors: those of openDestinationClient, the signal's reason.
+ * Returns the reason why a snapshot cannot come from the ensemble that the destination was
+ * replicated from, or undefined if it can. Used when the data directory was lost and the
+ * destination's keys are the only evidence. Every node that is as old as the checkpoint must exist
+ * at the destination, and every key there must match such a node, or one that was changed or
+ * deleted since. Keys with a lease prove nothing, since they may have expired.
  */
 export async function findForeign(
   context: Context,
@@ -43,7 +43,7 @@ export async function findForeign(
         const path = Buffer.from(filter.unmap(key), 'latin1');
         const node = tree.find(path);
         if (node !== undefined) there.add(node.place);
-        // Others write beside us: only what is missing says something.
+        // If the destination has other writers, only missing keys are evidence.
         if (lease !== 0n || keepsForeign) continue;
         survivors.count(node, index);
         const isOurs =
@@ -51,7 +51,7 @@ export async function findForeign(
             ? isAccountedFor(path, tree, index)
             : node.modified > index || tree.holds(path, value);
         if (!isOurs)
-          return `${JSON.stringify(key)} of the destination was never so at ${hex(index)}`;
+          return `the destination's key ${JSON.stringify(key)} does not match the ensemble's tree at ${hex(index)}`;
       }
     }
   } finally {
@@ -73,7 +73,7 @@ async function findMissing(
       const node = tree.find(Buffer.from(key, 'latin1'));
       const isReplicated = filter.map(key) !== undefined && node?.modified === record.modRevision;
       if (!isReplicated || there.has(node.place)) continue;
-      return `${JSON.stringify(key)} is of transaction ${hex(record.modRevision)}, and the destination lacks it at ${hex(index)}`;
+      return `${JSON.stringify(key)} was written by transaction ${hex(record.modRevision)}, but is missing from the destination at ${hex(index)}`;
     }
   }
   return undefined;

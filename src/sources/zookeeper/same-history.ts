@@ -7,26 +7,28 @@ import { pathsAbove } from './keys.ts';
 import { hex } from './packets.ts';
 import type { DataTree, PlacedNode } from './tree.ts';
 
-/** Keys that are looked at in one turn of the event loop: some milliseconds. */
+/** Keys checked per turn of the event loop, which takes a few milliseconds. */
 const TURN_KEYS = 1_000;
 
-/** Our state of a source, as far as the comparison of histories needs it. */
+/** The parts of the local state that are needed to compare histories. */
 export type KnownState = Pick<StateReader, 'getKeyHead' | 'scanKeys'> & {
-  /** The last transaction in it. */
+  /** The last transaction in the state. */
   readonly resolved: { readonly index: number };
 };
 
 /**
- * Returns the reason why a snapshot can't be a later state of the ensemble that our state is of; undefined = it can.
- * ZooKeeper has no cluster ID, and the zxids of any two ensembles look alike. But a node written by a transaction that we
- * have applied has to be the same in both, a node deleted since has left its mark on its parent, and some node has to
- * be left from that time. This exposes another ensemble, or one restored from a backup.
+ * Returns the reason why a snapshot cannot be a later version of the ensemble that the local state
+ * came from, or undefined if it can. ZooKeeper has no cluster ID, and the zxids of any two
+ * ensembles look alike. But a node last written by an applied transaction must be the same in both,
+ * a node deleted since must have advanced its parent's pzxid, and at least one node must survive
+ * from that time. This detects a different ensemble, or one restored from a backup.
  *
- * An ephemeral node that appears or vanishes proves nothing. One server may keep it after its session has ended
- * (ZOOKEEPER-2355), and a new leader removes such nodes without a transaction (ZooKeeperServer.loadData).
+ * An ephemeral node that appears or vanishes proves nothing. One server may keep it after its
+ * session has ended (ZOOKEEPER-2355), and a new leader removes such nodes without a transaction
+ * (ZooKeeperServer.loadData).
  *
- * @param tree of the snapshot, or later
- * @param isCommon tells whether a path was read for both the snapshot and the state
+ * @param tree the tree of the snapshot, or a later one
+ * @param isCommon returns true for paths that were read for both the snapshot and the state
  */
 export async function findDivergence(
   snapshot: Picture,
@@ -43,7 +45,7 @@ export async function findDivergence(
       const before = known.getKeyHead(key);
       if (before?.modRevision === record.modRevision || (before?.lease ?? 0n) !== 0n) continue;
       const had = before === undefined ? 'none' : hex(before.modRevision);
-      return `${JSON.stringify(key)} is of transaction ${hex(record.modRevision)}, and at ${hex(index)} it was of ${had}`;
+      return `${JSON.stringify(key)} was written by transaction ${hex(record.modRevision)}, but its last replicated write at ${hex(index)} was ${had}`;
     }
   }
   return await findLost(tree, known, isCommon);
@@ -65,13 +67,14 @@ async function findLost(
         const path = Buffer.from(key, 'latin1');
         const node = tree.find(path);
         if (node === undefined && !isAccountedFor(path, tree, index)) {
-          return `${JSON.stringify(key)}, which was there at ${hex(index)}, has gone without a deletion`;
+          return `${JSON.stringify(key)} existed at ${hex(index)}, and has disappeared without being deleted`;
         }
         if (node?.modified === record.modRevision && !tree.holds(path, record.value)) {
-          return `${JSON.stringify(key)} has another value than transaction ${hex(node.modified)} gave it`;
+          return `${JSON.stringify(key)} has a different value than the one replicated from transaction ${hex(node.modified)}`;
         }
         const isLost = node === undefined || node.created > record.modRevision;
-        // An empty node at the top of what we read may be a container, which goes with its last ephemeral child.
+        // An empty node at the top of the scope may be a container, which is removed with its last
+        // ephemeral child.
         const mayBeContainer =
           record.value.length === 0 && !isCommon(pathsAbove(key).at(-1) ?? key);
         if (!(isLost && mayBeContainer)) survivors.count(node, record.modRevision);
@@ -87,8 +90,9 @@ async function findLost(
 }
 
 /**
- * Looks for one node that links the snapshot to what was replicated. If all nodes of another ensemble have higher zxids
- * than ours, nothing contradicts our state: it only looks as if everything had been deleted.
+ * Looks for at least one node that links the snapshot to what was replicated. If all nodes of a
+ * different ensemble have higher zxids, nothing contradicts the local state: it merely looks as if
+ * everything had been deleted.
  */
 export class Survivors {
   #expected = 0;
@@ -96,7 +100,7 @@ export class Survivors {
 
   /** Counts a replicated persistent node that existed at `zxid`; `node` is what the snapshot has at its path. */
   count(node: PlacedNode | undefined, zxid: number): void {
-    // The root is in every ensemble, and no transaction created it.
+    // The root exists in every ensemble, and no transaction created it.
     if (node?.created === 0) return;
     this.#expected += 1;
     if (node !== undefined && node.created <= zxid) this.#found += 1;
@@ -104,7 +108,7 @@ export class Survivors {
 
   divergence(index: number): string | undefined {
     if (this.#expected === 0 || this.#found > 0) return undefined;
-    return `none of the ${this.#expected} persistent nodes that it had at ${hex(index)} is left: it is another ensemble, or they were all deleted while etcd-syncer was disconnected`;
+    return `none of the ${this.#expected} persistent nodes that it had at ${hex(index)} remains: it is a different ensemble, or they were all deleted while etcd-syncer was disconnected`;
   }
 }
 
@@ -122,7 +126,7 @@ export function isAccountedFor(path: Buffer, tree: DataTree, index: number): boo
   return false;
 }
 
-/** Returns true when a row of a picture is the newest version of its key. */
+/** Returns true when a snapshot row is the newest version of its key. */
 export function isCurrent(
   tree: DataTree,
   key: ByteString,

@@ -4,16 +4,19 @@ import type { ReplicationConfig } from '../../config/options/replication.ts';
 import { type Format, Slot } from '../../storage/data-dir/slot.ts';
 import { isBelow, isSystem, pathOf, ROOT } from './keys.ts';
 
-/** The nodes that are read: those at or below a root, and at or below nothing that is excluded. */
+/** The nodes that are read: the subtrees of `roots`, minus the subtrees of `excluded`. */
 export interface Scope {
   readonly roots: readonly ByteString[];
   readonly excluded: readonly ByteString[];
 }
 
-/** An observer is sent all nodes, whichever are replicated. */
+/** An observer receives all nodes, whichever of them are replicated. */
 export const WHOLE_TREE: Scope = { roots: [ROOT], excluded: [] };
 
-/** The nodes that a client has to read. An excluded prefix that ends in a slash leaves out only what is below it. */
+/**
+ * Returns the nodes that a client has to read. An excluded prefix that ends in a slash excludes
+ * only the descendants.
+ */
 export function scopeOf(config: Pick<ReplicationConfig, 'prefix' | 'excludePrefix'>): Scope {
   const roots = config.prefix.map(prefix => pathOf(utf8ToByteString(prefix))).sort();
   const excluded = config.excludePrefix.map(utf8ToByteString).sort();
@@ -25,7 +28,10 @@ export function covers({ roots, excluded }: Scope, path: ByteString): boolean {
   return roots.some(isAbove) && !excluded.some(isAbove) && !isSystem(path);
 }
 
-/** A state at transaction `since` or later has the last of the scopes; an older one has any of them. */
+/**
+ * A state at zxid `since` or later was read with the last of the scopes; an older one with any of
+ * them.
+ */
 interface ScopeRecord {
   readonly scopes: readonly Scope[];
   readonly since: number;
@@ -43,8 +49,9 @@ const FORMAT: Format<ScopeRecord> = {
 };
 
 /**
- * Remembers which nodes our state was read from, over changes of the port or the prefixes. A node that was never read proves
- * nothing by its absence: neither another history, nor that its key has to go.
+ * Remembers which nodes the local state was read from, across changes of the port or the prefixes.
+ * The absence of a node that was never read proves nothing: neither that the history differs, nor
+ * that its key must be deleted.
  */
 export class StateScope {
   readonly #slot: Slot<ScopeRecord>;
@@ -58,25 +65,25 @@ export class StateScope {
     this.#stateIndex = stateIndex;
   }
 
-  /** @param stateIndex the last transaction that the state has on disk. Errors: DATA_DIR */
+  /** @param stateIndex returns the last zxid that the state has on disk */
   static async open(path: string, current: Scope, stateIndex: () => number): Promise<StateScope> {
     const scope = new StateScope(path, current, stateIndex);
     scope.#record = (await scope.#slot.read()) ?? scope.#record;
     return scope;
   }
 
-  /** The state may have been read from other nodes than are read now. */
+  /** True when the state may have been read with a different scope than the current one. */
   get hasChanged(): boolean {
     return this.#stateIndex() > 0 && this.#others.length > 0;
   }
 
-  /** Returns a test for the paths that are read now, and were read for the state as well. */
+  /** Returns a predicate for the paths that are in both the current scope and the state's. */
   common(): (path: ByteString) => boolean {
     const scopes = [...this.#others, this.#current];
     return path => scopes.every(scope => covers(scope, path));
   }
 
-  /** Notes that the picture at this transaction is about to become the state. Errors: DATA_DIR. */
+  /** Records that the snapshot at this zxid is about to become the state. Throws DATA_DIR. */
   async pictured(since: number): Promise<void> {
     if (this.#record.scopes.every(scope => this.#isCurrent(scope))) return;
     const record = { scopes: [...this.#others, this.#current], since };

@@ -34,7 +34,7 @@ const SERVER_ERRORS: ReadonlyMap<number, ServerError> = new Map<number, ServerEr
   [-100, ['APIERROR', REFUSED, 'the request is invalid']],
   [-101, ['NONODE', REFUSED, 'the node or its parent does not exist']],
   [-102, ['NOAUTH', 'SOURCE_PERMISSION', 'its ACL does not allow this for --source-user']],
-  [-103, ['BADVERSION', REFUSED, 'the node has another version']],
+  [-103, ['BADVERSION', REFUSED, 'the version of the node does not match']],
   [-108, ['NOCHILDRENFOREPHEMERALS', REFUSED, 'an ephemeral node cannot have children']],
   [-110, ['NODEEXISTS', REFUSED, 'the node already exists']],
   [-111, ['NOTEMPTY', REFUSED, 'the node has children']],
@@ -44,7 +44,7 @@ const SERVER_ERRORS: ReadonlyMap<number, ServerError> = new Map<number, ServerEr
   [-115, ['AUTHFAILED', 'SOURCE_UNAUTHORISED', 'check --source-user and its password']],
   [-118, ['SESSIONMOVED', RETRY, 'the session has moved to another server']],
   [-119, ['NOTREADONLY', RETRY, 'the server is read-only because it has no quorum']],
-  [-120, ['EPHEMERALONLOCALSESSION', REFUSED, 'set localSessionsUpgradingEnabled=true there']],
+  [-120, ['EPHEMERALONLOCALSESSION', REFUSED, 'set localSessionsUpgradingEnabled=true on the server']],
   [-121, ['NOWATCHER', REFUSED, 'the watch does not exist']],
   [-122, ['REQUESTTIMEOUT', RETRY, 'the request timed out']],
   [-123, ['RECONFIGDISABLED', REFUSED, 'reconfiguration is disabled']],
@@ -61,7 +61,7 @@ const SERVER_ERRORS: ReadonlyMap<number, ServerError> = new Map<number, ServerEr
 ]);
 
 /** A newer release may add codes. Retrying is safe for reads, and the node never counts as absent. */
-const UNKNOWN: ServerError = ['unknown error', RETRY, 'this version does not know the code'];
+const UNKNOWN: ServerError = ['unknown error', RETRY, 'this version of etcd-syncer does not know the code'];
 
 /**
  * Converts the error code in a server's reply.

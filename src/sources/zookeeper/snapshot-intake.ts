@@ -14,41 +14,53 @@ import type { Transaction } from './transaction.ts';
 import type { DataTree, SentNode } from './tree.ts';
 import { EnsemblePicture } from './tree-snapshot.ts';
 
-/** How long an ensemble may be behind what we have before it counts as another one: a follower that serves us may lag. */
+/**
+ * How long an ensemble may be behind the replicated position before it counts as a different one.
+ * The connected server may be a lagging follower.
+ */
 const BEHIND_MS = 10_000;
 const FILE = 'zookeeper.db';
 
 export interface PictureIntakeOptions {
-  /** Our state, which has to be a past state of the ensemble. */
+  /** The local state, which must be a past state of the ensemble. */
   readonly known: KnownState;
   readonly scope: Pick<StateScope, 'hasChanged' | 'common' | 'pictured'>;
   readonly snapshots: PendingSnapshots;
-  /** The destination's checkpoint, once it was met. */
+  /** Resolves with the destination's checkpoint once it has been read. */
   readonly checkpoint: () => Promise<Checkpoint>;
-  /** See findForeign. */
+  /** See findDestinationDivergence. */
   readonly findForeign: (
     snapshot: Picture,
     tree: DataTree,
     checkpoint: Checkpoint,
   ) => Promise<string | undefined>;
   readonly signal: AbortSignal;
-  /** Called when the ensemble's data at `index` equals our state, or waits among the pending snapshots. */
+  /**
+   * Called when the ensemble's data at `index` equals the local state, or has been added to the
+   * pending snapshots.
+   */
   readonly onPicture: (index: number) => void;
-  /** SOURCE_HISTORY_DIVERGED, or the disk fails. */
+  /** Called on SOURCE_HISTORY_DIVERGED or a disk error. */
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** Makes a picture for the pipeline of the snapshot that an ensemble sends, when it is known to be of the same history. */
+/**
+ * Writes the tree that an ensemble sends to a snapshot file, verifies that it continues the known
+ * history, and hands it to the pipeline.
+ */
 export class PictureIntake {
   readonly #history: History;
   readonly #options: PictureIntakeOptions;
-  /** The picture being gathered, until all transactions that were under way during the snapshot have come. */
+  /**
+   * The snapshot being collected. It stays open until all transactions concurrent with it have
+   * arrived.
+   */
   #gathering: EnsemblePicture | undefined;
   #finishing: Promise<void> | undefined;
-  /** Aborted when a picture that is being finished is of no use any more. */
+  /** Aborted when the snapshot being finished is no longer needed. */
   #superseded = new AbortController();
   #behind: NodeJS.Timeout | undefined;
-  /** The last transaction that the destination has; 0 unless it was waited for. */
+  /** The destination's last zxid; 0 unless `waitForCheckpoint` was called. */
   #destinationIndex = 0;
   #hasFailed = false;
 
@@ -57,29 +69,35 @@ export class PictureIntake {
     this.#options = options;
   }
 
-  /** A picture is on its way: no transaction behind it may be read before. One that has failed never arrives. */
+  /**
+   * True while a snapshot is incomplete. Later transactions must not be read until it is. Stays
+   * true after a failure.
+   */
   get isComing(): boolean {
     return this.#gathering !== undefined || this.#finishing !== undefined || this.#hasFailed;
   }
 
-  /** True while nodes and transactions are being gathered into a picture. */
+  /** True while nodes and transactions are being collected into a snapshot. */
   get isGathering(): boolean {
     return this.#gathering !== undefined;
   }
 
-  /** The picture has failed, or is held back until the ensemble is further ahead than it is now. */
+  /** True when the snapshot has failed, or is held back until the ensemble advances. */
   get isBlocked(): boolean {
     return this.#hasFailed || (this.isGathering && this.#history.isSettled);
   }
 
-  /** Waits for the destination's checkpoint; no picture is older than that afterwards. Errors: the signal's reason. */
+  /**
+   * Waits for the destination's checkpoint. After this, no snapshot older than the checkpoint is
+   * emitted.
+   */
   async meetDestination(): Promise<void> {
     const { checkpoint, signal } = this.#options;
     const { index, seeding } = await orAborted(checkpoint(), signal);
     this.#destinationIndex = Math.max(index, seeding?.index ?? 0);
   }
 
-  /** Begins a picture, which supersedes one that is still being finished. Errors: those of the file system. */
+  /** Starts a snapshot, which supersedes one that is still being finished. */
   async begin(): Promise<void> {
     const { snapshots } = this.#options;
     this.#superseded.abort();
@@ -92,19 +110,19 @@ export class PictureIntake {
     await this.#gathering?.take(nodes);
   }
 
-  /** Takes what follows while the picture is gathered, after it is in the tree. */
+  /** Adds a transaction to the snapshot being collected. It must already be in the tree. */
   follow(transaction: Transaction): void {
     this.#gathering?.follow(transaction);
     this.settle();
   }
 
-  /** Takes a client's reading while the picture is gathered, after it is in the tree. */
+  /** Adds a client's batch to the snapshot being collected. It must already be in the tree. */
   see(reading: Reading): void {
     this.#gathering?.see(reading);
     this.settle();
   }
 
-  /** Closes the picture when the tree is settled, and not behind what we have. */
+  /** Finishes the snapshot if the tree is in sync and not behind the replicated position. */
   settle(): void {
     const { known, scope } = this.#options;
     if (this.#gathering === undefined || !this.#history.isSettled) return;
@@ -113,7 +131,7 @@ export class PictureIntake {
       return;
     }
     clearTimeout(this.#behind);
-    // A state of other nodes has to be replaced, and only a newer picture does that.
+    // A state with a different scope must be replaced, which takes a strictly newer snapshot.
     if (scope.hasChanged && this.#history.zxid === known.resolved.index) return;
     const picture = this.#gathering;
     this.#gathering = undefined;
@@ -127,13 +145,19 @@ export class PictureIntake {
       });
   }
 
-  /** The last transaction that the ensemble must have: by its own word, our state or the destination. */
+  /**
+   * The zxid that the ensemble must have reached, according to its own commits, the local state and
+   * the destination.
+   */
   get #had(): number {
     const { known } = this.#options;
     return Math.max(known.resolved.index, this.#history.committed, this.#destinationIndex);
   }
 
-  /** The connection has ended. A picture that is whole stays one, unless its history is not believed any more. */
+  /**
+   * Call when the connection ends. A complete snapshot is kept, unless its history has been
+   * discarded.
+   */
   async abandon(): Promise<void> {
     if (!this.#history.isSettled) this.#superseded.abort();
     clearTimeout(this.#behind);
@@ -143,12 +167,12 @@ export class PictureIntake {
     await gathering?.discard();
   }
 
-  /** Waits for what is being written. */
+  /** Waits until the snapshot being finished, if any, is done. */
   async idle(): Promise<void> {
     await this.#finishing;
   }
 
-  /** @param superseded aborted when the picture is of no use any more */
+  /** @param superseded aborted when the snapshot is no longer needed */
   async #finish(picture: EnsemblePicture, index: number, superseded: AbortSignal): Promise<void> {
     const { known, scope, snapshots, onPicture } = this.#options;
     const { tree } = this.#history;
@@ -157,7 +181,7 @@ export class PictureIntake {
     const reason = await this.#findDivergence(picture.path, tree, signal);
     superseded.throwIfAborted();
     if (reason !== undefined) throw otherHistory(reason);
-    // A picture that is no newer than our state has nothing to bring.
+    // A snapshot that is no newer than the state adds nothing.
     if (index > known.resolved.index) {
       await scope.pictured(index);
       await snapshots.add(picture.path, { index, term: 0 }, undefined, rows);
@@ -165,7 +189,7 @@ export class PictureIntake {
     onPicture(index);
   }
 
-  /** Compares the picture with our state or, if that was lost, with the destination. */
+  /** Compares the snapshot with the local state or, if that was lost, with the destination. */
   async #findDivergence(
     path: string,
     tree: DataTree,
@@ -179,13 +203,13 @@ export class PictureIntake {
     if (met.index === 0) return undefined;
     const hasCaughtUp = (): boolean => this.#history.zxid >= met.index;
     if (!(await this.#history.advanced.until(hasCaughtUp, { signal, timeoutMs: BEHIND_MS }))) {
-      return `it stands at transaction ${hex(this.#history.zxid)}, and the destination has had ${hex(met.index)} from it`;
+      return `it is at transaction ${hex(this.#history.zxid)}, but the destination has already reached ${hex(met.index)}`;
     }
     return await this.#options.findForeign(snapshot, tree, met);
   }
 
   #failBehind(): void {
-    const text = `it stands at transaction ${hex(this.#history.zxid)}, and we have had ${hex(this.#had)} from it`;
+    const text = `it is at transaction ${hex(this.#history.zxid)}, but had already reached ${hex(this.#had)}`;
     this.#fail(otherHistory(text));
   }
 
@@ -196,5 +220,5 @@ export class PictureIntake {
 }
 
 function otherHistory(text: string): SyncerError {
-  return new SyncerError('SOURCE_HISTORY_DIVERGED', `the ZooKeeper ensemble: ${text}`);
+  return new SyncerError('SOURCE_HISTORY_DIVERGED', `the ZooKeeper ensemble has a different history: ${text}`);
 }

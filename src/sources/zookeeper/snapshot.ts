@@ -3,19 +3,19 @@ import { JuteError, type JuteReader } from './jute.ts';
 import { readAcl } from './transaction.ts';
 import { type DataTree, type LoadedNode, type SentNode, STAT_BYTES } from './tree.ts';
 
-/** Path of the last entry, which is no node. */
+/** The path that marks the end of the nodes. */
 const END = Buffer.from('/');
 const SIGNATURE = 'BenWasHere';
-/** ACL number of nodes without one (ReferenceCountedACLCache.OPEN_UNSAFE_ACL_ID). */
+/** The ACL ID of nodes with an open ACL (ReferenceCountedACLCache.OPEN_UNSAFE_ACL_ID). */
 const OPEN = -1n;
 
 /**
- * Reads a snapshot into an empty tree: sessions, the lists of who may do what, and all nodes. It was taken while transactions
- * went on, which follow: see DataTree.apply.
+ * Reads a snapshot into an empty tree: sessions, the ACL cache, and all nodes. The snapshot is
+ * fuzzy, and the transactions concurrent with it follow; see DataTree.apply. Throws JuteError on
+ * malformed data.
  *
- * @param onNodes called with the nodes that have come, while their bytes are valid; reading goes on when it resolves
- *
- * Errors: JuteError, those of Connection.
+ * @param onNodes called with each group of received nodes, while their bytes are valid; reading
+ *   resumes when it resolves
  */
 export async function readSnapshot(
   connection: Connection,
@@ -45,7 +45,7 @@ export async function readSnapshot(
     if (!isWhole) await connection.more();
   }
   const signature = await connection.read(reader => reader.text());
-  if (signature !== SIGNATURE) throw new JuteError('a snapshot does not end as it should');
+  if (signature !== SIGNATURE) throw new JuteError('the snapshot does not end with the expected signature');
 }
 
 async function readEach(connection: Connection, read: (reader: JuteReader) => void): Promise<void> {
@@ -62,13 +62,16 @@ interface StoredNode extends Omit<LoadedNode, 'isOpen'> {
   readonly acl: bigint;
 }
 
-/** Used again for each node: the tree copies it. */
+/** Reused for every node; the tree copies it. */
 const STAT = Buffer.alloc(STAT_BYTES);
 
-/** Path, data, number of the ACL, and the stat, whose pzxid comes last here and third in the digest. */
+/**
+ * Reads path, data, ACL ID and stat. The stat is reordered: pzxid is last on the wire, but third in
+ * the digest.
+ */
 function readNode(reader: JuteReader): StoredNode {
   const path = reader.buffer();
-  // Nothing else is there at the end.
+  // The end marker has no other fields.
   if (path.equals(END)) return { path, data: path, acl: 0n, stat: path };
   const data = reader.buffer();
   const acl = reader.long();

@@ -1,27 +1,35 @@
 import { CutOff, JuteError, JuteReader } from './jute.ts';
 
-/** ephemeralOwner of a node that its server deletes when it has lost its last child (EphemeralType.java). */
+/**
+ * The ephemeralOwner of a container, which the server deletes once its last child is gone
+ * (EphemeralType.java).
+ */
 export const CONTAINER = 1n << 63n;
-/** The highest byte of the ephemeralOwner of a node with a TTL, whose milliseconds are in the low five. */
+/**
+ * The highest byte of a TTL node's ephemeralOwner. The low five bytes are the TTL in milliseconds.
+ */
 const TTL_MARK = 0xffn << 56n;
 
 /**
- * Returns true when an owner stands for a TTL. A session of server 255 looks the same; in such an ensemble no node may
- * have a TTL.
+ * Returns true when an ephemeralOwner encodes a TTL. A session of server 255 looks the same, but an
+ * ensemble with that server ID cannot have TTL nodes.
  */
 export function isTtl(owner: bigint): boolean {
   return owner >= TTL_MARK;
 }
 
-/** A transaction's change to one node. `path` is that of the server: the root is "/". */
+/**
+ * A transaction's change to one node. `path` is as the server sent it, with "/" for the root.
+ * `isOpen` is true when the node's ACL grants everything to world:anyone.
+ */
 export type Operation =
   | {
       readonly kind: 'create';
       readonly path: Buffer;
       readonly data: Buffer;
-      /** Unsigned; 0n = nobody's: a persistent node. */
+      /** The ephemeralOwner, unsigned; 0n = a persistent node. */
       readonly owner: bigint;
-      /** Changes of its children that the parent has seen with this one; -1 = one more than before. */
+      /** The parent's cversion after this operation; -1 = increment it. */
       readonly parentVersion: number;
       readonly isOpen: boolean;
     }
@@ -39,20 +47,25 @@ export type Operation =
       readonly isOpen: boolean;
     };
 
-/** A transaction as a leader sends it to its observers. Buffers are views of what was sent. */
+/**
+ * A transaction as a leader sends it to its observers. Its buffers are views of the received bytes.
+ */
 export interface Transaction {
   readonly zxid: number;
   /** The session that requested the transaction; unsigned. */
   readonly session: bigint;
   /** Unix time in milliseconds. */
   readonly time: number;
-  /** In order; all of them or, where one has failed, none. */
+  /** The operations in order; empty if any of them failed. */
   readonly operations: readonly Operation[];
-  /** The session begins with this one, and ends so many milliseconds after its last sign of life. */
+  /** Set for createSession: the session timeout in milliseconds. */
   readonly opens?: number;
-  /** The session ends, and all its nodes go: those named, or, up to 3.5, those that it has. */
+  /**
+   * Set for closeSession, which deletes the session's ephemeral nodes. Up to ZooKeeper 3.5, their
+   * paths are not listed.
+   */
   readonly closes?: { readonly paths: readonly Buffer[] | undefined };
-  /** Digest of the whole tree after it, from 3.6 on. */
+  /** The digest of the whole tree after this transaction; sent since ZooKeeper 3.6. */
   readonly digest: bigint | undefined;
 }
 
@@ -74,29 +87,29 @@ const Op = {
   CloseSession: -11,
 } as const;
 
-/** A version and eight bytes, behind a transaction. */
+/** The size of the digest that follows a transaction: a 4-byte version and an 8-byte value. */
 const DIGEST_BYTES = 12;
 const DIGEST_VERSION = 2;
 
-/** Errors: JuteError for what no release known to us writes. */
+/** Throws JuteError for anything that no known ZooKeeper version writes. */
 export function decodeTransaction(bytes: Buffer): Transaction {
   try {
     return decode(new JuteReader(bytes));
   } catch (error) {
-    if (error instanceof CutOff) throw new JuteError('a transaction is cut off');
+    if (error instanceof CutOff) throw new JuteError('a transaction is truncated');
     throw error;
   }
 }
 
 function decode(reader: JuteReader): Transaction {
   const session = BigInt.asUintN(64, reader.long());
-  reader.int(); // The client's own number.
+  reader.int(); // cxid
   const head = { session, zxid: reader.safe(), time: reader.safe() };
   const type = reader.int();
   const body = bodyOf(type, reader, session);
   const digest = digestOf(reader);
   if (reader.rest > 0) {
-    throw new JuteError(`a transaction of type ${type} has ${reader.rest} bytes too many`);
+    throw new JuteError(`a transaction of type ${type} has ${reader.rest} trailing bytes`);
   }
   return { ...head, ...body, digest };
 }
@@ -119,7 +132,7 @@ function bodyOf(type: number, reader: JuteReader, session: bigint): Body {
   }
 }
 
-/** Decodes the operations of a multi; if one has failed, none has happened. */
+/** Decodes the operations of a multi. If one has failed, none was applied. */
 function multi(reader: JuteReader, session: bigint): readonly Operation[] {
   const operations: (Operation | undefined)[] = [];
   let hasFailed = false;
@@ -169,7 +182,7 @@ function operation(type: number, reader: JuteReader, session: bigint): Operation
       reader.int();
       return undefined;
     default:
-      throw new JuteError(`a transaction of type ${type} is not known`);
+      throw new JuteError(`unknown transaction type ${type}`);
   }
 }
 
@@ -179,7 +192,7 @@ function created(reader: JuteReader) {
   return { kind: 'create' as const, path, data, isOpen: readAcl(reader) };
 }
 
-/** Reads an ACL; returns true when anybody may do anything with the node. */
+/** Reads an ACL, and returns true if it grants all permissions to world:anyone. */
 export function readAcl(reader: JuteReader): boolean {
   let isOpen = false;
   for (let left = reader.count(); left > 0; left -= 1) {
@@ -195,7 +208,10 @@ const ALL = 31;
 const WORLD = Buffer.from('world');
 const ANYONE = Buffer.from('anyone');
 
-/** Up to 3.5, and from 3.6 on where `closeSessionTxn.enabled` is off, there is no list. */
+/**
+ * Reads the paths of a closeSession. There is no list up to 3.5, or when `closeSessionTxn.enabled`
+ * is off.
+ */
 function closedPaths(reader: JuteReader): readonly Buffer[] | undefined {
   if (reader.rest === 0 || isDigest(reader)) return undefined;
   const paths: Buffer[] = [];
@@ -204,8 +220,8 @@ function closedPaths(reader: JuteReader): readonly Buffer[] | undefined {
 }
 
 /**
- * Returns true when only a digest is left, of whatever version. The only list of that size is one path of four bytes,
- * such as "/abc".
+ * Returns true when only a digest, of any version, remains. The only path list of the same size is
+ * a single path of four bytes, such as "/abc".
  */
 function isDigest({ rest, bytes, pos }: JuteReader): boolean {
   if (rest !== DIGEST_BYTES) return false;

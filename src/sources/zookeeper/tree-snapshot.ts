@@ -8,28 +8,31 @@ import { isEmptyRoot, isSystem, keyOf, leaseOf, REVISION, secondsOf } from './ke
 import { isTtl, type Transaction } from './transaction.ts';
 import type { DataTree, SentNode } from './tree.ts';
 
-/** A row as it is written, and what its key is bound to. */
+/** An encoded row, with its key and lease. */
 interface Row {
   readonly key: ByteString;
   readonly lease: bigint;
   readonly bytes: Uint8Array;
 }
 
-/** ID and seconds. */
+/** Lease ID and TTL in seconds. */
 type Lease = readonly [bigint, number];
 
 /**
- * Writes a picture of an ensemble: each node once, in its final state. Changes that arrive during the snapshot replace
- * the rows of their nodes.
+ * Writes a snapshot file of an ensemble, with each node once, in its final state. Changes that
+ * arrive during the transfer replace the rows of their nodes.
  */
 export class EnsemblePicture {
   readonly path: string;
   readonly #tree: DataTree;
   readonly #file: FileHandle;
   readonly #writer: PictureWriter;
-  /** Sessions that have ended without a list of their nodes, as up to 3.5. */
+  /**
+   * Leases of sessions that closed during the transfer. Up to ZooKeeper 3.5, a close does not list
+   * the session's nodes.
+   */
   readonly #ended = new Set<bigint>();
-  /** Nodes that have changed since the snapshot; undefined = gone. */
+  /** Nodes that changed during the transfer; undefined = deleted. */
   readonly #changed = new Map<ByteString, Row | undefined>();
 
   private constructor(path: string, tree: DataTree, file: FileHandle) {
@@ -39,12 +42,11 @@ export class EnsemblePicture {
     this.#writer = new PictureWriter(file);
   }
 
-  /** Errors: those of the file system. */
   static async open(path: string, tree: DataTree): Promise<EnsemblePicture> {
     return new EnsemblePicture(path, tree, await open(path, 'w', 0o600));
   }
 
-  /** Takes nodes that are in the tree as they are given. Errors: those of the file system. */
+  /** Writes nodes that were just loaded into the tree. */
   async take(nodes: readonly SentNode[]): Promise<void> {
     for (const { path, data } of nodes) {
       const row = this.#rowOf(path, data);
@@ -52,12 +54,14 @@ export class EnsemblePicture {
     }
   }
 
-  /** Takes what a transaction behind the snapshot has made of the tree. */
+  /**
+   * Records the effect of a transaction that follows the snapshot. It must already be in the tree.
+   */
   follow({ zxid, session, operations, closes }: Transaction): void {
     for (const operation of operations) {
       const { kind, path } = operation;
       if (kind === 'delete') this.#changed.set(keyOf(path), undefined);
-      // The snapshot may have had a later one: then this one has changed nothing.
+      // If the fuzzy snapshot already had a later write, this one changed nothing.
       else if (kind !== 'acl' && this.#tree.find(path)?.modified === zxid)
         this.#changed.set(keyOf(path), this.#rowOf(path, operation.data));
     }
@@ -65,16 +69,17 @@ export class EnsemblePicture {
     if (closes !== undefined) this.#ended.add(leaseOf(session));
   }
 
-  /** Takes nodes that a client has read again, after they are in the tree. */
+  /** Records nodes that a client has read again. They must already be in the tree. */
   see({ nodes }: Reading): void {
     for (const [key, node] of nodes) {
       this.#changed.set(key, node && this.#rowOf(fromByteString(key), node.data));
     }
   }
 
-  /** Ends it with the sessions that there are, and returns how many rows it has. Errors: those of the file system. */
+  /** Completes the file with the open sessions as leases, and returns its number of rows. */
   async end(): Promise<number> {
-    // Take the sessions now: one that ends while the file is written still has its nodes in it.
+    // Capture the sessions now: one that closes while the file is written still has its nodes in
+    // it.
     const leases = [...this.#tree.sessions].map(
       ([session, timeoutMs]) => [leaseOf(session), secondsOf(timeoutMs)] as const,
     );
@@ -83,13 +88,13 @@ export class EnsemblePicture {
     return isFinal ? this.#writer.rows : await this.#asItIsNow(leases);
   }
 
-  /** Removes a picture that is not needed. */
+  /** Closes and deletes the unfinished file. */
   async discard(): Promise<void> {
     await this.#file.close();
     await rm(this.path, { force: true });
   }
 
-  /** Copies what has not changed, and puts the rest behind it. */
+  /** Rewrites the file: the unchanged rows first, then the changed ones. */
   async #asItIsNow(leases: readonly Lease[]): Promise<number> {
     const all = `${this.path}.all`;
     await rename(this.path, all);
@@ -119,7 +124,8 @@ export class EnsemblePicture {
     const key = keyOf(path);
     if (node === undefined || isSystem(key) || isEmptyRoot(key, value)) return undefined;
     const { created, modified, owner } = node;
-    // A session may be in the tree before it is among the sessions: it came while the snapshot was taken.
+    // A session that opened during the snapshot may own nodes in the tree before it is in the
+    // session list.
     const isTimed = isTtl(owner) && !this.#tree.sessions.has(owner);
     const lease = isTimed ? 0n : leaseOf(owner);
     const revisions = { createRevision: Math.max(1, created), modRevision: modified, version: 1 };

@@ -3,8 +3,9 @@ import { ASSUMED_TIMEOUT_MS } from './keys.ts';
 import type { Operation, Transaction } from './transaction.ts';
 
 /*
- * A node in memory. First its stat as ZooKeeper's digest takes it (DigestCalculator.java): czxid, mzxid, pzxid, ctime,
- * mtime of eight bytes, version, cversion, aversion of four, ephemeralOwner of eight. Behind that what is ours.
+ * The memory layout of a node. It starts with the stat, in the order that ZooKeeper's digest uses
+ * (DigestCalculator.java): czxid, mzxid, pzxid, ctime and mtime (8 bytes each), version, cversion
+ * and aversion (4 each), and ephemeralOwner (8). The remaining fields are etcd-syncer's own.
  */
 const CZXID = 0;
 const MZXID = 8;
@@ -16,9 +17,9 @@ const CVERSION = 44;
 const AVERSION = 48;
 const OWNER = 52;
 export const STAT_BYTES = 60;
-/** CRC-32 of path and data, which that of the stat goes on from. */
+/** CRC-32 of path and data, which is the initial value for the stat's CRC. */
 const CRC = 60;
-/** Place of the parent. */
+/** The parent's slot. */
 const PARENT = 64;
 /** Hash of the path. */
 const HASH = 68;
@@ -28,15 +29,18 @@ const NODE_BYTES = 80;
 const IS_SYSTEM = 1;
 const IS_CLOSED = 2;
 
-/** Nodes of one piece of memory: more come in pieces of 320 KB, and none is ever copied. */
+/** Nodes per page. Memory grows in pages of 320 KB, which are never copied. */
 const PAGE_NODES = 4_096;
 const NO_PLACE = -1;
 const SLASH = 0x2f;
 const ROOT = Buffer.alloc(0);
-/** Each server keeps quotas for itself, so the digest leaves out what lies below (ZooDefs.ZOOKEEPER_NODE_SUBTREE). */
+/**
+ * Each server maintains its own quota nodes, so the digest excludes this subtree
+ * (ZooDefs.ZOOKEEPER_NODE_SUBTREE).
+ */
 const SYSTEM = Buffer.from('/zookeeper/');
 
-/** A node of a snapshot; valid only as long as the bytes that it came in. */
+/** A node of a snapshot. Its buffers are views, valid only as long as the received bytes. */
 export interface SentNode {
   readonly path: Buffer;
   readonly data: Buffer;
@@ -49,10 +53,10 @@ export interface LoadedNode extends SentNode {
   readonly isOpen: boolean;
 }
 
-/** The parts of a node that a client reads and the tree keeps. */
+/** The fields of a node that a client reads and the tree keeps. */
 export interface SeenNode {
   readonly data: Buffer;
-  /** zxids of its creation, of its value, and of the last child that came or went. */
+  /** czxid, mzxid and pzxid. */
   readonly created: number;
   readonly modified: number;
   readonly childrenChanged: number;
@@ -60,39 +64,43 @@ export interface SeenNode {
   readonly owner: bigint;
 }
 
-/** The tree's data about a node. */
+/** A node as stored in the tree. */
 export interface PlacedNode {
   /** The node's slot in the tree's memory, unique as long as the node exists. */
   readonly place: number;
-  /** zxids. */
+  /** czxid and mzxid. */
   readonly created: number;
   readonly modified: number;
   readonly version: number;
-  /** Unsigned: see Operation. */
+  /** The ephemeralOwner, unsigned; see Operation. */
   readonly owner: bigint;
 }
 
 /**
- * The nodes of an ensemble as its leader has them: of each one only what makes its part of the digest, 80 bytes and no name.
- * After each transaction `digest` has to be what the leader has sent with it. That proves that nothing was lost, doubled
- * or misread since the beginning, and that it is still the same ensemble with the same history.
+ * A compact copy of the leader's tree. It keeps only what the digest needs: 80 bytes per node,
+ * without path or data. After each transaction, `digest` must equal the one that the leader sent
+ * with it. That shows that nothing was lost, duplicated or misread since the snapshot, and that
+ * this is still the same ensemble with the same history.
  */
 export class DataTree {
   readonly #pages: Buffer[] = [];
-  /** Places that nodes have left. */
+  /** Slots of deleted nodes, for reuse. */
   readonly #free: number[] = [];
   #used = 0;
-  /** Places by path hashes of 53 bits: among a million paths two collide once in 16,000 runs, which the digest shows. */
+  /**
+   * Slots by 53-bit path hash. With a million paths, two collide once in 16,000 runs, which shows
+   * as a digest mismatch.
+   */
   readonly #places = new Map<number, number>();
-  /** Places of the nodes that each session has: up to 3.5 its end does not name them. */
+  /** The slots of each session's nodes. Up to ZooKeeper 3.5, closeSession does not list them. */
   readonly #owned = new Map<bigint, Set<number>>();
-  /** Sessions that are open, with their timeouts in milliseconds. */
+  /** Open sessions, with their timeouts in milliseconds. */
   readonly sessions = new Map<bigint, number>();
   readonly #seed: number;
   #digest = 0n;
   #closed = 0;
 
-  /** @param seed the seed of the hash: with another seed, other paths collide */
+  /** @param seed seeds the path hash, so that a collision does not repeat with the next tree */
   constructor(seed = 0) {
     this.#seed = seed;
   }
@@ -106,7 +114,7 @@ export class DataTree {
     return this.#places.size;
   }
 
-  /** Nodes that not everybody may read and write, apart from ZooKeeper's own. */
+  /** Number of nodes with a restrictive ACL, excluding ZooKeeper's own. */
   get closed(): number {
     return this.#closed;
   }
@@ -120,7 +128,7 @@ export class DataTree {
     return place === NO_PLACE ? undefined : this.#read(place);
   }
 
-  /** Returns true when a node has this value, as far as its CRC-32 tells. */
+  /** Returns true when a node has this value, judging by its CRC-32. */
   holds(path: Buffer, data: Uint8Array): boolean {
     const place = this.#placeOf(path);
     return place !== NO_PLACE && this.#node(place).readUInt32LE(CRC) === crcOf(path, data);
@@ -130,13 +138,16 @@ export class DataTree {
     for (const place of this.#places.values()) yield this.#read(place);
   }
 
-  /** The last zxid that has added or removed a child; undefined = there is no such node. */
+  /**
+   * Returns a node's pzxid, the last zxid that added or removed a child; undefined = the node does
+   * not exist.
+   */
   childrenChanged(path: Buffer): number | undefined {
     const place = this.#placeOf(path);
     return place === NO_PLACE ? undefined : readLong(this.#node(place), PZXID);
   }
 
-  /** Takes a node of a snapshot, where parents come before their children. */
+  /** Adds a node of a snapshot. Parents must come before their children. */
   load({ path, data, stat, isOpen }: LoadedNode): void {
     const place = this.#add(path, this.#placeOf(parentOf(path)));
     const node = this.#node(place);
@@ -145,8 +156,8 @@ export class DataTree {
   }
 
   /**
-   * Takes a node as a client has read it at `zxid`; undefined = it has gone. Such a tree has no digest to compare, and its
-   * sessions are the owners of its nodes.
+   * Updates a node as a client read it at `zxid`; undefined = it was deleted. A tree built this way
+   * has no digest to compare, and its sessions are inferred from the owners of its nodes.
    */
   see(path: Buffer, seen: SeenNode | undefined, zxid: number): void {
     const before = this.find(path);
@@ -167,8 +178,8 @@ export class DataTree {
   }
 
   /**
-   * Applies a transaction as a server does it behind a snapshot that was taken while they went on: some of it may be
-   * there already, or gone again (DataTree.java: createNode, deleteNode, killSession).
+   * Applies a transaction as a server replays it over a fuzzy snapshot: its effect may already be
+   * present, or already undone (DataTree.java: createNode, deleteNode, killSession).
    */
   apply(transaction: Transaction): void {
     const { zxid, session, closes } = transaction;
@@ -244,7 +255,7 @@ export class DataTree {
     if (place !== NO_PLACE) this.#remove(place);
   }
 
-  /** Notes in the parent's pzxid that a child has gone. */
+  /** Advances a parent's pzxid after a child was deleted. */
   #touch(parent: number, zxid: number): void {
     if (parent === NO_PLACE) return;
     const node = this.#node(parent);
@@ -330,7 +341,7 @@ export class DataTree {
   }
 }
 
-/** Returns a node's part of the digest. */
+/** Returns a node's contribution to the digest. */
 function partOf(node: Buffer): bigint {
   if (((node[FLAGS] as number) & IS_SYSTEM) !== 0) return 0n;
   return BigInt(crc32(node.subarray(0, STAT_BYTES), node.readUInt32LE(CRC)));
@@ -340,7 +351,7 @@ function crcOf(path: Buffer, data: Uint8Array): number {
   return crc32(data, crc32(nameOf(path)));
 }
 
-/** Transactions call the root "/", snapshots and the digest call it nothing. */
+/** The root's path is "/" in transactions, but empty in snapshots and in the digest. */
 function nameOf(path: Buffer): Buffer {
   return path.length === 1 ? ROOT : path;
 }
@@ -355,7 +366,7 @@ function startsWith(path: Buffer, prefix: Buffer): boolean {
   );
 }
 
-/** 53 bits of two sums that mix each byte in by a multiplication. */
+/** A 53-bit hash, built from two 32-bit multiplicative hashes. */
 function hashOf(path: Buffer, seed: number): number {
   const length = path.length === 1 ? 0 : path.length;
   let high = 0xdeadbeef ^ seed;

@@ -3,33 +3,39 @@ import type { Connection } from './connection.ts';
 import type { History, Reading } from './history.ts';
 import type { ObserverEvents } from './observer.ts';
 
-/** The receiver of all that an ensemble says, at either port. */
+/** Receives everything that an ensemble sends, through either kind of port. */
 export interface Listener extends ObserverEvents {
   readonly history: History;
   readonly signal: AbortSignal;
-  /** A reading that is in the tree. */
+  /** A batch of changed nodes, already in the tree. */
   readonly onReading: (reading: Reading) => void;
-  /** Waits for the destination's checkpoint; no picture is older than that afterwards. */
+  /**
+   * Waits for the destination's checkpoint. After this, no snapshot older than the checkpoint is
+   * emitted.
+   */
   readonly meetDestination: () => Promise<void>;
   /** A problem that does not stop replication. */
   readonly onWarning: (warning: SyncerError) => void;
 }
 
-/** One connection to a server that has let us in. */
+/** One accepted connection to a server, which delivers the ensemble's changes. */
 export interface Visit {
   readonly connection: Pick<Connection, 'name' | 'heardMs' | 'received'>;
   /** The epoch of the ensemble's leader. */
   readonly epoch: number;
-  /** Tells the listener until the connection ends. */
+  /** Calls the listener until the connection ends. */
   follow(): Promise<never>;
   leave(): Promise<void>;
 }
 
-/** A way into an ensemble: QuorumPort or ClientPort. */
+/** A way to follow an ensemble: QuorumPort or ClientPort. */
 export interface Port {
   readonly way: 'observer' | 'client';
-  /** The interval at which an idle server sends something; undefined = we poll it every second. */
+  /**
+   * The interval at which an idle server sends something; undefined = the port polls it every
+   * second.
+   */
   readonly heartbeatMs: number | undefined;
-  /** Nothing stays open after an error. */
+  /** Connects to a server. Leaves nothing open if it fails. */
   visit(listener: Listener): Promise<Visit>;
 }

@@ -8,12 +8,15 @@ const OPTION = { quorum: '--source-endpoints', client: '--source-client-endpoint
 const QUORUM_PORTS = 'the quorum ports (the first port of each server.N=host:2888:3888 in zoo.cfg)';
 const CLIENT_PORTS = 'the client ports (clientPort in zoo.cfg, usually 2181)';
 
-/** The address as it is written in an option. */
+/** Formats an address as it is written in an option. */
 export function endpointOf({ host, port, tls }: Address): string {
   return `${tls === undefined ? '' : 'https://'}${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 
-/** Returns the error for addresses that proved to be unusable in their option; undefined = there are none. Pure. */
+/**
+ * Returns the error for addresses that are the wrong kind of port for their option, if there are
+ * any. Pure.
+ */
 export function wrongPortError(
   found: readonly PortIdentity[],
   expected: ExpectedPort,
@@ -52,8 +55,9 @@ export function wrongPortError(
 }
 
 /**
- * Throws if some address is of the wrong kind and none is of the expected one. Addresses that cannot be reached or
- * identified are no error here: the caller's own connection reports them, and may be retried.
+ * Throws if some address is of the wrong kind and none is of the expected one. Addresses that
+ * cannot be reached or identified are not an error here: the caller's own connection reports them,
+ * and may be retried.
  */
 export async function refuseWrongPorts(
   addresses: readonly Address[],

@@ -34,15 +34,15 @@ import { findForeign } from './same-as-destination.ts';
 import type { PictureIntakeOptions } from './snapshot-intake.ts';
 import type { Port } from './visit.ts';
 
-/** Steps that the apply loop takes at a time. */
+/** Maximum number of entries that the apply loop reads at a time. */
 const READ_AT_ONCE = 1_000;
-/** How long the leader is given to say what it has. */
+/** How long to wait for the leader to report its position. */
 const TELL_MS = 5_000;
 
 interface ZooKeeperSourceOptions {
-  /** The ID that stands for the ensemble, which has none of its own: see nameEnsemble. */
+  /** The ID derived for the ensemble, which has none of its own; see identifyEnsemble. */
   readonly id: bigint;
-  /** The server ID under which we observe. */
+  /** The observer's server ID. */
   readonly serverId: bigint;
   readonly port: Port;
   readonly scope: PictureIntakeOptions['scope'];
@@ -51,10 +51,12 @@ interface ZooKeeperSourceOptions {
 }
 
 /**
- * A ZooKeeper ensemble that is followed as an observer or a client. Read EnsembleLink for how transactions come,
- * changesOf for the changes that they make, DataTree for how they are proven.
+ * Follows a ZooKeeper ensemble as an observer or as a client. EnsembleLink receives the
+ * transactions, changesOf maps them to etcd changes, and DataTree verifies them against the
+ * leader's digest.
  *
- * Only the state is kept on disk: after a restart the whole tree is sent again, and only the differences are written.
+ * Only the state is kept on disk. After a restart the whole tree is transferred again, and only the
+ * differences are written.
  */
 export class ZooKeeperSource implements SourceStream {
   readonly identity: StreamIdentity;
@@ -97,7 +99,8 @@ export class ZooKeeperSource implements SourceStream {
       onSettled: () => this.#commit(),
       onPicture: index => this.#pictured(index),
       onPing: zxid => {
-        // Until the snapshot is verified, the ping may be from another ensemble: it must not satisfy a barrier.
+        // Until the snapshot is verified, the ping may be from a different ensemble, so it must not
+        // satisfy a barrier.
         if (this.#link.isPictureComing) this.#ahead(zxid);
         else this.#stand.told(zxid);
       },
@@ -217,7 +220,7 @@ export class ZooKeeperSource implements SourceStream {
   }
 
   holds({ index }: Position): boolean {
-    // Steps behind a picture are of no use without it.
+    // Entries that follow a pending snapshot are useless without it.
     return !this.#link.isPictureComing && this.#queue.has(index);
   }
 
@@ -225,7 +228,8 @@ export class ZooKeeperSource implements SourceStream {
     this.#meet(checkpoint);
     const { seeding, keepsForeign = false } = checkpoint;
     if (seeding === undefined || keepsForeign || !this.#options.scope.hasChanged) return;
-    // A comparison with the state would delete the keys of nodes that were never read: it waits for the first picture.
+    // Wait for the first snapshot: comparing the destination with the old state would delete the
+    // keys of nodes that were never read.
     await this.#advanced.until(() => this.#committed > 0, { signal: this.#consumer.signal });
   }
 
@@ -253,7 +257,7 @@ export class ZooKeeperSource implements SourceStream {
     if (zxid > here && zxid % 2 ** 32 !== 0) this.#stand.ahead(zxid);
   }
 
-  /** Transactions behind a picture wait until it can be read. */
+  /** Makes received transactions readable, unless they have to wait for a pending snapshot. */
   #commit(): void {
     const { committed } = this.#link.history;
     if (this.#link.isPictureComing || committed <= this.#committed) return;
@@ -271,7 +275,10 @@ export class ZooKeeperSource implements SourceStream {
   }
 }
 
-/** Decides a step synchronously, unless a session has so many nodes that reading them would hold up the event loop. */
+/**
+ * Computes an entry's changes synchronously, unless a session has so many nodes that reading them
+ * would block the event loop.
+ */
 function decide(step: ZooKeeperStep, state: State): Applied | Promise<Applied> {
   try {
     return step.changes(state);

@@ -12,13 +12,13 @@ import { SETTLED, type SettledEntries } from './resolved-entries.ts';
 import { type Format, LINE, SeatNotes, Slot } from './slot.ts';
 
 /*
- * The data directory, which files it has and what each is for. Read this file, then storage.ts. A
- * directory written by any released version can be opened in full.
+ * The layout of the data directory. Read this file first, then storage.ts. A directory written by
+ * any released version can be opened in full.
  */
 
 /**
- * Names of all that we make in a data directory. Beside them the socket `lock` (`src/storage/log/lock.ts`) keeps a second
- * process out.
+ * The files and folders that etcd-syncer creates in a data directory. The `lock` socket
+ * (src/storage/log/lock.ts) sits next to them and keeps a second process out.
  */
 const NAMES = {
   log: 'log',
@@ -45,27 +45,31 @@ const NAMES = {
   sourceLevel: 'source-level',
 } as const;
 
-/** Not among NAMES: like the lock, it belongs to the running process and must survive when the directory is emptied. */
+/**
+ * Not in NAMES: like the lock, it belongs to the running process and must survive when the
+ * directory is emptied.
+ */
 export const ADMIN_SOCKET = 'admin.sock';
 
-/** Prefixes of file names that end with the ID of a cluster or a seat. */
+/** Prefixes of file names that end with a cluster ID or a learner's member ID. */
 const FORMER_STATE = 'former-state-';
 const SEAT_LEFT = 'seat-left-';
 const SEAT_PROMOTED = 'seat-promoted-';
 
-/** The name of a history, a Unix time in milliseconds: see judgeHistory. */
+/** A history is identified by a Unix time in milliseconds; see `judgeHistory`. */
 const HISTORY: Format<number> = {
   parse: text => {
     if (/^\d+\s*$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
-    throw new Error('it does not name a history of the source');
+    throw new Error('it does not contain a valid history ID');
   },
   print: history => `${history}\n`,
 };
 
 /**
- * A data directory: its folders by their paths, whose formats SegmentedLog, State, PendingSnapshots and HeldAuthFiles know,
- * and its small files with what stands in them. Nothing is opened or made before it is asked for, so that this may as well be
- * the directory of another process, or none yet.
+ * Gives access to a data directory. Folders are exposed as paths, since `SegmentedLog`, `State`,
+ * `PendingSnapshots` and `HeldAuthFiles` own their formats. Small files are exposed as typed
+ * values. Nothing is opened or created until it is used, so the directory may belong to another
+ * process or not exist yet.
  */
 export class DataDir {
   readonly path: string;
@@ -74,12 +78,14 @@ export class DataDir {
     this.path = path;
   }
 
-  /** For messages. */
   toString(): string {
     return this.path;
   }
 
-  /** Makes and locks the directory, and frees what a crash left there. Errors: DATA_DIR, LOG_LOCKED. */
+  /**
+   * Creates and locks the directory, then removes what a crash left behind. Throws LOG_LOCKED if
+   * another process holds it, and DATA_DIR on other failures.
+   */
   async lock(): Promise<DirectoryLock> {
     try {
       await mkdir(this.path, { recursive: true, mode: 0o700 });
@@ -102,79 +108,86 @@ export class DataDir {
     return join(this.path, ADMIN_SOCKET);
   }
 
-  /** Entries received, and what raft must not forget. */
+  /** The raft log: received entries and the hard state. */
   get log(): string {
     return this.#at('log');
   }
 
-  /** With --source=watch: the log of the revisions received. */
+  /** With --source=watch: the log of received revisions. */
   get watch(): string {
     return this.#at('watch');
   }
 
-  /** The source's state as the destination has it. */
+  /** The source's state, as far as the destination has it. */
   get state(): string {
     return this.#at('state');
   }
 
-  /** Databases that the leader has sent and that are not loaded yet. */
+  /** Snapshots from the leader that have not been loaded yet. */
   get snapshots(): string {
     return this.#at('snapshots');
   }
 
-  /** Databases that were built here from the answers of a source without a seat, and are not loaded yet. */
+  /**
+   * Key snapshots, built locally for sources that send no database file, that have not been loaded
+   * yet.
+   */
   get pictures(): string {
     return this.#at('pictures');
   }
 
-  /** Changes of users and roles that were not carried over. */
+  /** User and role changes that were not replicated. */
   get heldAuth(): string {
     return this.#at('heldAuth');
   }
 
-  /** Files of a former history, moved here to be deleted. */
+  /** Files from a former history, moved here to be deleted. */
   get former(): string {
     return this.#at('former');
   }
 
-  /** With --ha: the copy of the state that a standby is sent. */
+  /** With --ha: the copy of the state that is being sent to a passive instance. */
   get stateCopy(): string {
     return this.#at('stateCopy');
   }
 
-  /** With --ha: the copy of the writer's state, as far as it was received. */
+  /** With --ha: the copy of the active instance's state that is being received. */
   get stateReceived(): string {
     return this.#at('stateReceived');
   }
 
-  /** The state that a cluster had in a former history, until the destination was compared. */
+  /**
+   * The state from a cluster's former history, kept until the destination has been resynchronized.
+   */
   formerStateOf(clusterId: bigint): string {
     return join(this.path, `${FORMER_STATE}${clusterId.toString(16)}`);
   }
 
-  /** undefined = there is none. Errors: those of the file system. */
   async findFormerState(): Promise<{ dir: string; clusterId: string } | undefined> {
     const name = (await readdir(this.path)).find(one => one.startsWith(FORMER_STATE));
     if (name === undefined) return undefined;
     return { dir: join(this.path, name), clusterId: name.slice(FORMER_STATE.length) };
   }
 
-  /** The seat that the directory was made for. */
+  /** The learner that the directory belongs to. */
   get identity(): Slot<Identity> {
     return this.#slot('identity', IDENTITY);
   }
 
-  /** The source's history that the directory belongs to (see judgeHistory); no file = the first one. */
+  /**
+   * The source history that the directory belongs to (see `judgeHistory`). A missing file means the
+   * first one.
+   */
   get history(): Slot<number> {
     return this.#slot('history', HISTORY);
   }
 
-  /** Why the source is not followed any more: it has lost what it had committed. */
+  /** Present if replication stopped because the source lost committed entries. Holds the reason. */
   get sourceDiverged(): Slot<string> {
     return this.#slot('sourceDiverged', LINE);
   }
 
-  /** With --mode=replica: which entry stands where in the standby's log. */
+  /** With --mode=replica: the mapping from source entries to positions in the standby's log. */
   get standby(): string {
     return this.#at('standby');
   }
@@ -184,58 +197,61 @@ export class DataDir {
     return this.#at('standbySnapshot');
   }
 
-  /** With --mode=replica: the difference that was found between source and standby. */
+  /** With --mode=replica: the difference that was found between the source and the standby. */
   get standbyDiverged(): Slot<string> {
     return this.#slot('standbyDiverged', LINE);
   }
 
-  /** With --mode=replica: the standby leads itself. */
+  /** With --mode=replica: present once the standby is promoted and elects its own leader. */
   get standbyPromoted(): Slot<string> {
     return this.#slot('standbyPromoted', LINE);
   }
 
-  /** With --source=zookeeper: the nodes that the state was read from; no file = all. */
+  /**
+   * With --source=zookeeper: the znodes that the state was read from. A missing file means all of
+   * them.
+   */
   get ensembleScope(): string {
     return this.#at('ensembleScope');
   }
 
-  /** The etcd versions that the members ran last: the effect of an entry depends on them. */
+  /** The members' last known etcd versions, which determine what an entry does. */
   get sourceVersions(): Slot<KnownVersions> {
     return this.#slot('sourceVersions', VERSIONS);
   }
 
-  /** The readings chosen for entries on which members disagree. */
+  /** The readings chosen for ambiguous entries. */
   get settledReadings(): Slot<SettledEntries> {
     return this.#slot('settledReadings', SETTLED);
   }
 
-  /** When the source was heard last. */
+  /** The time of the last contact with the source. */
   get sourceHeard(): LastHeard {
     return new LastHeard(this.#at('sourceHeard'));
   }
 
-  /** When we last had all that the source had committed. */
+  /** The last time this instance had everything that the source had committed. */
   get sourceLevel(): LastHeard {
     return new LastHeard(this.#at('sourceLevel'));
   }
 
-  /** Seats that `leave` has given up for good. */
+  /** Learners that `leave` removed permanently. */
   get seatsLeft(): SeatNotes {
     return new SeatNotes(join(this.path, SEAT_LEFT), 'given up by `etcd-syncer leave`');
   }
 
   /**
-   * Seats that somebody has made voters. A tool that promotes every learner would promote the next seat, too, and each
-   * time the source needs a vote of ours for a moment.
+   * Learners that were promoted to voter. A tool that promotes every learner would promote a
+   * replacement too, and each time the source would briefly depend on etcd-syncer's vote.
    */
   get seatsPromoted(): SeatNotes {
     return new SeatNotes(join(this.path, SEAT_PROMOTED), 'made a voter of the source');
   }
 
   /**
-   * The ID of the source that the directory belongs to; undefined in a new one. A replica that never wrote has had no
-   * seat, so the ID is then read from its log: it must be able to start when the source is gone. Errors: DATA_DIR,
-   * LOG_FORMAT.
+   * Returns the cluster ID of the source that the directory belongs to, or undefined for a new
+   * directory. An instance that was never active has no identity file but must be able to start
+   * while the source is down, so the ID is then read from its log.
    */
   async clusterId(): Promise<bigint | undefined> {
     const identity = await this.identity.read();
@@ -244,8 +260,9 @@ export class DataDir {
   }
 
   /**
-   * Names the directory among all replicas, for as long as it lives: what was acknowledged on a seat lies in one data
-   * directory and in no other. Made durably at the first call. Errors: DATA_DIR.
+   * Returns the directory's unique ID among the --ha instances, creating it durably on the first
+   * call. The ID lasts as long as the directory, because the entries that a learner acknowledged
+   * exist in that directory only.
    */
   async replicaId(): Promise<string> {
     const slot = this.#slot('replicaId', LINE);
@@ -256,13 +273,16 @@ export class DataDir {
     return made;
   }
 
-  /** Returns true when a file or folder of this name in the directory is ours; all else belongs to others. */
+  /** Returns true if etcd-syncer created the file or folder with this name. */
   isOurs(name: string): boolean {
     const isNote = name.startsWith(SEAT_LEFT) || name.startsWith(SEAT_PROMOTED);
     return isNote || Object.values(NAMES).some(ours => name === ours);
   }
 
-  /** Removes half-transferred copies and snapshots, and files of a former history: they may have filled the disk. */
+  /**
+   * Removes partial state copies, partial snapshots and files from a former history, which may have
+   * filled the disk.
+   */
   async #removeBrokenOff(): Promise<void> {
     for (const dir of [this.stateCopy, this.stateReceived, this.former])
       await rm(dir, { recursive: true, force: true });
@@ -280,7 +300,7 @@ export class DataDir {
   }
 }
 
-/** undefined = there is no log. */
+/** Returns undefined if there is no log. */
 async function clusterOfLog(dir: string): Promise<bigint | undefined> {
   try {
     return await readLogCluster(dir);

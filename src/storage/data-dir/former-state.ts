@@ -7,12 +7,15 @@ import { State } from '../state/state.ts';
 import type { TableReader } from '../state/state-tables.ts';
 import type { DataDir } from './data-dir.ts';
 
-/** Disk space for a snapshot and the state loaded from it, in multiples of a state's size. */
+/**
+ * Disk space needed for a snapshot and the state loaded from it, as a multiple of the state's size.
+ */
 const NEEDED_STATES = 2;
 
 /**
- * The state that the source had in a former history, as far as the destination was brought to it. Nothing goes on from it: it
- * only tells which users, roles, leases and, among those of others, keys at the destination are ours to delete.
+ * The source's state from a former history, as far as it was replicated. Replication never resumes
+ * from it. It only identifies which users, roles, leases and keys at the destination were written
+ * by this pair and may be deleted.
  */
 export class FormerState {
   readonly #dataDir: DataDir;
@@ -23,8 +26,9 @@ export class FormerState {
   }
 
   /**
-   * Puts the state of a data directory aside. An earlier former state stays instead: the destination was never compared
-   * since, so the later state says little about it. Errors: those of the file system.
+   * Moves the current state aside. If a former state already exists, that one is kept instead: the
+   * destination has not been resynchronized since, so the newer state says little about its
+   * contents.
    */
   async keep(clusterId: bigint): Promise<void> {
     const { path, state } = this.#dataDir;
@@ -33,7 +37,9 @@ export class FormerState {
     await rename(state, this.#dataDir.formerStateOf(clusterId));
   }
 
-  /** Deletes the former state when the disk lacks room for a snapshot and its state. Errors: those of the file system. */
+  /**
+   * Deletes the former state if the disk lacks space for a snapshot and the state loaded from it.
+   */
   async dropIfFull(): Promise<void> {
     const { dir } = (await this.#dataDir.findFormerState()) ?? {};
     if (dir === undefined) return;
@@ -43,7 +49,7 @@ export class FormerState {
     if ((await lackOfRoom(dir, NEEDED_STATES * bytes)) !== undefined) await this.drop();
   }
 
-  /** undefined = there is none that can be read. */
+  /** Returns undefined if there is no readable former state. */
   async read(logger: Logger): Promise<TableReader | undefined> {
     const found = await this.#dataDir.findFormerState();
     if (found === undefined) return undefined;
@@ -51,12 +57,12 @@ export class FormerState {
       this.#open ??= await State.open(found.dir, BigInt(`0x${found.clusterId}`));
       return this.#open.confirmedReader;
     } catch (error) {
-      logger.warn({ reason: errorText(error) }, 'what was replicated before can not be read');
+      logger.warn({ reason: errorText(error) }, 'could not read the state of the former history');
       return undefined;
     }
   }
 
-  /** Deletes the former state, which is of no use once the destination was compared. */
+  /** Deletes the former state, which is not needed once the destination has been resynchronized. */
   async drop(): Promise<void> {
     await this.close();
     const found = await this.#dataDir.findFormerState();
@@ -71,9 +77,9 @@ export class FormerState {
 }
 
 /**
- * Empties a data directory that belongs to a former history of the source: neither its log nor its state may be
- * continued. The state is put aside, see FormerState. Files of others stay. May be repeated after a crash. Errors:
- * DATA_DIR.
+ * Empties a data directory that belongs to a former history of the source, since neither its log
+ * nor its state may be continued. The state is moved aside (see `FormerState`), and files that
+ * etcd-syncer did not create are kept. Safe to repeat after a crash. Throws DATA_DIR.
  */
 export async function emptyDataDir(dataDir: DataDir): Promise<void> {
   const clusterId = await dataDir.clusterId();
@@ -92,7 +98,8 @@ async function empty(dataDir: DataDir, clusterId: bigint | undefined): Promise<v
   await mkdir(former, { recursive: true, mode: 0o700 });
   const there = await readdir(path);
   const ours = there.filter(name => dataDir.isOurs(name) && name !== basename(former));
-  // The files that name the source go last, so that a crash never leaves a state without them.
+  // Move the files that identify the source last, so that a crash never leaves a state without
+  // them.
   const last = [log, watch, identity.path]
     .map(file => basename(file))
     .filter(name => ours.includes(name));

@@ -2,16 +2,16 @@ import { z } from 'zod';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { Format } from './slot.ts';
 
-/** Which seat of which source a data directory belongs to. */
+/** The source and the learner that a data directory belongs to. */
 export interface Identity {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly peerUrls: readonly string[];
-  /** Peer URLs of the other members when the seat was taken last. */
+  /** The other members' last known peer URLs. */
   readonly sourcePeers?: readonly string[];
 }
 
-/** A seat as it was taken. */
+/** The parts of a learner's membership that its identity is built from. */
 interface TakenSeat extends Omit<Identity, 'sourcePeers'> {
   readonly others: readonly { readonly peerUrls: readonly string[] }[];
 }
@@ -31,7 +31,7 @@ const STORED = z.object({
 export const IDENTITY: Format<Identity> = {
   parse: text => {
     const fields = STORED.safeParse(JSON.parse(text)).data;
-    if (fields === undefined) throw new Error("it is not a seat's identity");
+    if (fields === undefined) throw new Error('it does not contain a valid learner identity');
     return {
       clusterId: fields.cluster_id,
       memberId: fields.member_id,

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { Format } from './slot.ts';
 
-/** The etcd versions that the members of the source run, one each, and those that they ran before. */
+/** The current and previous etcd versions of the source's members, one per member. */
 export interface KnownVersions {
   readonly now: readonly string[];
   /** Oldest first. */
@@ -18,15 +18,18 @@ const format = z.union([
   versions.transform(now => ({ now, eras: [] })),
 ]);
 
-/** The versions are kept in a file: the source's entries must be interpreted while it is away, also after a restart. */
+/**
+ * The versions are stored because entries must be interpreted while the source is unreachable, even
+ * after a restart.
+ */
 export const VERSIONS: Format<KnownVersions> = {
   parse: text => format.parse(JSON.parse(text)),
   print: known => JSON.stringify({ ...known, now: [...known.now].sort() }),
 };
 
-/** A time in which the source's members ran these versions, one each. */
+/** A range of the log during which the source's members ran these versions, one per member. */
 export interface VersionEra {
   readonly versions: readonly string[];
-  /** Index of the era's last entry; undefined while that is being asked for. */
+  /** Index of the era's last entry; undefined until the leader has reported it. */
   readonly until?: number | undefined;
 }

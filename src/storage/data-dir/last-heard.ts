@@ -1,14 +1,15 @@
 import { readFile, stat, utimes, writeFile } from 'node:fs/promises';
 
 const EVERY_MS = 1_000;
-/** A rate that differs by less than this share is as good as the one that is kept. */
+/** The stored rate is rewritten only if it changes by more than one part in this many. */
 const RATE_SHARE = 4;
-/** The largest step backwards of a clock that is kept right. */
+/** The largest backward step expected of a synchronized clock. */
 const CLOCK_STEP_MS = 2_000;
 
 /**
- * Keeps when the source was last heard, to a second, as the modification time of a file: a promotion after this process
- * has ended has to say for how long writes may be missing.
+ * Stores a time, such as that of the last contact with the source, as a file's modification time,
+ * accurate to one second. A promotion that runs after this process has exited uses it to report the
+ * window in which writes may have been lost.
  */
 export class LastHeard {
   readonly #path: string;
@@ -20,9 +21,11 @@ export class LastHeard {
   }
 
   /**
-   * Notes that the source was heard `agoMs` milliseconds ago. Returns at once; a failure leaves the previous time.
+   * Records the time `agoMs` milliseconds ago. Does not wait for the write; if it fails, the
+   * previous time remains.
    *
-   * @param rate entries a second that the source has committed: kept in the file when it has changed
+   * @param rate entries per second committed by the source, stored as the file's content when it
+   *   changes
    */
   note(agoMs = 0, rate = 0): void {
     const now = performance.now();
@@ -39,16 +42,19 @@ export class LastHeard {
     (isOther ? write() : touch().catch(write)).catch(() => undefined);
   }
 
-  /** Milliseconds since the noted time, even if another process noted it; undefined = not known. */
+  /**
+   * Returns the milliseconds since the recorded time, even if another process recorded it, or
+   * undefined if unknown.
+   */
   async sinceMs(): Promise<number | undefined> {
     const found = await stat(this.#path).catch(() => undefined);
     if (found === undefined) return undefined;
     const sinceMs = Date.now() - found.mtimeMs;
-    // The clock was set back since: it may have been hours.
+    // The clock has been set back, so the real interval could be hours.
     return sinceMs < -CLOCK_STEP_MS ? undefined : Math.max(0, sinceMs);
   }
 
-  /** The rate that was noted last; undefined = not known. */
+  /** Returns the last recorded rate, or undefined if unknown. */
   async rate(): Promise<number | undefined> {
     const text = await readFile(this.#path, 'utf8').catch(() => '');
     return /^\d{1,9}$/.test(text) ? Number(text) : undefined;

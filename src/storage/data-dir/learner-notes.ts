@@ -2,22 +2,22 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { DataDir } from './data-dir.ts';
 
 /**
- * Notes that a seat was given up for good: a supervisor that starts us again with --join would have a new one added. Errors:
- * DATA_DIR.
+ * Records that a learner was removed permanently. Otherwise a supervisor that restarts etcd-syncer
+ * with --join would add a new one. Throws DATA_DIR.
  */
 export async function noteLeft({ seatsLeft }: DataDir, memberId: bigint): Promise<void> {
   try {
     await seatsLeft.add(memberId);
   } catch (cause) {
-    const text = `the seat is given up, but \`run --join\` takes a new one: ${errorText(cause)}`;
+    const text = `the learner was removed, but that could not be recorded, so \`run --join\` will add a new one: ${errorText(cause)}`;
     throw new SyncerError('DATA_DIR', text, {}, { cause });
   }
 }
 
-/** Refuses to go on after the last seat of the data directory was given up for good. Errors: SEAT_LEFT, DATA_DIR. */
+/** Throws SEAT_LEFT if `leave` removed this learner permanently. */
 export async function refuseLeft({ seatsLeft }: DataDir, memberId: bigint): Promise<void> {
   if (!(await seatsLeft.has(memberId))) return;
   const path = seatsLeft.pathOf(memberId);
-  const text = `\`leave\` has given up the seat ${memberId.toString(16)}: to take a new one, remove ${path}`;
+  const text = `learner ${memberId.toString(16)} was removed by \`leave\`: to add a new one, delete ${path}`;
   throw new SyncerError('SEAT_LEFT', text);
 }

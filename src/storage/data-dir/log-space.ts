@@ -6,15 +6,15 @@ import type { State } from '../state/state.ts';
 interface LogSpaceOptions {
   readonly log: SegmentedLog;
   readonly state: State;
-  /** Bytes at which appends are dropped (`--log-max-size`). */
+  /** Log size at which appends are dropped (`--log-max-size`). */
   readonly maxBytes: number;
-  /** Entries up to here are needed by no standby. */
+  /** No passive instance needs the entries up to this index. */
   readonly unneededUpTo: () => number;
   readonly errors: ErrorLog;
   readonly onFailed: (error: SyncerError) => void;
 }
 
-/** Frees the space of entries that nobody needs any more, and reports when the log is full. */
+/** Trims entries that are no longer needed, and reports when the log is full. */
 export class LogSpace {
   readonly #options: LogSpaceOptions;
   #isFull = false;
@@ -23,7 +23,7 @@ export class LogSpace {
     this.#options = options;
   }
 
-  /** After entries were confirmed. Errors: LOG_WRITE. */
+  /** Call after entries have been confirmed. */
   async trim(): Promise<void> {
     const { log, maxBytes } = this.#options;
     await log.trim(this.#trimmable);
@@ -31,19 +31,22 @@ export class LogSpace {
   }
 
   /**
-   * Reports that an append was dropped, once while the log stays full, and trims again: the entries confirmed last may
-   * not have been durable at the last trim.
+   * Call when an append is dropped. Reports LOG_FULL once while the log stays full, and trims
+   * again, because the most recently confirmed entries may not have been durable at the last trim.
    */
   full(): void {
     const { log, state, maxBytes, errors, onFailed } = this.#options;
     if (!this.#isFull) {
-      errors.report(new SyncerError('LOG_FULL', `the local log holds its ${maxBytes} bytes`));
+      errors.report(new SyncerError('LOG_FULL', `the local log has reached its limit of ${maxBytes} bytes`));
     }
     this.#isFull = true;
     log.trim(state.durable.index).catch((error: unknown) => onFailed(toSyncerError(error)));
   }
 
-  /** The index up to which the log may be trimmed. Entries that standbys lack stay while the log is at most half full. */
+  /**
+   * The index up to which the log may be trimmed. Entries that passive instances need are kept
+   * while the log is at most half full.
+   */
   get #trimmable(): number {
     const { log, state, maxBytes, unneededUpTo } = this.#options;
     const { index } = state.durable;

@@ -3,15 +3,16 @@ import { pause } from '../../base/util/pause.ts';
 import type { DataDir } from './data-dir.ts';
 import type { Slot } from './slot.ts';
 
-/** Time before the source is asked a second time how far it has committed. */
+/** Delay before reading the source's commit index a second time. */
 const AGAIN_MS = 5_000;
 
 /**
- * Follows the source, unless it was seen before to have lost what it had committed. That is written down, since a
- * source that has written as much anew since then may not be told from the former one: whoever starts us again after
- * a failure would have us merge two histories. Errors: SOURCE_HISTORY_DIVERGED, DATA_DIR, those of `follow`.
+ * Runs `follow`, unless the source was previously found to have lost committed entries. That
+ * finding is stored on disk, because a source that has since written as many new entries may be
+ * indistinguishable from the original. A restart would then merge two histories. Throws
+ * SOURCE_HISTORY_DIVERGED.
  *
- * @param tell tells the other replicas, once it is written down here. Never rejects
+ * @param notify informs the other instances once the finding is stored locally. Must not reject.
  */
 export async function inOneHistory(
   dataDir: DataDir,
@@ -33,11 +34,11 @@ export async function inOneHistory(
 }
 
 /**
- * Returns an error when the source has lost what it had committed: entry `index`, which the destination has. An empty
- * data directory has no log that could tell. Asks twice and believes the second answer: a source of one member does not
- * know for a moment after its start how far it had committed. Errors: the signal's reason.
+ * Returns an error if the source has lost entry `index`, which the destination has. This covers an
+ * empty data directory, which has no log to compare. A low commit index is checked twice, because a
+ * single-member source briefly reports one after it starts.
  *
- * @param ask returns the source's commit index; undefined = the source never told
+ * @param readCommit returns the source's commit index, or undefined if the source never answered
  */
 export async function historyLost(
   index: number,
@@ -48,14 +49,11 @@ export async function historyLost(
   await pause(AGAIN_MS, signal);
   const told = (await ask()) ?? index;
   if (told >= index) return undefined;
-  const text = `the source has committed ${told} entries, and the destination has its entry ${index}`;
+  const text = `the source has only committed up to entry ${told}, but the destination already has entry ${index}`;
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }
 
-/**
- * Reads why the source is not followed any more from this data directory; undefined = no divergence was noted. Errors:
- * DATA_DIR.
- */
+/** Returns the stored divergence as an error, or undefined if none was recorded. */
 export async function readDivergence({
   sourceDiverged,
 }: DataDir): Promise<SyncerError | undefined> {
@@ -68,7 +66,7 @@ async function note(slot: Slot<string>, reason: string): Promise<void> {
   try {
     await slot.write(reason);
   } catch (cause) {
-    const text = `${reason}; do not start again: ${errorText(cause)}`;
+    const text = `${reason}; do not restart etcd-syncer, because this could not be recorded: ${errorText(cause)}`;
     throw new SyncerError('SOURCE_HISTORY_DIVERGED', text, {}, { cause });
   }
 }

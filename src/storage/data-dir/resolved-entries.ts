@@ -1,11 +1,15 @@
 import type { Format, Slot } from './slot.ts';
 
-/** How many readings are kept of entries that we never apply again: a standby may not have applied them yet. */
+/**
+ * Number of readings kept for entries that this instance will never replay. A passive instance may
+ * still need them.
+ */
 const KEPT_FOR_STANDBYS = 1_000;
 
 /**
- * The readings chosen for ambiguous entries that may be applied again, here after a crash and by standbys: they must
- * come out as they did for the destination, whatever members answer then. A small file of the data directory.
+ * Stores the reading (the interpretation) chosen for each ambiguous entry, in a small file in the
+ * data directory. A replay after a crash, or on a passive instance, must produce the result that
+ * the destination got, whatever the members would answer by then.
  */
 export class SettledReadings {
   readonly #slot: Slot<SettledEntries>;
@@ -18,23 +22,24 @@ export class SettledReadings {
     this.#byIndex = byIndex(entries);
   }
 
-  /** Errors: DATA_DIR. */
   static async open(slot: Slot<SettledEntries>): Promise<SettledReadings> {
     return new SettledReadings(slot, await slot.read());
   }
 
-  /** All kept readings, for standbys. Each change makes a new object. */
+  /** All stored readings, for passive instances. Each change creates a new object. */
   get entries(): SettledEntries {
     return this.#entries;
   }
 
-  /** The reading chosen for an entry; undefined when it was never settled. */
+  /** Returns the reading chosen for an entry, or undefined if it was never settled. */
   of(index: number, term: number): string | undefined {
     const settled = this.#byIndex.get(index);
     return settled?.term === term ? settled.reading : undefined;
   }
 
-  /** Adds a reading, durably. Of the readings up to index `durable` only the last ones stay. Errors: DATA_DIR. */
+  /**
+   * Adds a reading durably. Of the readings up to index `durable`, only the most recent are kept.
+   */
   async keep(settled: SettledReading, durable: number): Promise<void> {
     const { forgotten, readings } = this.#entries;
     const past = readings.filter(({ index }) => index <= durable);
@@ -45,7 +50,7 @@ export class SettledReadings {
     });
   }
 
-  /** Replaces all readings by those of the replica that writes. Durable when it resolves. Errors: DATA_DIR. */
+  /** Durably replaces all readings, for example with those of the active instance. */
   async replace(entries: SettledEntries): Promise<void> {
     await this.#slot.write(entries);
     this.#entries = entries;
@@ -58,11 +63,11 @@ function byIndex({ readings }: SettledEntries): ReadonlyMap<number, SettledReadi
   return new Map(readings.map(settled => [settled.index, settled]));
 }
 
-/** By which readings ambiguous entries were applied. */
+/** The readings that ambiguous entries were applied with. Stored and sent as JSON. */
 export interface SettledEntries {
-  /** The index up to which readings may have been forgotten. */
+  /** Readings up to this index may have been discarded. */
   readonly forgotten: number;
-  /** By index. */
+  /** Sorted by index. */
   readonly readings: readonly SettledReading[];
 }
 
@@ -77,7 +82,7 @@ const NONE: SettledEntries = { forgotten: 0, readings: [] };
 export const SETTLED: Format<SettledEntries> = {
   parse: text => {
     const kept = JSON.parse(text);
-    // Older versions kept a plain list of readings.
+    // The older format is a plain list of readings.
     return Array.isArray(kept) ? { forgotten: 0, readings: kept } : kept;
   },
   print: entries => `${JSON.stringify(entries)}\n`,

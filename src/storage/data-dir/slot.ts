@@ -2,17 +2,20 @@ import { access } from 'node:fs/promises';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { readIfThere, replaceFile } from '../../base/util/files.ts';
 
-/** The text form of a value in a file. */
+/** Converts between a value and the text of its file. */
 export interface Format<Value> {
-  /** Throws for a text that is not a valid value. */
+  /** Throws if the text is not a valid value. */
   readonly parse: (text: string) => Value;
   readonly print: (value: Value) => string;
 }
 
-/** A text with a line break behind it. */
+/** A string followed by a newline. */
 export const LINE: Format<string> = { parse: text => text.trim(), print: text => `${text}\n` };
 
-/** A small file of a data directory. After a crash it holds what it held before, or what was written. */
+/**
+ * A small file that is replaced atomically: after a crash it holds either the old value or the new
+ * one.
+ */
 export class Slot<Value> {
   readonly path: string;
   readonly #format: Format<Value>;
@@ -22,7 +25,9 @@ export class Slot<Value> {
     this.#format = format;
   }
 
-  /** undefined = nothing was written. Errors: DATA_DIR, also for a text that is not ours. */
+  /**
+   * Returns undefined if the file does not exist. Throws DATA_DIR if it cannot be read or parsed.
+   */
   async read(): Promise<Value | undefined> {
     try {
       const text = await readIfThere(this.path);
@@ -32,13 +37,12 @@ export class Slot<Value> {
     }
   }
 
-  /** Writes the value, unless the file holds it already. Errors: those of `write`. */
   async change(value: Value): Promise<void> {
     const text = await readIfThere(this.path).catch(() => undefined);
     if (text !== this.#format.print(value)) await this.write(value);
   }
 
-  /** Durable when it resolves. Errors: DATA_DIR. */
+  /** Resolves once the value is durable. Throws DATA_DIR. */
   async write(value: Value): Promise<void> {
     try {
       await replaceFile(this.path, this.#format.print(value));
@@ -49,14 +53,14 @@ export class Slot<Value> {
 }
 
 /**
- * Notes on seats that the data directory had, a file for each. The file's name carries the information: a command may
- * be run by another user than the service, which then can't read the file.
+ * A set of learner IDs, stored as one marker file each. The ID is in the file name because a
+ * command may run as a different user than the service, which then cannot read the file's content.
  */
 export class SeatNotes {
   readonly #prefix: string;
   readonly #text: string;
 
-  /** @param text for people who look into the file */
+  /** @param text content for a person who opens the file */
   constructor(prefix: string, text: string) {
     this.#prefix = prefix;
     this.#text = text;
@@ -66,7 +70,6 @@ export class SeatNotes {
     return `${this.#prefix}${memberId.toString(16)}`;
   }
 
-  /** Errors: DATA_DIR. */
   async has(memberId: bigint): Promise<boolean> {
     const path = this.pathOf(memberId);
     try {
@@ -74,16 +77,16 @@ export class SeatNotes {
       return true;
     } catch (cause) {
       if (systemCode(cause) === 'ENOENT') return false;
-      throw failed('look for', path, cause);
+      throw failed('check for', path, cause);
     }
   }
 
-  /** Durable when it resolves. Errors: DATA_DIR. */
+  /** Resolves once the marker is durable. Throws DATA_DIR. */
   async add(memberId: bigint): Promise<void> {
     await new Slot(this.pathOf(memberId), LINE).write(this.#text);
   }
 }
 
 function failed(what: string, path: string, cause: unknown): SyncerError {
-  return new SyncerError('DATA_DIR', `can't ${what} ${path}: ${errorText(cause)}`, {}, { cause });
+  return new SyncerError('DATA_DIR', `could not ${what} ${path}: ${errorText(cause)}`, {}, { cause });
 }

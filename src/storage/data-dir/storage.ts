@@ -10,26 +10,27 @@ import { FormerState } from './former-state.ts';
 import { SettledReadings } from './resolved-entries.ts';
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
-/** Disk space is freed by whole segments, so a small log gets small segments. */
+/** Disk space is freed in whole segments, so a small log gets small segments. */
 const SEGMENTS_OF_FULL_LOG = 8;
 
-/** The data kept on the local disk for a source of any kind. */
+/** The data that every kind of source keeps on the local disk. */
 export interface KeptState {
   readonly state: State;
   readonly snapshots: PendingSnapshots;
-  /** The source's history that all this data belongs to. */
+  /** The source history that this data belongs to. */
   readonly history: number;
   readonly former: FormerState;
 }
 
-/** The kept state together with a learner's log. */
+/** The local state together with a learner's raft log. */
 export interface Storage extends KeptState {
   readonly log: SegmentedLog;
   readonly settled: SettledReadings;
 }
 
 /**
- * The local log and state of a source. A log that ends before the state or a pending snapshot starts anew behind it.
+ * Opens the raft source's log and state. If the log does not contain the position of the state or
+ * of a pending snapshot, it is reset to start after that position.
  */
 export async function openStorage(
   dataDir: DataDir,
@@ -40,12 +41,13 @@ export async function openStorage(
   const segmentBytes = Math.min(SEGMENT_BYTES, Math.ceil(maxLogBytes / SEGMENTS_OF_FULL_LOG));
   const log = await SegmentedLog.open({ dir: dataDir.log, clusterId, segmentBytes, onFsync });
   const state = await State.open(dataDir.state, clusterId, 'raft');
-  // Entries that the destination confirmed are committed: they may be ahead of what was fsynced here.
+  // Entries confirmed by the destination are committed, and may be ahead of what was fsynced
+  // locally.
   const { confirmed } = state;
   if (log.base.index <= confirmed.index && !holds(log, confirmed)) await log.reset(confirmed);
   const snapshots = await PendingSnapshots.open(dataDir.snapshots);
   await snapshots.removeUpTo(state.confirmed.index);
-  // The leader may already have been told that we have the newest pending snapshot.
+  // The newest pending snapshot may already have been acknowledged to the leader.
   const newest = snapshots.find()?.position;
   if (newest !== undefined && !holds(log, newest)) await log.reset(newest);
   const settled = await SettledReadings.open(dataDir.settledReadings);
@@ -53,14 +55,15 @@ export async function openStorage(
   return { log, state, snapshots, settled, history, former: new FormerState(dataDir) };
 }
 
-/** Opens the state of a source that keeps its log in its own way. Errors: those of State.open and PendingSnapshots.open. */
+/** Opens the local state for a source that manages its own log. */
 export async function openKeptState(
   dataDir: DataDir,
   clusterId: bigint,
   kind: SourceKind,
 ): Promise<KeptState> {
   const state = await State.open(dataDir.state, clusterId, kind);
-  // Removes a learner's log and snapshots, whose positions mean nothing here. Its seat stays known, for `leave`.
+  // Remove the raft source's log and snapshots, whose positions are meaningless to this source. The
+  // learner's identity is kept for `leave`.
   for (const dir of [dataDir.log, dataDir.snapshots]) {
     await rm(dir, { recursive: true, force: true });
   }
@@ -70,7 +73,10 @@ export async function openKeptState(
   return { state, snapshots, history, former: new FormerState(dataDir) };
 }
 
-/** The last index that needs no log: that of the confirmed state, or of a pending snapshot that is ahead of it. */
+/**
+ * Returns the last index that is available without the log: that of the confirmed state, or of a
+ * newer pending snapshot.
+ */
 export function keptIndex({ state, snapshots }: KeptState): number {
   return Math.max(state.confirmed.index, snapshots.find()?.position.index ?? 0);
 }
@@ -80,7 +86,7 @@ export async function closeKeptState({ state, former }: KeptState): Promise<void
   await state.close();
 }
 
-/** A position that came from a 3.4 file has no term. */
+/** A position from a 3.4 snapshot file has term 0, which matches any term. */
 function holds(log: SegmentedLog, { index, term }: Position): boolean {
   const held = log.termAt(index);
   return held !== undefined && (term === 0 || held === term);
@@ -93,8 +99,8 @@ export async function closeStorage({ state, log, former }: Storage): Promise<voi
 }
 
 /**
- * Runs `work`, then `close`. The error of `work` takes precedence, as it may have to be noted for the next start: when
- * closing fails too, that is only logged. Errors: those of `work`, else those of `close`.
+ * Runs `work`, then `close`. If both fail, the error from `work` is thrown, because it may need to
+ * be recorded for the next start, and the error from `close` is only logged.
  */
 export async function closing(
   work: () => Promise<unknown>,
@@ -105,7 +111,7 @@ export async function closing(
     await work();
   } catch (error) {
     await close().catch((behind: unknown) => {
-      logger.warn({ reason: errorText(behind) }, 'the storage was not closed as it should be');
+      logger.warn({ reason: errorText(behind) }, 'could not close the storage cleanly');
     });
     throw error;
   }

@@ -1,7 +1,10 @@
 import type { Entry } from '../../etcd/wire/types.ts';
 import type { EntryRun } from './entry-run.ts';
 
-/** The newest entries in memory, bounded in bytes. Entries that are not on disk yet are never dropped. */
+/**
+ * Caches the newest entries, up to a size limit. Entries that are not on disk yet are never
+ * evicted.
+ */
 export class EntryCache {
   readonly #maxBytes: number;
   #runs: EntryRun[] = [];
@@ -21,7 +24,7 @@ export class EntryCache {
     this.#bytes += cost(run);
   }
 
-  /** Drops `index` and everything behind it. */
+  /** Drops `index` and all later entries. */
   truncateFrom(index: number): void {
     while (this.#runs.length > this.#head) {
       const last = this.#runs.at(-1) as EntryRun;
@@ -32,7 +35,7 @@ export class EntryCache {
     }
   }
 
-  /** Drops the oldest runs while the cache is over its bound, but nothing above `writtenIndex`. */
+  /** Evicts the oldest runs while the cache is over its limit, but none above `writtenIndex`. */
   evict(writtenIndex: number): void {
     while (this.#bytes > this.#maxBytes) {
       const first = this.#runs[this.#head];
@@ -46,7 +49,7 @@ export class EntryCache {
     }
   }
 
-  /** Entries from..to when `from` is held; undefined when it has to be read from disk. */
+  /** Returns entries from..to, or undefined if `from` is not cached and must be read from disk. */
   read(from: number, to: number, maxBytes: number): Entry[] | undefined {
     const first = this.firstIndex;
     if (first === undefined || from < first) return undefined;
@@ -66,7 +69,7 @@ export class EntryCache {
     this.#bytes = 0;
   }
 
-  /** Where the run is that holds `index` or begins behind it. */
+  /** Returns the position of the first run that contains `index` or starts after it. */
   #runOf(index: number): number {
     let low = this.#head;
     let high = this.#runs.length;

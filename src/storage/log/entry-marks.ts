@@ -1,29 +1,32 @@
 import type { Segment } from './segment.ts';
 
-/** Entries between two marks; a read scans at most about this many entries that nobody asked for. */
+/**
+ * Entries between two marks. This roughly bounds the number of unwanted entries that a read must
+ * scan.
+ */
 const MARK_EVERY = 256;
 
-/** Entries from `index` up to the next mark lie one behind the other from `offset` on. */
+/** The entries from `index` up to the next mark are stored consecutively, starting at `offset`. */
 export interface Mark {
   readonly index: number;
   readonly segment: Segment;
   readonly offset: number;
 }
 
-/** Where the entries of the log lie on disk. */
+/** A sparse index from entry indexes to positions on disk. */
 export class EntryMarks {
   #list: Mark[] = [];
   #sinceLast = MARK_EVERY;
 
   /**
-   * Ascending by index. A read under way may keep this list: `dropSegments` and `clear` replace it instead of changing
-   * it.
+   * Sorted by index. An in-flight read may keep this list, because `dropSegments` and `clear`
+   * replace it instead of modifying it.
    */
   get list(): readonly Mark[] {
     return this.#list;
   }
 
-  /** Takes `count` entries from `first` on, which lie one behind the other at `offset`. */
+  /** Registers `count` entries starting at `first`, stored consecutively at `offset`. */
   add(first: number, count: number, segment: Segment, offset: number): void {
     if (this.#sinceLast >= MARK_EVERY) {
       this.#list.push({ index: first, segment, offset });
@@ -32,12 +35,18 @@ export class EntryMarks {
     this.#sinceLast += count;
   }
 
-  /** The next entry gets a mark of its own, as it must when it does not lie right behind the last one. */
+  /**
+   * Forces a mark for the next entry. Required when it does not directly follow the previous one on
+   * disk.
+   */
   breakRun(): void {
     this.#sinceLast = MARK_EVERY;
   }
 
-  /** Drops `index` and everything behind it; in the file, what follows lies behind what was dropped. */
+  /**
+   * Drops `index` and all later entries. They remain in the file, and their replacements are
+   * written after them.
+   */
   truncateFrom(index: number): void {
     while ((this.#list.at(-1)?.index ?? -1) >= index) this.#list.pop();
     this.breakRun();

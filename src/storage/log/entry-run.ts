@@ -2,17 +2,19 @@ import { uint48At } from '../../base/model/bytes.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 
 /*
- * Consecutive entries of one term, integers big-endian:
+ * A run is a sequence of consecutive entries from one term. Integers are big-endian.
  *
  *   u48 term, u48 first index, n x { u8 entry type, u32 length, data }
  */
 
 export const RUN_FIELDS_BYTES = 12;
 const ENTRY_FIELDS_BYTES = 5;
-/** Bytes after which entries that came together go into another run; a run is read or dropped as a whole. */
+/**
+ * Size at which a batch of entries is split into another run. A run is read or evicted as a whole.
+ */
 export const MAX_RUN_BYTES = 32 * 1024;
 
-/** Where the run that begins at `entries[from]` ends, and its bytes. */
+/** Returns the end and the encoded size of the run that starts at `entries[from]`. */
 export function runAt(
   entries: readonly Entry[],
   from: number,
@@ -28,7 +30,7 @@ export function runAt(
   return { to, bytes };
 }
 
-/** Writes the run `entries[from..to)`; returns where it ends. */
+/** Encodes the run `entries[from..to)` and returns its end offset. */
 export function putRunEntries(
   buffer: Buffer,
   start: number,
@@ -56,8 +58,8 @@ export function putRunEntries(
 }
 
 /**
- * A run as it lies in memory. Its entries become objects when they are read: thousands that wait would burden the
- * garbage collector.
+ * An encoded run in memory. Entries become objects only when they are read, because thousands of
+ * waiting objects would burden the garbage collector.
  */
 export class EntryRun {
   readonly term: number;
@@ -83,7 +85,10 @@ export class EntryRun {
     this.count = count;
   }
 
-  /** The run that lies in the whole of [start, end); undefined when none does. */
+  /**
+   * Decodes the run that fills exactly [start, end). Returns undefined if the bytes are not a valid
+   * run.
+   */
   static read(buffer: Buffer, start: number, end: number): EntryRun | undefined {
     let count = 0;
     let at = start + RUN_FIELDS_BYTES;
@@ -100,20 +105,20 @@ export class EntryRun {
     return this.first + this.count - 1;
   }
 
-  /** Bytes that the run takes in memory, in its encoded form. */
+  /** The encoded size. */
   get bytes(): number {
     return this.#end - this.#start;
   }
 
-  /** The run without `index`, which is not its first, and all behind it. */
+  /** Returns the part of the run before `index`, which must not be its first entry. */
   before(index: number): EntryRun {
     const count = index - this.first;
     return new EntryRun(this.#buffer, this.#start, this.#end, this.term, this.first, count);
   }
 
   /**
-   * Adds the entries from..to that it holds to `entries`, until those have `maxBytes` of data. Returns the bytes
-   * added.
+   * Appends the run's entries in from..to to `entries`, stopping once `maxBytes` of data were
+   * added. Returns the bytes added.
    */
   read(from: number, to: number, maxBytes: number, entries: Entry[]): number {
     const buffer = this.#buffer;

@@ -6,17 +6,19 @@ import { type SocketPath, socketPath } from '../../base/util/socket-path.ts';
 
 const SETTLE_MS = 50;
 
-/** Holds the data directory until released or until the process ends in any way. */
+/** Holds the data directory until it is released or the process exits for any reason. */
 export interface DirectoryLock extends AsyncDisposable {
   release(): Promise<void>;
 }
 
 /**
- * Locks a data directory against a second process. Node has no flock; a listening Unix socket in the
- * directory is as good: the kernel closes it when the process dies, and whoever finds it can tell
- * by connecting whether its owner lives, also from another container that shares the volume.
+ * Locks a data directory against a second process. Node has no flock, so the lock is a listening
+ * Unix socket in the directory. The kernel closes it when the process dies, and any other process
+ * can connect to see whether the owner is alive, even from another container that shares the
+ * volume.
  *
- * Errors: LOG_LOCKED when another process holds it, DATA_DIR when the socket can't be made.
+ * Throws LOG_LOCKED if another process holds the lock, and DATA_DIR if the socket cannot be
+ * created.
  */
 export async function lockDirectory(dir: string): Promise<DirectoryLock> {
   const name = await socketPath(dir, 'lock');
@@ -38,7 +40,7 @@ async function take(dir: string, path: string): Promise<Server> {
     }
     if (server === undefined) await removeStale(path);
   }
-  throw new SyncerError('LOG_LOCKED', `${dir} is being taken by another process`);
+  throw new SyncerError('LOG_LOCKED', `another process is trying to lock ${dir}`);
 }
 
 function listen(path: string): Promise<Server | undefined> {
@@ -48,15 +50,18 @@ function listen(path: string): Promise<Server | undefined> {
     server.once('error', error => {
       if (systemCode(error) === 'EADDRINUSE') resolve(undefined);
       else
-        reject(new SyncerError('DATA_DIR', `can't lock: ${error.message}`, {}, { cause: error }));
+        reject(new SyncerError('DATA_DIR', `could not lock the data directory: ${error.message}`, {}, { cause: error }));
     });
-    // Anybody who may enter the directory may connect: else the service would mistake a lock that root holds for that
-    // of a dead process, and take it.
+    // Let every user with access to the directory connect. Otherwise the service would mistake a
+    // lock held by root for a stale one, and take it.
     server.listen({ path, readableAll: true, writableAll: true }, () => resolve(server));
   });
 }
 
-/** Two processes may both have removed a stale socket; the one whose socket has the name in the end wins. */
+/**
+ * Two processes may both have removed a stale socket. The one whose socket ends up at the path
+ * wins.
+ */
 async function isStillOurs(path: string): Promise<boolean> {
   const before = await inode(path);
   await new Promise(resolve => setTimeout(resolve, SETTLE_MS));
@@ -80,7 +85,7 @@ function isAlive(path: string): Promise<boolean> {
       socket.destroy();
       resolve(true);
     });
-    // Refused or gone: its owner is dead.
+    // The connection was refused or the socket is gone, so its owner is dead.
     socket.once('error', () => resolve(false));
   });
 }

@@ -5,18 +5,19 @@ import type { Entry } from '../../etcd/wire/types.ts';
 import { EntryRun, putRunEntries, RUN_FIELDS_BYTES } from './entry-run.ts';
 
 /*
- * A segment is a header and records, integers big-endian:
+ * A segment is a header followed by records. Integers are big-endian.
  *
  *   header   8 bytes magic, u64 cluster ID
- *   record   u32 CRC-32 of all that follows in the record, u32 payload length, u8 type, payload
+ *   record   u32 CRC-32 of the rest of the record, u32 payload length, u8 type, payload
  *
- *   1 entries     consecutive ones of one term: see entry-run.ts
+ *   1 entries     consecutive entries from one term; see entry-run.ts
  *   2 hard state  u48 term, u64 vote, u48 commit
- *   3 base        u48 index, u48 term: the entry before the first one of this segment
- *   4 batch       8 bytes magic, u48 offset: the segment was durable up to there when this was written
+ *   3 base        u48 index, u48 term of the entry before the segment's first
+ *   4 batch       8 bytes magic, u48 offset up to which the segment was already durable
  *
- * An entry whose index is not above the last one replaces it and everything behind, as in etcd's WAL. Entries that
- * came together share a record: the checksum of each alone would cost more than all else that the log does.
+ * As in etcd's WAL, an entry whose index is not above the last one replaces the entry at that index
+ * and all later ones. Entries that arrive together share a record, because a checksum per entry
+ * would cost more than everything else the log does.
  */
 
 export const SEGMENT_MAGIC = Buffer.from('ESLOG\x00\x02\n', 'latin1');
@@ -29,7 +30,7 @@ const RecordType = { Entries: 1, HardState: 2, Base: 3, Batch: 4 } as const;
 const HARD_STATE_BYTES = 20;
 const BASE_BYTES = 12;
 const BATCH_BYTES = 14;
-/** No record is longer than a frame of the wire may be, and a little. */
+/** The largest frame of the peer protocol, plus some slack. */
 const MAX_PAYLOAD_BYTES = 512 * 1024 * 1024 + 1_024;
 
 export function segmentHeader(clusterId: bigint): Buffer {
@@ -40,8 +41,8 @@ export function segmentHeader(clusterId: bigint): Buffer {
 }
 
 /**
- * Writes a record of `entries[from..to)`, which are consecutive and of one term; returns them as they lie in the
- * buffer.
+ * Writes a record of `entries[from..to)`, which must be consecutive and from one term. Returns them
+ * as a run backed by the buffer.
  */
 export function putEntries(
   buffer: Buffer,
@@ -91,7 +92,7 @@ function seal(buffer: Buffer, at: number, type: number, end: number): void {
   buffer.writeUInt32BE(crc32(buffer.subarray(at + 4, end)), at);
 }
 
-/** raft's hard state. `vote` 0n = none. */
+/** Raft's hard state. `vote` is 0n if no vote was cast. */
 export interface HardState {
   readonly term: number;
   readonly vote: bigint;
@@ -104,7 +105,7 @@ export type LogRecord =
   | { readonly kind: 'base'; readonly base: Position }
   | { readonly kind: 'batch'; readonly durableBytes: number };
 
-/** Payload length of the record whose header starts at `at`; undefined when it can't be one. */
+/** Returns the payload length of the record at `at`, or undefined if its header is invalid. */
 export function payloadLength(buffer: Buffer, at: number): number | undefined {
   const length = buffer.readUInt32BE(at + 4);
   const type = buffer.readUInt8(at + 8);
@@ -116,7 +117,10 @@ export function payloadLength(buffer: Buffer, at: number): number | undefined {
   return undefined;
 }
 
-/** Decodes a whole record; undefined when its checksum is wrong. Entries stay slices of the buffer. */
+/**
+ * Decodes a complete record. Returns undefined on a checksum mismatch. Entries remain slices of the
+ * buffer.
+ */
 export function readRecord(buffer: Buffer, at: number, length: number): LogRecord | undefined {
   const payload = at + RECORD_HEADER_BYTES;
   const end = payload + length;

@@ -13,7 +13,7 @@ const SEGMENT_NAME = /^(\d{16})\.log$/;
 /** The contents of the log, as read from its segments. */
 export interface LogContents {
   readonly segments: Segment[];
-  /** Segments that a reset has replaced, and a crash has kept from being removed. */
+  /** Segments that a reset replaced, but that were not removed because of a crash. */
   readonly replaced: readonly Segment[];
   readonly marks: EntryMarks;
   readonly terms: LogTerms;
@@ -21,10 +21,10 @@ export interface LogContents {
 }
 
 /**
- * Reads what the segments in `dir` hold. A write that a crash cut off is removed from the end of the
- * last segment; anything else that can't be read is damage.
+ * Reads the segments in `dir`. A torn write at the end of the last segment is truncated; anything
+ * else that is unreadable is corruption.
  *
- * Errors: LOG_DAMAGED with file and offset, LOG_FORMAT, SOURCE_CLUSTER_MISMATCH.
+ * Throws LOG_DAMAGED with the file and offset, LOG_FORMAT or SOURCE_CLUSTER_MISMATCH.
  */
 export async function recoverLog(dir: string, clusterId: bigint): Promise<LogContents> {
   const recovery = new Recovery();
@@ -44,18 +44,18 @@ export async function recoverLog(dir: string, clusterId: bigint): Promise<LogCon
     }
     return recovery.contents();
   } catch (error) {
-    // Node.js 26 ends the process when it collects a file that is open.
+    // Node.js 26 terminates the process if it garbage-collects an open file handle.
     await Promise.allSettled(files.map(file => file.close()));
     throw error;
   }
 }
 
 /**
- * Which source the log in `dir` is of, without opening it; undefined = there is no log. Errors: LOG_FORMAT, those of
- * the file system.
+ * Returns the cluster ID of the log in `dir` without opening the log, or undefined if there is
+ * none. Throws LOG_FORMAT.
  */
 export async function readLogCluster(dir: string): Promise<bigint | undefined> {
-  // The newest first: the oldest may go at any moment.
+  // Start with the newest segment, because the oldest may be trimmed at any moment.
   for (const name of (await segmentNames(dir)).reverse()) {
     const path = join(dir, name);
     await using file = await open(path, 'r');
@@ -97,7 +97,7 @@ class Recovery {
     if (found !== undefined && found !== clusterId) {
       throw new SyncerError(
         'SOURCE_CLUSTER_MISMATCH',
-        `${path} belongs to cluster ${found.toString(16)}, the source is ${clusterId.toString(16)}`,
+        `${path} belongs to cluster ${found.toString(16)}, but the source is cluster ${clusterId.toString(16)}`,
       );
     }
     let fault: string | undefined;
@@ -116,7 +116,7 @@ class Recovery {
           });
     if (fault === undefined && goodBytes < sizeBytes) {
       const damaged = !isLast || (await wasDurable(file, goodBytes));
-      if (damaged) fault = 'record with a wrong checksum';
+      if (damaged) fault = 'record checksum mismatch';
     }
     if (fault !== undefined) {
       throw new SyncerError('LOG_DAMAGED', `${path} is damaged at byte ${goodBytes}: ${fault}`, {
@@ -125,13 +125,14 @@ class Recovery {
       });
     }
     if (segment === undefined) {
-      // A crash while the segment was made: nothing in it was ever relied on.
+      // The process crashed while creating this segment, so nothing in it was ever relied on.
       await file.close();
       await rm(path);
       return;
     }
     if (goodBytes < sizeBytes) await file.truncate(goodBytes);
-    // A process that was killed may have written what it never synced. From here on all of it counts as durable.
+    // A killed process may have left writes that were never fsynced, and from here on they all
+    // count as durable.
     if (isLast) await file.sync();
     segment.sizeBytes = goodBytes;
   }
@@ -139,7 +140,7 @@ class Recovery {
   #beginSegment(segment: Segment): void {
     const { index, term } = segment.base;
     if (this.#segments.length === 0 || this.#terms.termAt(index) !== term) {
-      // The first segment, or a reset: what came before is of no use.
+      // This is the first segment or a reset, so earlier segments are obsolete.
       this.#terms = new LogTerms(segment.base);
       this.#replaced.push(...this.#segments);
       this.#segments = [];
@@ -149,7 +150,7 @@ class Recovery {
     this.#marks.breakRun();
   }
 
-  /** Takes a record; returns what is wrong with it. */
+  /** Replays a record. Returns a description of the problem if it is invalid. */
   #takeRecord(record: LogRecord, segment: Segment, offset: number): string | undefined {
     if (record.kind === 'hard-state') {
       this.#hardState = record.hardState;
@@ -158,7 +159,7 @@ class Recovery {
     if (record.kind !== 'entries') return undefined;
     const { first, count, term } = record.run;
     if (first > this.#terms.lastIndex + 1 || first <= this.#terms.base.index) {
-      return `entry ${first} after ${this.#terms.lastIndex}`;
+      return `unexpected entry ${first} after ${this.#terms.lastIndex}`;
     }
     if (first <= this.#terms.lastIndex) {
       this.#terms.truncate(first - 1);

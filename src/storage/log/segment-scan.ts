@@ -14,9 +14,9 @@ import {
 const CHUNK_BYTES = 1024 * 1024;
 
 /**
- * Reads the cluster ID in the header of a segment. `undefined` = it was never written: a crash while the segment was
- * made leaves a file that ends within it, a power cut also one that has its size and nothing but zeros here.
- * Errors: LOG_FORMAT.
+ * Reads the cluster ID from a segment's header. Returns undefined if the header was never written:
+ * a crash during creation leaves a short file, and a power failure can also leave one of full size
+ * with a zeroed header. Throws LOG_FORMAT.
  */
 export async function readSegmentCluster(
   file: FileHandle,
@@ -26,15 +26,15 @@ export async function readSegmentCluster(
   const { bytesRead } = await file.read(header, 0, header.length, 0);
   if (bytesRead < header.length || header.every(byte => byte === 0)) return undefined;
   if (!header.subarray(0, SEGMENT_MAGIC.length).equals(SEGMENT_MAGIC)) {
-    throw new SyncerError('LOG_FORMAT', `${path} is not a log segment of this format`);
+    throw new SyncerError('LOG_FORMAT', `${path} is not a log segment in a supported format`);
   }
   return header.readBigUInt64BE(8);
 }
 
 /**
- * Reads the records of a segment from `offset` on, in bounded memory. The visitor gets each record with
- * its offset and returns false to stop; `chunkBytes` are read at a time. Returns the offset behind the last good
- * record and the file's size.
+ * Reads a segment's records starting at `offset`, `chunkBytes` at a time. `visit` receives each
+ * record and its offset, and returns false to stop. Returns the offset after the last valid record,
+ * and the file's size.
  */
 export async function scanSegment(
   file: FileHandle,
@@ -57,7 +57,7 @@ export async function scanSegment(
         if (have >= RECORD_HEADER_BYTES + length) break;
       }
       const wanted = RECORD_HEADER_BYTES + (length ?? 0);
-      // A length that the file can't hold is damage; no memory is taken for it.
+      // A length that exceeds the file is corrupt, so do not allocate memory for it.
       if (at + wanted > size) return { goodBytes: at, sizeBytes: size };
       const next = Buffer.allocUnsafe(Math.max(chunkBytes, wanted));
       const { bytesRead } = await file.read(next, 0, Math.min(next.length, size - at), at);
@@ -74,8 +74,8 @@ export async function scanSegment(
 }
 
 /**
- * Returns true when bytes from `damagedAt` on had been durable: a later batch record says how far the segment had been
- * fsynced when it was written. If so they are damaged; if not, a crash cut off a write.
+ * Distinguishes corruption from a torn write. Returns true if a later batch record shows that the
+ * bytes at `damagedAt` had already been fsynced, which means that they were corrupted afterwards.
  */
 export async function wasDurable(file: FileHandle, damagedAt: number): Promise<boolean> {
   const { size } = await file.stat();

@@ -7,13 +7,16 @@ import { syncDirectory } from '../../base/util/files.ts';
 export interface Segment {
   readonly number: number;
   readonly path: string;
-  /** Made before its first write. */
+  /** undefined until the file is created, just before the first write. */
   file: FileHandle | undefined;
-  /** True when the segment's first write, which ends with term and vote, is on disk, so that earlier segments may go. */
+  /**
+   * True once the segment's first write, which ends with the term and vote, is on disk. Only then
+   * may earlier segments be removed.
+   */
   isDurable: boolean;
-  /** The entry before the first one of this segment. */
+  /** The entry before the segment's first. */
   readonly base: Position;
-  /** Bytes written or handed over for writing. */
+  /** Bytes written or being written. */
   sizeBytes: number;
 }
 
@@ -21,7 +24,7 @@ export function segmentPath(dir: string, number: number): string {
   return join(dir, `${String(number).padStart(16, '0')}.log`);
 }
 
-/** Creates the file of a new segment, mode 0600, and makes its name durable. */
+/** Creates a segment file with mode 0600, and fsyncs its directory. */
 export async function createSegmentFile(path: string): Promise<FileHandle> {
   const file = await open(path, 'wx+', 0o600);
   await syncDirectory(dirname(path));

@@ -15,17 +15,18 @@ import { scanSegment } from './segment-scan.ts';
 import { WriteBuffer } from './write-buffer.ts';
 
 /*
- * Steps that were received, durable on our disk. Read this file, then records.ts. It does not know what an entry means.
+ * The durable local log of received entries. It treats entries as opaque. Read this file first,
+ * then records.ts.
  */
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /**
- * Bytes of the newest entries kept in memory. Older ones that the destination needs are read from disk, which costs
- * little.
+ * Size of the cache of recent entries. Older ones that the destination needs are read from disk,
+ * which is cheap.
  */
 const CACHE_BYTES = 8 * 1024 * 1024;
 const MAX_READ_BYTES = 1024 * 1024;
-/** Without another write for so long, a commit index is written alone. */
+/** A new commit index is written on its own if no other write occurs for this long. */
 const COMMIT_IDLE_MS = 1_000;
 
 interface SegmentedLogOptions {
@@ -33,13 +34,14 @@ interface SegmentedLogOptions {
   readonly clusterId: bigint;
   readonly segmentBytes?: number;
   readonly cacheBytes?: number;
-  /** Told how long each fsync took, in seconds. */
+  /** Called with the duration of each fsync. */
   readonly onFsync?: (seconds: number) => void;
 }
 
 /**
- * The raft log in append-only segments; see records.ts for the format. All writes are ordered, one is under way at a time, and
- * what is appended meanwhile shares the next one, with one fsync for all callers that wait.
+ * The raft log, stored in append-only segments; see records.ts for the format. Writes are ordered
+ * and only one is in flight at a time. Everything appended in the meantime shares the next write,
+ * with one fsync for all waiting callers.
  */
 export class SegmentedLog {
   readonly #options: SegmentedLogOptions;
@@ -49,12 +51,15 @@ export class SegmentedLog {
   readonly #marks: EntryMarks;
   #terms: LogTerms;
   #hardState: HardState;
-  /** Commit index that was written last. */
+  /** The last commit index written. */
   #writtenCommit: number;
   #commitTimer: NodeJS.Timeout | undefined;
   #needsWrite = false;
   #durableIndex: number;
-  /** Lowest index that the log was truncated to during the current write: entries above it do not become durable. */
+  /**
+   * Lowest index that the log was truncated to during the in-flight write. That write does not make
+   * entries above it durable.
+   */
   #truncatedTo = Number.POSITIVE_INFINITY;
   #writing: Promise<void> | undefined;
   #failure: SyncerError | undefined;
@@ -72,8 +77,9 @@ export class SegmentedLog {
   }
 
   /**
-   * Opens or creates the log in `dir` (mode 0700, files 0600). A tail that a crash cut off is repaired.
-   * Errors: LOG_DAMAGED with file and offset, LOG_FORMAT, LOG_WRITE, SOURCE_CLUSTER_MISMATCH.
+   * Opens or creates the log in `dir` (mode 0700, files 0600), and repairs a torn write at its
+   * tail. Throws LOG_DAMAGED with the file and offset, LOG_FORMAT, LOG_WRITE or
+   * SOURCE_CLUSTER_MISMATCH.
    */
   static async open(options: SegmentedLogOptions): Promise<SegmentedLog> {
     try {
@@ -88,7 +94,7 @@ export class SegmentedLog {
     }
   }
 
-  /** The entry before the first one held (index 0, term 0 on a new log). */
+  /** The entry before the first one in the log (index 0, term 0 in a new log). */
   get base(): Position {
     return this.#terms.base;
   }
@@ -110,12 +116,12 @@ export class SegmentedLog {
     return this.#hardState;
   }
 
-  /** Terms of what is held; the caller must not change it. */
+  /** The terms of the entries in the log. The caller must not modify this. */
   get terms(): LogTerms {
     return this.#terms;
   }
 
-  /** Bytes of all segments, on disk and about to be written. */
+  /** Total size of all segments, including bytes not yet written. */
   get sizeBytes(): number {
     let bytes = this.#buffer.bytes;
     for (const segment of this.#segments) bytes += segment.sizeBytes;
@@ -127,12 +133,15 @@ export class SegmentedLog {
     return this.#buffer.unwritten;
   }
 
-  /** Term of base.index..lastIndex, undefined outside. */
+  /** Returns the term of an index in base.index..lastIndex, or undefined outside that range. */
   termAt(index: number): number | undefined {
     return this.#terms.termAt(index);
   }
 
-  /** Bytes that the entries after `index` take in the log: exact at each mark, interpolated in between. */
+  /**
+   * Returns the size of the entries after `index`. It is exact at each mark and interpolated in
+   * between.
+   */
   bytesAfter(index: number): number {
     if (index >= this.lastIndex) return 0;
     const marks = this.#marks.list;
@@ -157,8 +166,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Appends consecutive entries; entries[0].index <= lastIndex truncates from there first. The bytes are copied.
-   * Errors: LOG_WRITE.
+   * Appends a copy of consecutive entries. If entries[0].index <= lastIndex, the log is first
+   * truncated from that index. Throws LOG_WRITE after a failed write.
    */
   append(entries: readonly Entry[]): void {
     this.#assertUsable();
@@ -167,7 +176,7 @@ export class SegmentedLog {
     if (first.index > this.lastIndex + 1 || first.index <= this.base.index) {
       throw new SyncerError(
         'INTERNAL',
-        `append of ${first.index} to a log of ${this.base.index}..${this.lastIndex}`,
+        `cannot append entry ${first.index} to a log that spans ${this.base.index}..${this.lastIndex}`,
       );
     }
     this.#beginWrite();
@@ -177,8 +186,8 @@ export class SegmentedLog {
   }
 
   /**
-   * A change of term or vote makes the next `sync` write; a commit index alone rides along with the next write, and is
-   * written by itself when none comes for a second.
+   * A new term or vote is written by the next `sync`. A new commit index alone is included in the
+   * next write, or written on its own if there is none within a second.
    */
   setHardState(hardState: HardState): void {
     this.#assertUsable();
@@ -189,8 +198,9 @@ export class SegmentedLog {
   }
 
   /**
-   * Writes the commit index when no other write, which would carry it, comes soon. A promotion may apply only entries
-   * known to be committed when the source died, also after this process was killed.
+   * Writes the commit index unless another write includes it soon. It must survive even a killed
+   * process, because a promotion may only apply entries that were known to be committed when the
+   * source died.
    */
   #writeCommitWhenIdle(): void {
     this.#commitTimer ??= setTimeout(() => {
@@ -201,14 +211,18 @@ export class SegmentedLog {
         return;
       }
       this.#needsWrite = true;
-      // After a failure the log takes no more writes: the next caller gets the error.
+      // After a failure the log rejects all writes, so the next caller gets the error.
       this.sync().catch(() => undefined);
     }, COMMIT_IDLE_MS).unref();
   }
 
-  /** Resolves with the durable index. Errors: LOG_WRITE (disk full ...), after which the log takes no more. */
+  /**
+   * Makes everything appended so far durable, and resolves with the durable index. Throws
+   * LOG_WRITE, for example if the disk is full, after which the log rejects all writes.
+   */
   async sync(): Promise<number> {
-    // The write under way may have begun before our caller's: wait for it, then look what is left.
+    // The in-flight write may predate the caller's append. Wait for it, then write whatever
+    // remains.
     while (this.#writing !== undefined) await this.#writing;
     this.#assertUsable();
     if (!this.#needsWrite) return this.#durableIndex;
@@ -223,29 +237,34 @@ export class SegmentedLog {
   }
 
   /**
-   * Entries from `from` up to `to` inclusive, at least one, about maxBytes at most. Recent ones come from memory.
-   * Errors: LOG_DAMAGED.
+   * Returns entries from `from` up to `to` inclusive: at least one, and at most about `maxBytes`.
+   * Recent entries come from the cache. Throws LOG_DAMAGED.
    */
   async read(from: number, to: number, maxBytes: number): Promise<Entry[]> {
     const last = Math.min(to, this.lastIndex);
     if (from <= this.base.index || from > last) {
       throw new SyncerError(
         'INTERNAL',
-        `read of ${from}..${to} from a log of ${this.base.index}..${this.lastIndex}`,
+        `cannot read entries ${from}..${to} from a log that spans ${this.base.index}..${this.lastIndex}`,
       );
     }
     const cached = this.#cache.read(from, last, maxBytes);
     if (cached !== undefined) return cached;
-    // Cached entries may not be on disk yet: stop before them, and the next read takes them from the cache.
+    // Cached entries may not be on disk yet. Stop before them; the next read gets them from the
+    // cache.
     const firstCached = this.#cache.firstIndex ?? last + 1;
     return await this.#readFromDisk(from, Math.min(last, firstCached - 1), maxBytes);
   }
 
-  /** Frees whole segments behind `index`; `base` moves to a segment border at or below it. */
+  /**
+   * Removes whole segments that hold nothing after `index`. `base` moves to a segment boundary at
+   * or below `index`.
+   */
   async trim(index: number): Promise<void> {
     if (index >= this.lastIndex) await this.#leaveFullSegment();
-    // Term and vote are in the newest segment. Until that is on disk, the older ones hold the only copy. Nor can the
-    // log begin with a segment before whose base a leader has replaced entries: these are in it, too.
+    // The first segment kept must be durable, because until then the older ones hold the only copy
+    // of the term and vote. Its base entry must also still be in the log: if a leader overwrote
+    // that entry, the segment holds replacements that precede its own base.
     const keep = this.#segments.findLastIndex(
       ({ isDurable, base }) =>
         isDurable && base.index <= index && this.#terms.termAt(base.index) === base.term,
@@ -258,8 +277,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Starts a new segment, so that the full one can be freed: a log at its size limit gets no append that would start
-   * one.
+   * Starts a new segment so that the full one can be trimmed. A log at its size limit receives no
+   * append that would do so.
    */
   async #leaveFullSegment(): Promise<void> {
     const { number, sizeBytes } = this.#current;
@@ -269,7 +288,7 @@ export class SegmentedLog {
     await this.sync();
   }
 
-  /** Drops everything and starts behind a snapshot or checkpoint. */
+  /** Discards all entries and restarts the log after a snapshot or checkpoint. */
   async reset(base: Position): Promise<void> {
     await this.sync();
     const dropped = this.#segments;
@@ -287,14 +306,17 @@ export class SegmentedLog {
     await this.#endReset(dropped);
   }
 
-  /** The new segment is durable, with term and vote, before the old ones go: recovery believes the last base record. */
+  /**
+   * Makes the new segment durable, with the term and vote, before removing the old ones. Recovery
+   * trusts the last base record.
+   */
   async #endReset(dropped: readonly Segment[]): Promise<void> {
     this.#needsWrite = true;
     await this.sync();
     await removeSegments(dropped);
   }
 
-  /** Writes what is left, and the mark of a clean end. */
+  /** Writes what remains, followed by a marker of a clean shutdown. */
   async close(): Promise<void> {
     if (this.#failure === undefined) {
       await this.sync();
@@ -306,7 +328,7 @@ export class SegmentedLog {
     for (const segment of this.#segments) await segment.file?.close();
   }
 
-  /** Puts the run that begins at `from`; returns where the next one does. */
+  /** Buffers the run that starts at `from`, and returns the start of the next run. */
   #putRun(entries: readonly Entry[], from: number): number {
     const segment = this.#current;
     const offset = segment.sizeBytes + this.#buffer.bytes;
@@ -331,7 +353,10 @@ export class SegmentedLog {
     return this.#segments.at(-1) as Segment;
   }
 
-  /** Starts what the next write will hold: a new segment when the current one is full, or a batch record. */
+  /**
+   * Begins the next write with a new segment if the current one is full, and otherwise with a batch
+   * record.
+   */
   #beginWrite(): void {
     if (this.#buffer.bytes > 0) return;
     const { number, sizeBytes } = this.#current;
@@ -339,7 +364,7 @@ export class SegmentedLog {
       this.#startSegment({ index: this.lastIndex, term: this.lastTerm }, number + 1);
       return;
     }
-    // By the time this is written, everything before it is durable: writes go one after the other.
+    // Writes are sequential, so everything before this record is durable by the time it is written.
     const { buffer, at } = this.#buffer.room(records.BATCH_RECORD_BYTES);
     records.putBatch(buffer, at, sizeBytes);
   }
@@ -388,7 +413,7 @@ export class SegmentedLog {
   async #readFromDisk(from: number, to: number, maxBytes: number): Promise<Entry[]> {
     const entries: Entry[] = [];
     let bytes = 0;
-    // `trim` may put another list in place while we wait for the disk.
+    // `trim` may replace the list during the read.
     const marks = this.#marks.list;
     let at = marks.findLastIndex(mark => mark.index <= from);
     for (; at >= 0 && at < marks.length && entries.length < to - from + 1; at += 1) {
@@ -410,7 +435,7 @@ export class SegmentedLog {
           Math.min(MAX_READ_BYTES, maxBytes + MAX_RUN_BYTES),
         );
       } catch (error) {
-        const text = `${segment.path} cannot be read: ${errorText(error)}`;
+        const text = `could not read ${segment.path}: ${errorText(error)}`;
         throw new SyncerError('LOG_DAMAGED', text, { file: segment.path }, { cause: error });
       }
       if (next <= end && bytes < maxBytes) {
@@ -429,8 +454,9 @@ export class SegmentedLog {
 }
 
 /**
- * Removes segments, the newest first: a crash then leaves the log as it once was, and recovery sees that what follows
- * does not join on. A segment whose predecessor is gone may hold entries that replace some before its base.
+ * Removes segments, newest first. A crash then leaves an earlier version of the log, and recovery
+ * detects the gap after it. Removing the oldest first could leave a segment whose entries replace
+ * some before its own base.
  */
 async function removeSegments(segments: readonly Segment[]): Promise<void> {
   try {
@@ -446,7 +472,7 @@ async function removeSegments(segments: readonly Segment[]): Promise<void> {
 function writeError(error: unknown): SyncerError {
   return new SyncerError(
     'LOG_WRITE',
-    `can't write the raft log: ${errorText(error)}`,
+    `could not write the raft log: ${errorText(error)}`,
     {},
     { cause: error },
   );

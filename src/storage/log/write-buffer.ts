@@ -1,8 +1,8 @@
 const CHUNK_BYTES = 256 * 1024;
 
 /**
- * Hands out room for records and collects what waits to be written. The chunks are never moved or
- * used twice, so entries in memory may stay slices of them.
+ * Allocates space for records and collects them for the next write. Chunks are never moved or
+ * reused, so cached entries can remain slices of them.
  */
 export class WriteBuffer {
   #chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
@@ -12,17 +12,17 @@ export class WriteBuffer {
   #bytes = 0;
   #taken = 0;
 
-  /** Bytes that wait to be written. */
+  /** Bytes waiting for the next write. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Bytes that wait to be written, and those that were taken for it and are not known to be written yet. */
+  /** Bytes waiting for the next write, plus those of the in-flight write. */
   get unwritten(): number {
     return this.#bytes + this.#taken;
   }
 
-  /** Room for `count` bytes, which the caller fills at once. */
+  /** Reserves `count` bytes, which the caller must fill immediately. */
   room(count: number): { readonly buffer: Buffer; readonly at: number } {
     if (this.#pos + count > this.#chunk.length) {
       if (this.#pos > this.#start) this.#full.push(this.#chunk.subarray(this.#start, this.#pos));
@@ -36,7 +36,7 @@ export class WriteBuffer {
     return { buffer: this.#chunk, at };
   }
 
-  /** Takes what waits, in order. */
+  /** Removes and returns the waiting buffers, in order. */
   take(): Buffer[] {
     const buffers = this.#full;
     if (this.#pos > this.#start) buffers.push(this.#chunk.subarray(this.#start, this.#pos));
@@ -47,7 +47,7 @@ export class WriteBuffer {
     return buffers;
   }
 
-  /** Notes that the buffers taken last are on disk. */
+  /** Records that the buffers from the last `take` are on disk. */
   written(): void {
     this.#taken = 0;
   }

@@ -4,16 +4,16 @@ import { refuseExisting, writeNewFile } from './new-file.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
 interface Exported {
-  /** Bytes of the new file. */
+  /** The size of the new file. */
   readonly bytes: number;
   /** In hex. */
   readonly sha256: string;
 }
 
 /**
- * Writes a database with its SHA-256 behind it, the form that `etcdutl snapshot restore` checks. The source
- * is gone through first; the file appears under its name when it is whole and on disk. Errors: SNAPSHOT_WRITE, those of
- * SnapshotFile.
+ * Copies a database and appends its SHA-256, which is the format that `etcdutl snapshot restore`
+ * checks. The source file is verified first. The target appears only once it is complete and
+ * synced. Throws SNAPSHOT_WRITE if it exists or cannot be written.
  */
 export async function exportSnapshot(source: string, target: string): Promise<Exported> {
   await refuseExisting(target);

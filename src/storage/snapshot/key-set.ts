@@ -1,17 +1,20 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 
 const FIRST_SLOTS = 1 << 12;
-/** 8 bytes a slot. */
+/** Each slot takes 8 bytes. */
 const MAX_SLOTS = 1 << 24;
 const MAX_LOAD = 0.7;
 
-/** Keys for one set, so that it stays below 128 MiB: parts are not of quite the same size. */
+/**
+ * The number of keys to plan per set so that it stays within 128 MiB, with a margin for partitions
+ * of uneven size.
+ */
 export const MAX_KEYS = Math.floor(MAX_SLOTS * MAX_LOAD * 0.95);
 
 /**
- * A set of keys that holds 63 bits of hash for each, and can be told to take one part of all keys only, so
- * that any number of them can be gone through in several rounds. Two keys with one hash pass for one:
- * among a hundred million keys that happens with a chance of 1 in 1,800.
+ * A set that stores a 63-bit hash of each key. It can be restricted to one partition of the key
+ * space, so that any number of keys can be processed in several passes. Keys with the same hash
+ * count as one. Among 100 million keys, the probability of such a collision is 1 in 1,800.
  */
 export class KeySet {
   readonly #part: number;
@@ -24,7 +27,10 @@ export class KeySet {
     this.#parts = parts;
   }
 
-  /** 'added', 'held' when it was there before, 'other' when it belongs to another part. */
+  /**
+   * Returns 'added' for a new key, 'held' for one that is already in the set, and 'other' for one
+   * in another partition.
+   */
   add(key: ByteString): 'added' | 'held' | 'other' {
     const [low, high] = hashOf(key);
     if (low % this.#parts !== this.#part) return 'other';
@@ -55,7 +61,7 @@ export class KeySet {
   }
 }
 
-/** Where a hash lies, or the free place for it. */
+/** Returns the slot that holds a hash, or the free slot where it belongs. */
 function find(slots: Uint32Array, low: number, high: number): number {
   const mask = slots.length - 2;
   let slot = high & mask;
@@ -65,7 +71,7 @@ function find(slots: Uint32Array, low: number, high: number): number {
   return slot;
 }
 
-/** 63 bits, of which the second half is odd: 0 marks a free slot. */
+/** Returns a 63-bit hash. The high word is always odd, so that 0 can mark a free slot. */
 function hashOf(key: ByteString): readonly [low: number, high: number] {
   let [a, b] = [0x9e3779b9 ^ key.length, 0x85ebca6b];
   for (let i = 0; i < key.length; i += 1) {

@@ -17,46 +17,49 @@ import type { Picture } from './snapshot-file.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 
 /*
- * A picture of a source that sends no database file: what there is, one after the other, as it came.
+ * The snapshot format for sources that send no database file. Keys are written sequentially, in the
+ * order received.
  *
- *   8 bytes magic, records, 6 bytes: where the leases begin
- *   record   u32 CRC-32 of what follows in it, u32 payload length, u8 type, payload; integers big-endian
+ *   file     8 bytes of magic, records, u48 offset of the first record after the rows
+ *   record   u32 CRC-32 of the rest of the record, u32 payload length, u8 type, payload
  *
- *   1 rows    fields of protobuf: 1 = a KeyValue that was put, 2 = one that was deleted
- *   2 leases  field 1 = a Lease { ID, TTL }
+ * Integers are big-endian. The record types are:
+ *
+ *   1 rows    protobuf fields: 1 = a KeyValue that was put, 2 = a KeyValue that was deleted
+ *   2 leases  protobuf field 1 = a Lease { ID, TTL }
  *   3 end     JSON: revision, compacted revision, users and roles
  *
- * Later rows of a key replace earlier ones.
+ * A later row for a key replaces an earlier one.
  */
 const PICTURE_MAGIC = Buffer.from('ESPICT\x01\n', 'latin1');
 const HEADER_BYTES = 9;
 const PLACE_BYTES = 6;
 const Type = { Rows: 1, Leases: 2, End: 3 } as const;
-/** A record ends with the row that brings it to so many bytes. */
+/** A record is flushed once it reaches this size. */
 const RECORD_BYTES = 256 * 1024;
 const PUT_TAG = 0x0a;
 const DELETE_TAG = 0x12;
 
 interface PictureEnd {
   readonly revision: number;
-  /** -1 = never compacted, or not known. */
+  /** -1 if never compacted, or unknown. */
   readonly compactRevision: number;
   readonly auth: AuthState;
 }
 
-/** Writes a picture from front to back; it takes no more memory than a record. Errors: those of the file system. */
+/** Writes a key snapshot sequentially, holding at most one record in memory. */
 export class PictureWriter {
   readonly #handle: FileHandle;
   readonly #writer = new Writer(2 * RECORD_BYTES);
   #bytes = 0;
   #rows = 0;
 
-  /** @param handle of an empty file */
+  /** @param handle an empty file */
   constructor(handle: FileHandle) {
     this.#handle = handle;
   }
 
-  /** Rows so far. */
+  /** The number of rows added so far. */
   get rows(): number {
     return this.#rows;
   }
@@ -65,14 +68,14 @@ export class PictureWriter {
     return this.#bytes + this.#writer.length;
   }
 
-  /** @param row the bytes of a KeyValue */
+  /** @param row an encoded KeyValue */
   async add(row: Uint8Array, isPut = true): Promise<void> {
     this.#writer.bytesField(isPut ? 1 : 2, row);
     this.#rows += 1;
     if (this.#writer.length >= RECORD_BYTES) await this.#flush(Type.Rows);
   }
 
-  /** Writes what comes behind the rows, and has all of it on disk. */
+  /** Writes the leases and the end record after the rows, and syncs the file. */
   async end(leases: Iterable<readonly [bigint, number]>, end: PictureEnd): Promise<void> {
     await this.#flush(Type.Rows);
     const place = this.#bytes;
@@ -114,12 +117,14 @@ interface PictureRecord {
   readonly next: number;
 }
 
-/** Reads what PictureWriter has written. Errors of all methods: SNAPSHOT_DAMAGED, SNAPSHOT_READ. */
+/**
+ * Reads a file written by `KeySnapshotWriter`. All methods may throw SNAPSHOT_DAMAGED or
+ * SNAPSHOT_READ.
+ */
 export class PictureFile implements Picture {
   readonly path: string;
   readonly meta: Picture['meta'];
   readonly #handle: FileHandle;
-  /** Where the leases begin. */
   readonly #place: number;
 
   private constructor(path: string, handle: FileHandle, place: number, meta: Picture['meta']) {
@@ -141,7 +146,7 @@ export class PictureFile implements Picture {
       const place = (await readAt(path, handle, size - PLACE_BYTES, PLACE_BYTES)).readUIntBE(0, 6);
       let record = await recordAt(path, handle, place);
       while (record.type === Type.Leases) record = await recordAt(path, handle, record.next);
-      if (record.type !== Type.End) throw damaged(path, undefined, 'it has no end');
+      if (record.type !== Type.End) throw damaged(path, undefined, 'the end record is missing');
       const end = JSON.parse(record.payload.toString('utf8')) as PictureEnd & { auth: string };
       const auth = decodeAuth(end.auth) ?? NEW_AUTH_STATE;
       const { revision, compactRevision } = end;
@@ -187,7 +192,7 @@ export class PictureFile implements Picture {
     await this.close();
   }
 
-  /** Records of a type that lie one behind the other. */
+  /** Yields the payloads of consecutive records of one type. */
   async *#payloads(from: number, type: number): AsyncGenerator<Buffer> {
     for (let at = from; at < this.#place || type === Type.Leases; ) {
       const record = await recordAt(this.path, this.#handle, at);
@@ -204,7 +209,7 @@ export class PictureFile implements Picture {
       while (!reader.done) {
         const tag = reader.tag();
         fields.read(reader.nested());
-        if (tag !== PUT_TAG && tag !== DELETE_TAG) throw new WireError('no row', reader.pos);
+        if (tag !== PUT_TAG && tag !== DELETE_TAG) throw new WireError('expected a row', reader.pos);
         rows.push(rowOf(payload, tag === PUT_TAG));
       }
     } catch (error) {
@@ -215,7 +220,7 @@ export class PictureFile implements Picture {
   }
 }
 
-/** Used again for each row. */
+/** Reused for every row. */
 const fields = new KeyValueFields();
 
 function rowOf(payload: Buffer, isPut: boolean): SnapshotRow {
@@ -234,7 +239,7 @@ async function recordAt(path: string, handle: FileHandle, at: number): Promise<P
   const header = await readAt(path, handle, at, HEADER_BYTES);
   const payload = await readAt(path, handle, at + HEADER_BYTES, header.readUInt32BE(4));
   if (crc32(payload, crc32(header.subarray(4))) !== header.readUInt32BE(0)) {
-    throw damaged(path, undefined, `the record at byte ${at} has a wrong checksum`);
+    throw damaged(path, undefined, `checksum mismatch in the record at byte ${at}`);
   }
   return { type: header.readUInt8(8), payload, next: at + HEADER_BYTES + payload.length };
 }
@@ -245,22 +250,22 @@ async function readAt(
   at: number,
   length: number,
 ): Promise<Buffer> {
-  if (at < 0 || length > 2 ** 31) throw damaged(path, undefined, `it ends at byte ${at}`);
+  if (at < 0 || length > 2 ** 31) throw damaged(path, undefined, `invalid record offset or length at byte ${at}`);
   const buffer = Buffer.allocUnsafe(length);
   const { bytesRead } = await handle.read(buffer, 0, length, at);
-  if (bytesRead < length) throw damaged(path, undefined, `it ends at byte ${at + bytesRead}`);
+  if (bytesRead < length) throw damaged(path, undefined, `unexpected end of file at byte ${at + bytesRead}`);
   return buffer;
 }
 
 /**
- * Opens a pending snapshot, whatever kind of source it came from. The whole file was checked before it became pending.
- * Errors: SNAPSHOT_READ, SNAPSHOT_DAMAGED, SNAPSHOT_FOREIGN.
+ * Opens a pending snapshot in either format. The whole file was verified before it became pending.
+ * Throws SNAPSHOT_FOREIGN if it does not match its recorded position.
  */
 export async function openPicture({ file, position }: PendingSnapshot): Promise<Picture> {
   if (await isPictureFile(file)) return await PictureFile.open(file);
   const snapshot = await SnapshotFile.open(file, 'known');
   try {
-    // A watch counts revisions, which have no term.
+    // The positions of a watch source are revisions, which have no term.
     const isOfWatch = position.term === 0 && position.index === snapshot.meta.revision;
     if (!isOfWatch) checkPosition(snapshot, position);
   } catch (error) {

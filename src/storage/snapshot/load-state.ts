@@ -10,40 +10,47 @@ import type { Store } from '../state/store.ts';
 import type { Picture, SnapshotFile, SnapshotRow } from './snapshot-file.ts';
 
 /**
- * A transaction of the store ends with the batch that reaches this many rows, or bytes of keys and values. Each
- * transaction reads the pages next to those it adds, and what lmdb reads stays mapped and counts as our memory; each also
- * holds its new pages in memory until it is committed.
+ * A transaction ends with the batch that reaches this many rows, or this many bytes of keys and
+ * values. The limits bound memory use: a transaction holds its new pages in memory until it
+ * commits, and the neighboring pages that it reads stay mapped and count towards the process's
+ * memory.
  */
 const STEP_ROWS = 8_000;
 const STEP_BYTES = 3 * 1024 * 1024;
-/** What a key's binding to its lease adds to a transaction: bindings are ordered by lease, so each may change a page of its own. */
+/**
+ * The extra cost of attaching a key to a lease. Attachments are ordered by lease, so each may dirty
+ * a different page.
+ */
 const BINDING_BYTES = 4_096;
-/** Size of the one buffer in which all records are encoded in turn: the store copies what it is given. */
+/**
+ * The size of the buffer that is reused to encode every record. The store copies what it is given.
+ */
 const ROOM_BYTES = 64 * 1024;
-/** Transactions after which the memory that the store's file is mapped into is given back. */
+/** The store's memory map is released after this many transactions. */
 const STEPS_MAPPED = 16;
-/** How long lease bindings are checked before the event loop gets a turn. */
+/** How long to check lease attachments before yielding to the event loop. */
 const TURN_MS = 10;
 const NO_KEY = '' as ByteString;
 
 interface LoadOptions {
-  /** The position that the loaded state gets. */
+  /** The position of the loaded state. */
   readonly position: Position;
-  /** Members to use instead of those in the database; undefined = use the database's. */
+  /** Overrides the membership in the snapshot, unless undefined. */
   readonly membership: MembershipState | undefined;
-  /** Rows read so far. */
+  /** Called with the number of rows read so far. */
   readonly onProgress: (rows: number) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * Loads a snapshot into a new store: the newest row of each key, leases with what is bound to them, and
- * the small values. The position is written last, so a load that broke off shows (its store has none)
- * and is begun anew.
+ * Loads a snapshot into a new store: the latest row of each key, the leases and their attached
+ * keys, and the metadata. The position is written last, so a store without one is an interrupted
+ * load, which is started over.
  *
- * Rules: mvcc store restore, lessor initAndRecover, authStore Recover, alarms restore (etcd 3.6).
+ * Follows etcd 3.6: mvcc store restore, lessor initAndRecover, authStore Recover and alarms
+ * restore.
  *
- * Errors: SNAPSHOT_DAMAGED, SNAPSHOT_FOREIGN, STATE_WRITE, the signal's reason.
+ * Throws SNAPSHOT_DAMAGED, SNAPSHOT_FOREIGN or STATE_WRITE.
  */
 export async function loadState(
   snapshot: Picture,
@@ -63,7 +70,7 @@ export async function loadState(
   await finishLoad(snapshot, store, options);
 }
 
-/** The first step of loadState. */
+/** The first step of `loadState`. */
 export async function loadLeases(
   snapshot: Picture,
   store: Store,
@@ -77,20 +84,23 @@ export async function loadLeases(
   }
 }
 
-/** The second step: gives the rows, oldest first, while the store takes them, a transaction at a time. */
+/**
+ * The second step of `loadState`. Writes the rows to the store, oldest first, and yields each
+ * transaction's rows while it is being written.
+ */
 export async function* loadRows(
   snapshot: Picture,
   store: Store,
   signal: AbortSignal,
 ): AsyncGenerator<readonly SnapshotRow[]> {
-  // A buffer for each record would be most of the garbage.
+  // Allocating a buffer per record would cause most of the garbage.
   const room = Buffer.allocUnsafeSlow(ROOM_BYTES);
   let storing = Promise.resolve();
   const step = async (rows: readonly SnapshotRow[]): Promise<void> => {
-    // Two transactions at once would share `room`, and take twice the memory.
+    // Concurrent transactions would share `scratch` and double the memory use.
     await storing;
     storing = store.load(() => putRows(store, rows, room));
-    // A failure is met by whoever awaits it next; until then it must not count as unhandled.
+    // The next await reports a failure. Until then it must not count as an unhandled rejection.
     storing.catch(() => undefined);
   };
   try {
@@ -101,12 +111,12 @@ export async function* loadRows(
     }
     await storing;
   } finally {
-    // Wait for the last transaction: a caller that breaks off closes the store next.
+    // Wait for the last transaction, because a caller that stops early closes the store next.
     await Promise.allSettled([storing]);
   }
 }
 
-/** Rows for a transaction of the store. */
+/** Regroups the rows into one batch per transaction. */
 async function* steps(
   batches: AsyncIterable<readonly SnapshotRow[]>,
 ): AsyncGenerator<readonly SnapshotRow[]> {
@@ -126,7 +136,7 @@ async function* steps(
   if (rows.length > 0) yield rows;
 }
 
-/** Call inside a transaction. */
+/** Must be called inside a transaction. */
 function putRows(store: Store, rows: readonly SnapshotRow[], room: Buffer): void {
   for (const { key, record } of rows) {
     if (record === undefined) {
@@ -138,7 +148,10 @@ function putRows(store: Store, rows: readonly SnapshotRow[], room: Buffer): void
   }
 }
 
-/** The last step: what is bound to the leases, the small values, and with them the position. */
+/**
+ * The last step of `loadState`. Removes stale lease attachments, then writes the metadata and the
+ * position.
+ */
 export async function finishLoad(
   snapshot: Picture,
   store: Store,
@@ -162,8 +175,9 @@ export async function finishLoad(
 }
 
 /**
- * Removes stale lease bindings: each row has bound its key to the lease that it names. Only the binding of a key's newest
- * row stays, if that lease exists (lessor Attach at restore).
+ * Removes stale lease attachments. Every loaded row attached its key to a lease, but only the
+ * attachment from a key's latest row is valid, and only if that lease exists (lessor Attach at
+ * restore).
  */
 async function unbindReplaced(store: Store, signal: AbortSignal): Promise<void> {
   const reader = storeReader(store);
@@ -178,7 +192,10 @@ async function unbindReplaced(store: Store, signal: AbortSignal): Promise<void> 
   }
 }
 
-/** The bindings to remove, as far as one turn gets, and where the next one begins: undefined = all were looked at. */
+/**
+ * Collects stale attachments for one turn of the event loop. `next` is where to resume, or
+ * undefined when the scan is complete.
+ */
 function replacedFrom(
   store: Store,
   reader: TableReader,
@@ -202,8 +219,8 @@ function isBound(reader: TableReader, binding: ByteString): boolean {
 }
 
 /**
- * Which applier a running 3.4 or 3.5 member uses does not follow from the file; a member that starts on it takes this
- * one (EtcdServer restoreAlarms).
+ * The file does not record which applier a running etcd 3.4 or 3.5 member uses. This returns the
+ * one that a member would choose when starting from the file (EtcdServer restoreAlarms).
  */
 function alarmState({ meta }: Picture): AlarmState {
   const raised: AlarmState = { alarms: meta.alarms, runtimeApplier: 'normal' };
@@ -213,15 +230,19 @@ function alarmState({ meta }: Picture): AlarmState {
 
 const PRESENT = Buffer.from(EMPTY_BYTES);
 
-/** Checks that a database stands at the position that a message or an operator has named. Errors: SNAPSHOT_FOREIGN. */
+/**
+ * Throws SNAPSHOT_FOREIGN unless the database is at the position given by a MsgSnap or by the
+ * operator.
+ */
 export function checkPosition(snapshot: SnapshotFile, position: Position): void {
   const { index, term } = snapshot.meta;
-  // 3.4 stores no term, and its index may lag behind what is in the database (a lease checkpoint's, for one).
+  // etcd 3.4 stores no term, and its index may lag behind the database's contents, for example
+  // after a lease checkpoint.
   const isExact = term !== 0;
   if ((isExact && index !== position.index) || index > position.index) {
     throw new SyncerError(
       'SNAPSHOT_FOREIGN',
-      `the message is about entry ${position.index}, the database stands at ${index}`,
+      `expected a snapshot at index ${position.index}, but the database is at index ${index}`,
     );
   }
 }

@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { syncDirectory } from '../../base/util/files.ts';
 
-/** The error codes of file systems that have no hard links. */
+/** The error codes of file systems that do not support hard links. */
 const NO_LINKS: ReadonlySet<string | undefined> = new Set([
   'EPERM',
   'ENOTSUP',
@@ -13,16 +13,20 @@ const NO_LINKS: ReadonlySet<string | undefined> = new Set([
   'EMLINK',
 ]);
 
-/** A file that is whole, and has no name of its own yet. */
+/** A complete file that is still under its temporary name. */
 interface NewFile<T> {
   readonly written: T;
-  /** Gives the file its final name. Errors: SNAPSHOT_WRITE when a file of that name exists by now. */
+  /**
+   * Gives the file its final name. Throws SNAPSHOT_WRITE if that name has been taken in the
+   * meantime.
+   */
   readonly publish: () => Promise<void>;
 }
 
 /**
- * Has a new file written, readable by its owner only (it holds all values and password hashes), and fsyncs it. It is gone
- * when `use` ends without having published it. Errors: SNAPSHOT_WRITE for those of the file system, those of `write` and `use`.
+ * Writes and fsyncs a temporary file, then passes it to `use`. The file is deleted unless `use`
+ * publishes it. Only its owner can read it, because it holds all values and password hashes. File
+ * system errors are thrown as SNAPSHOT_WRITE.
  */
 export async function writeNewFile<T, U>(
   target: string,
@@ -44,7 +48,10 @@ export async function writeNewFile<T, U>(
   }
 }
 
-/** A link, unlike a rename, does not replace a file that came into being meanwhile. */
+/**
+ * Uses a hard link where possible. Unlike a rename, it does not overwrite a file that was created
+ * in the meantime.
+ */
 async function publish(partial: string, target: string): Promise<void> {
   try {
     await link(partial, target);
@@ -57,7 +64,7 @@ async function publish(partial: string, target: string): Promise<void> {
   await syncDirectory(dirname(target));
 }
 
-/** Errors: SNAPSHOT_WRITE when the file is there already, or its folder can't take it. */
+/** Throws SNAPSHOT_WRITE if the file already exists or its directory is not writable. */
 export async function refuseExisting(target: string): Promise<void> {
   try {
     await access(target);
@@ -70,7 +77,7 @@ export async function refuseExisting(target: string): Promise<void> {
 }
 
 function exists(target: string): SyncerError {
-  return new SyncerError('SNAPSHOT_WRITE', `${target} is there already`, { file: target });
+  return new SyncerError('SNAPSHOT_WRITE', `${target} already exists`, { file: target });
 }
 
 async function writing<T>(target: string, work: () => Promise<T>): Promise<T> {

@@ -6,24 +6,28 @@ import type { Position } from '../../base/model/position.ts';
 import { replaceFile, syncDirectory } from '../../base/util/files.ts';
 import { decodeMembership, encodeMembership } from '../state/meta-codec.ts';
 
-/** Name prefix of a file that is not yet known to be complete. */
+/** The name prefix of a file that is not yet known to be complete. */
 export const RECEIVING = 'receiving-';
 const RECORD = /^(\d{1,16})-(\d{1,16})\.json$/;
 
-/** A snapshot that is durable here and has not become the state yet. */
+/** A snapshot that is stored durably but has not been loaded into the state yet. */
 export interface PendingSnapshot {
   readonly position: Position;
-  /** The bbolt database. */
+  /** The path of the snapshot: a bbolt database or a key snapshot file. */
   readonly file: string;
-  /** The source's members at `position`, when the message told them and the database may not (3.4 and 3.5). */
+  /**
+   * The source's membership at `position`, if it came with the MsgSnap. With etcd 3.4 and 3.5, the
+   * database may not have it.
+   */
   readonly membership: MembershipState | undefined;
-  /** Rows of the bucket `key`, for showing progress; 0 = not known. */
+  /** The number of rows in the `key` bucket, for reporting progress; 0 if unknown. */
   readonly rows: number;
 }
 
 /**
- * The snapshots in the data directory: a database and a record beside it. The record is written last, by
- * renaming: from then on the snapshot counts, and the log may begin behind it.
+ * The snapshots in the data directory. Each consists of a database and a JSON record. The record is
+ * written last, by an atomic rename: from then on the snapshot is valid, and the log may start
+ * after it.
  */
 export class PendingSnapshots {
   readonly #dir: string;
@@ -33,7 +37,7 @@ export class PendingSnapshots {
     this.#dir = dir;
   }
 
-  /** Reads the records, and removes what broke off. Errors: DATA_DIR. */
+  /** Reads the records and deletes incomplete files. Throws DATA_DIR on failure. */
   static async open(dir: string): Promise<PendingSnapshots> {
     const snapshots = new PendingSnapshots(dir);
     try {
@@ -55,15 +59,15 @@ export class PendingSnapshots {
     return this.#dir;
   }
 
-  /** The pending snapshot at `index`; without an index, the newest. */
+  /** Returns the pending snapshot at `index`, or the newest one if no index is given. */
   find(index?: number): PendingSnapshot | undefined {
     if (index !== undefined) return this.#pending.get(index);
     return this.#pending.get(Math.max(...this.#pending.keys()));
   }
 
   /**
-   * Takes over a file of this directory that is complete and synced. Errors: those of the file system, after
-   * which nothing is pending that was not before.
+   * Takes ownership of a complete, synced file in this directory. If this fails, the snapshot does
+   * not become pending.
    */
   async add(
     file: string,
@@ -76,22 +80,22 @@ export class PendingSnapshots {
     const members = membership === undefined ? null : encodeMembership(membership);
     await rename(file, pending.file);
     try {
-      // After a power cut the record must not exist without the database.
+      // After a power failure, the record must not exist without the database.
       await syncDirectory(this.#dir);
       await replaceFile(record, JSON.stringify({ ...position, members, rows }));
     } catch (error) {
-      // On a full disk the leader's next attempt needs the room.
+      // If the disk is full, the leader's next attempt needs the space.
       await rm(pending.file, { force: true });
       throw error;
     }
     this.#pending.set(position.index, pending);
-    // Keep the oldest, which may be on its way to the destination, and the newest. While the destination is away, one
-    // snapshot after another may come.
+    // Snapshots can pile up while the destination is unreachable. Keep only the oldest, which may
+    // be being written to the destination, and the newest.
     const [oldest, newest] = [Math.min(...this.#pending.keys()), Math.max(...this.#pending.keys())];
     await this.#remove(index => index > oldest && index < newest);
   }
 
-  /** Removes those up to `index`; the records go first. */
+  /** Deletes the snapshots up to `index`, each record before its database. */
   async removeUpTo(index: number): Promise<void> {
     await this.#remove(found => found <= index);
   }

@@ -6,18 +6,21 @@ import { decodeLease, KeyValueFields } from '../../etcd/wire/backend.ts';
 import { Reader, WireError } from '../../etcd/wire/cursor.ts';
 import { isTombstone, mainRevision } from './schema.ts';
 
-/** A row of the bucket `key`: what one write did to one key. */
+/** A row of the `key` bucket: one write to one key. */
 export interface SnapshotRow {
   readonly key: ByteString;
   /** The main revision. */
   readonly revision: number;
-  /** undefined = a tombstone. The value is a view of the file's blocks: a copy outlives them. */
+  /**
+   * undefined for a tombstone. The value is a view into the file's blocks, so copy it to keep it
+   * longer.
+   */
   readonly record: KeyRecord | undefined;
 }
 
 /**
- * A row, or undefined for the one that is no write of a key: `snapshot restore --bump-revision` raises
- * the revision by a row without a value (etcdutl unsafeBumpBucketsRevision). Errors: SNAPSHOT_DAMAGED.
+ * Decodes a row. Returns undefined for the empty row that `snapshot restore --bump-revision` adds
+ * to raise the revision (etcdutl unsafeBumpBucketsRevision). Throws SNAPSHOT_DAMAGED.
  */
 export function decodeRow(file: string, leaf: Page, index: number): SnapshotRow | undefined {
   const row = readRow(file, leaf, index);
@@ -31,17 +34,18 @@ export function decodeRow(file: string, leaf: Page, index: number): SnapshotRow 
   return { key, revision, record: { createRevision, modRevision, version, lease, value } };
 }
 
-/** Checks a row as decodeRow does, but returns only its kind. Errors: SNAPSHOT_DAMAGED. */
+/** Validates a row like `decodeRow`, but returns only its kind. */
 export function checkRow(file: string, leaf: Page, index: number): 'put' | 'tombstone' | undefined {
   if (readRow(file, leaf, index) === undefined) return undefined;
   return isTombstone(leaf.keySize(index)) ? 'tombstone' : 'put';
 }
 
-/** Used again for each row: they are many, and most are only looked at. */
+/** Reused for every row, because there are many and most are only validated. */
 const fields = new KeyValueFields();
 
 /**
- * The fields of a row, checked; valid until the next call. undefined as for decodeRow. Errors: SNAPSHOT_DAMAGED.
+ * Returns the validated fields of a row, which are valid until the next call. Returns undefined and
+ * throws in the same cases as `decodeRow`.
  */
 export function readRow(file: string, leaf: Page, index: number): KeyValueFields | undefined {
   const { bytes } = leaf;
@@ -49,7 +53,7 @@ export function readRow(file: string, leaf: Page, index: number): KeyValueFields
   const length = leaf.keySize(index);
   const main = mainRevision(bytes, start, length);
   if (main < 0 || leaf.isBucket(index)) {
-    throw damaged(file, leaf.id, `the key of row ${index} is no revision`);
+    throw damaged(file, leaf.id, `the key of row ${index} is not a revision`);
   }
   const from = start + length;
   const to = from + leaf.valueSize(index);
@@ -61,7 +65,7 @@ export function readRow(file: string, leaf: Page, index: number): KeyValueFields
     throw malformed(file, leaf, index, error);
   }
   if (fields.keyStart === fields.keyEnd) {
-    throw damaged(file, leaf.id, `row ${index} names no key`);
+    throw damaged(file, leaf.id, `row ${index} has an empty key`);
   }
   const fault = isPut ? faultOf(fields, main) : undefined;
   if (fault !== undefined) {
@@ -74,13 +78,13 @@ function faultOf(
   { createRevision, modRevision, version }: KeyValueFields,
   main: number,
 ): string | undefined {
-  if (modRevision !== main) return `it says that it is of revision ${modRevision}`;
-  if (createRevision < 1 || createRevision > modRevision) return `created at ${createRevision}`;
-  if (version < 1) return `version ${version}`;
+  if (modRevision !== main) return `its mod revision is ${modRevision}`;
+  if (createRevision < 1 || createRevision > modRevision) return `invalid create revision ${createRevision}`;
+  if (version < 1) return `invalid version ${version}`;
   return undefined;
 }
 
-/** A row of the bucket `lease`. Errors: SNAPSHOT_DAMAGED. */
+/** Decodes a row of the `lease` bucket. Throws SNAPSHOT_DAMAGED. */
 export function decodeLeaseRow(
   file: string,
   leaf: Page,
@@ -88,16 +92,16 @@ export function decodeLeaseRow(
 ): readonly [bigint, LeaseRecord] {
   const key = leaf.key(index);
   if (key.length !== 8 || leaf.isBucket(index)) {
-    throw damaged(file, leaf.id, `the key of lease ${index} is no ID`);
+    throw damaged(file, leaf.id, `the key of lease ${index} is not a lease ID`);
   }
   const { id, ttl, remainingTtl } = decoded(file, leaf, index, leaf.value(index), decodeLease);
   if (id !== key.readBigInt64BE(0)) {
-    throw damaged(file, leaf.id, `lease ${index} has another ID than its key`);
+    throw damaged(file, leaf.id, `the ID of lease ${index} does not match its key`);
   }
   return [id, { ttl, remainingTtl }];
 }
 
-/** Decodes the value of an element. Errors: SNAPSHOT_DAMAGED. */
+/** Decodes the bytes of a bucket element. Throws SNAPSHOT_DAMAGED. */
 export function decoded<T>(
   file: string,
   leaf: { readonly id: number },

@@ -20,8 +20,8 @@ const SEPARATOR = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 
 /**
- * The main part of a revision that is the key of a row: main u64 BE, '_', sub u64 BE, for a tombstone 't'
- * behind (mvcc revision.go). -1 when it is none.
+ * Returns the main revision from a row's key, or -1 if the key is malformed. The format is main u64
+ * BE, '_', sub u64 BE, followed by 't' for a tombstone (mvcc revision.go).
  */
 export function mainRevision(bytes: Buffer, start = 0, length = bytes.length): number {
   const isTombstone = length === TOMBSTONE_BYTES;
@@ -32,19 +32,22 @@ export function mainRevision(bytes: Buffer, start = 0, length = bytes.length): n
   return Number.isSafeInteger(main) ? main : -1;
 }
 
-/** True when a row's key of this length, known to be a valid revision, marks a tombstone. */
+/** Returns true if a valid row key of this length marks a tombstone. */
 export function isTombstone(length: number): boolean {
   return length === TOMBSTONE_BYTES;
 }
 
-/** Eight bytes, big endian; undefined when there are not eight or the number is not a safe integer. */
+/**
+ * Decodes a big-endian u64; undefined unless there are exactly eight bytes and the value is a safe
+ * integer.
+ */
 export function decodeUint64(bytes: Buffer): number | undefined {
   if (bytes.length !== 8) return undefined;
   const value = uint64At(bytes, 0);
   return Number.isSafeInteger(value) ? value : undefined;
 }
 
-/** The key of the first row of a revision. */
+/** Returns the key of the first row of a revision. */
 export function encodeRevision(main: number): Buffer {
   const bytes = Buffer.alloc(REVISION_BYTES);
   bytes.writeBigUInt64BE(BigInt(main));

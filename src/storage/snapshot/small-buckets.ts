@@ -16,10 +16,10 @@ import { decodeConfChangeContext } from '../../etcd/wire/conf-change.ts';
 import { decoded } from './rows.ts';
 import { BucketName, decodeUint64, mainRevision } from './schema.ts';
 
-/** Memory limit for all small buckets together: users, roles, members and the like. */
+/** The memory limit for all small buckets together: users, roles, members and so on. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
-/** An element of a small bucket: copied, with the page it stands in. */
+/** A copy of a bucket element, with its page `id` and `index` for error messages. */
 interface Element {
   readonly id: number;
   readonly index: number;
@@ -27,12 +27,12 @@ interface Element {
   readonly value: Buffer;
 }
 
-/** The buckets that are small enough to be held. */
+/** The contents of the buckets that are small enough to keep in memory. */
 export interface SmallBuckets {
   readonly index: number;
-  /** 0 = unknown. */
+  /** 0 if unknown. */
   readonly term: number;
-  /** -1 = there is none. */
+  /** -1 if there is none. */
   readonly scheduledCompact: number;
   readonly finishedCompact: number;
   readonly storageVersion: string;
@@ -41,7 +41,7 @@ export interface SmallBuckets {
   readonly membership: MembershipState;
 }
 
-/** Reads all buckets but `key` and `lease`. Errors: SNAPSHOT_DAMAGED, SNAPSHOT_READ. */
+/** Reads all buckets except `key` and `lease`. Throws SNAPSHOT_DAMAGED or SNAPSHOT_READ. */
 export async function readSmallBuckets(
   database: Database,
   buckets: ReadonlyMap<ByteString, Bucket>,
@@ -52,7 +52,7 @@ export async function readSmallBuckets(
   const auth = await reader.auth();
   const alarms = await reader.alarms();
   const membership = await reader.membership();
-  // Members of 3.4 write the index alone. A term beside it is one that a member of 3.5 wrote before a downgrade.
+  // etcd 3.4 writes only the index. Any term in the file is stale, left by 3.5 before a downgrade.
   const hasTerm = !membership.clusterVersion.startsWith('3.4.');
   return {
     index: reader.uint64(meta, 'consistent_index', 0),
@@ -80,18 +80,18 @@ class SmallBucketReader {
     this.#file = database.file.path;
   }
 
-  /** The elements of a bucket; none when there is no such bucket. */
+  /** Returns the elements of a bucket; empty if the bucket does not exist. */
   async elements(name: ByteString): Promise<Element[]> {
     const bucket = this.#buckets.get(name);
     const found: Element[] = [];
     if (bucket === undefined) return found;
     for await (const leaf of this.#database.leaves(bucket, this.#seen)) {
       for (let index = 0; index < leaf.count; index += 1) {
-        if (leaf.isBucket(index)) throw this.#damaged(leaf, `a bucket inside ${name}`);
+        if (leaf.isBucket(index)) throw this.#damaged(leaf, `unexpected nested bucket in ${name}`);
         const value = Buffer.from(leaf.value(index));
         this.#bytes += leaf.key(index).length + value.length;
         if (this.#bytes > MAX_BYTES) {
-          throw this.#damaged(leaf, `${name} and the like hold more than ${MAX_BYTES} bytes`);
+          throw this.#damaged(leaf, `the metadata buckets exceed ${MAX_BYTES} bytes (while reading ${name})`);
         }
         found.push({ id: leaf.id, index, key: toByteString(leaf.key(index)), value });
       }
@@ -107,20 +107,23 @@ class SmallBucketReader {
     const element = elements.get(name as ByteString);
     if (element === undefined) return absent;
     const value = decodeUint64(element.value);
-    if (value === undefined) throw this.#damaged(element, `${name} is no number`);
+    if (value === undefined) throw this.#damaged(element, `${name} is not a valid number`);
     return value;
   }
 
-  /** The main revision; -1 when there is none (UnsafeReadFinishedCompact, UnsafeReadScheduledCompact). */
+  /**
+   * Returns the main revision, or -1 if there is none (UnsafeReadFinishedCompact,
+   * UnsafeReadScheduledCompact).
+   */
   revision(elements: ReadonlyMap<ByteString, Element>, name: string): number {
     const element = elements.get(name as ByteString);
     if (element === undefined) return -1;
     const revision = mainRevision(element.value);
-    if (revision < 0) throw this.#damaged(element, `${name} is no revision`);
+    if (revision < 0) throw this.#damaged(element, `${name} is not a valid revision`);
     return revision;
   }
 
-  /** The auth store as authStore makes it of its buckets (auth/store.go NewAuthStore). */
+  /** Builds the auth state from its buckets, as etcd does (auth/store.go NewAuthStore). */
   async auth(): Promise<AuthState> {
     const settings = await this.map(BucketName.Auth);
     const users = new Map<ByteString, User>();
@@ -135,7 +138,7 @@ class SmallBucketReader {
       this.#checkName(element, role.name);
       roles.set(role.name, role);
     }
-    // A member that finds no revision stores the first one when it starts.
+    // A member that finds no auth revision at startup stores the initial one.
     const revision = this.uint64(settings, 'authRevision', 0) || NEW_AUTH_STATE.revision;
     return {
       enabled: isEnabled(settings.get('authEnabled' as ByteString)),
@@ -145,7 +148,7 @@ class SmallBucketReader {
     };
   }
 
-  /** In the order of the bucket, which is not that in which they were raised. */
+  /** Returns the alarms in bucket order, which is not the order in which they were raised. */
   async alarms(): Promise<Alarm[]> {
     const found: Alarm[] = [];
     for (const element of await this.elements(BucketName.Alarm)) {
@@ -155,7 +158,10 @@ class SmallBucketReader {
     return found;
   }
 
-  /** The membership in the buckets; 3.4 and 3.5 members take theirs from the v2 store (membership Recover). */
+  /**
+   * Returns the membership from the buckets. etcd 3.4 and 3.5 use the v2 store instead (membership
+   * Recover).
+   */
   async membership(): Promise<MembershipState> {
     const members = new Map<bigint, Member>();
     for (const element of await this.elements(BucketName.Members)) {
@@ -175,12 +181,12 @@ class SmallBucketReader {
   }
 
   #memberId(element: Element): bigint {
-    if (!/^[0-9a-f]{1,16}$/.test(element.key)) throw this.#damaged(element, 'no member ID');
+    if (!/^[0-9a-f]{1,16}$/.test(element.key)) throw this.#damaged(element, 'invalid member ID');
     return BigInt(`0x${element.key}`);
   }
 
   #checkName(element: Element, name: ByteString): void {
-    if (name !== element.key) throw this.#damaged(element, 'it has another name than its key');
+    if (name !== element.key) throw this.#damaged(element, 'the name of a user or role does not match its key');
   }
 
   #decode<T>(element: Element, decode: Parameters<typeof decoded<T>>[4]): T {
@@ -192,7 +198,7 @@ class SmallBucketReader {
   }
 }
 
-/** Anything but a single byte 1 is off, and so is none (UnsafeReadAuthEnabled). */
+/** Auth is enabled only if the value is the single byte 1 (UnsafeReadAuthEnabled). */
 function isEnabled(element: Element | undefined): boolean {
   return element !== undefined && element.value.length === 1 && element.value[0] === 1;
 }

@@ -14,37 +14,43 @@ import { readSmallBuckets, type SmallBuckets } from './small-buckets.ts';
 import { checkTrailer, chunksOf, hasTrailer, TRAILER_BYTES } from './trailer.ts';
 
 /*
- * Database files of etcd, read, checked and written. Read this file, then load-state.ts. No file is
- * trusted, whoever sent it.
+ * Reads, verifies and writes etcd database files. Read this file, then load-state.ts. Every file is
+ * treated as untrusted input, whatever its origin.
  */
 
 export type { SnapshotRow } from './rows.ts';
 
-/** A batch ends with the leaf that brings it to this many rows, or bytes of values. */
+/**
+ * A batch ends with the leaf page that reaches this many rows, or this many bytes of keys and
+ * values.
+ */
 const BATCH_ROWS = 1_000;
 const BATCH_BYTES = 1024 * 1024;
 
 export interface SnapshotMeta {
-  /** Bytes of the database, the hash behind it not counted. */
+  /** The size of the database, excluding the trailing hash. */
   readonly bytes: number;
   readonly pageSize: number;
-  /** A SHA-256 stands behind the database, and it is right. */
+  /** True if the database is followed by a valid SHA-256. */
   readonly hasHash: boolean;
-  /** consistent_index: the last entry that the member had applied. On 3.4 effects of later ones may be in the file. */
+  /**
+   * consistent_index: the last entry that the member had applied. With etcd 3.4, the file may
+   * contain effects of later entries.
+   */
   readonly index: number;
-  /** 0 = unknown (3.4). */
+  /** 0 if unknown (etcd 3.4). */
   readonly term: number;
   readonly revision: number;
-  /** -1 = never compacted. */
+  /** -1 if never compacted. */
   readonly compactRevision: number;
   readonly auth: AuthState;
   readonly alarms: readonly Alarm[];
   readonly membership: MembershipState;
-  /** '' before 3.6. */
+  /** Empty before etcd 3.6. */
   readonly storageVersion: string;
 }
 
-/** A source as it was at one moment, in a file: what a state is loaded from. */
+/** A file with a source's data at one position, from which a state can be loaded. */
 export interface Picture extends AsyncDisposable {
   readonly path: string;
   readonly meta: Pick<
@@ -52,25 +58,25 @@ export interface Picture extends AsyncDisposable {
     'bytes' | 'revision' | 'compactRevision' | 'auth' | 'alarms' | 'membership'
   >;
   leases(): AsyncIterable<readonly (readonly [bigint, LeaseRecord])[]>;
-  /** Later rows of a key replace earlier ones. */
+  /** A later row for a key replaces an earlier one. */
   rows(): AsyncIterable<readonly SnapshotRow[]>;
   close(): Promise<void>;
 }
 
-/** Counts of the elements in a whole file. */
+/** The element counts of a whole file. */
 export interface SnapshotCounts {
-  /** Elements of each top-level bucket. */
+  /** The number of elements in each top-level bucket. */
   readonly buckets: ReadonlyMap<ByteString, number>;
-  /** Rows of the bucket `key`, tombstones among them. */
+  /** The number of rows in the `key` bucket, including tombstones. */
   readonly rows: number;
   readonly tombstones: number;
   readonly leases: number;
 }
 
 /**
- * An etcd database as a member sends it to a learner, as `etcdctl snapshot save` writes it, or as it lies
- * in a stopped member's directory. It is only read. All methods may throw SNAPSHOT_DAMAGED and
- * SNAPSHOT_READ; a file that verify has gone through holds nothing that the others stumble over.
+ * A read-only etcd database: one that a member sends to a learner, one written by `etcdctl snapshot
+ * save`, or one in a stopped member's data directory. All methods may throw SNAPSHOT_DAMAGED or
+ * SNAPSHOT_READ. Once `verify` has passed, the other methods will find no corruption.
  */
 export class SnapshotFile implements Picture {
   readonly path: string;
@@ -93,15 +99,15 @@ export class SnapshotFile implements Picture {
   }
 
   /**
-   * Opens a file, checks the hash behind it when there is one (reading all of it), and reads the small
-   * buckets. Errors: SNAPSHOT_NOT_BBOLT, SNAPSHOT_HASH, SNAPSHOT_DAMAGED, SNAPSHOT_READ.
+   * Opens a file and reads its small buckets. If it has a trailing hash, reads the whole file to
+   * check it. Throws SNAPSHOT_NOT_BBOLT, SNAPSHOT_HASH, SNAPSHOT_DAMAGED or SNAPSHOT_READ.
    *
-   * @param hash 'known' when it was checked before
+   * @param hash 'known' to skip the hash check because it has been done before
    */
   static async open(path: string, hash: 'check' | 'known' = 'check'): Promise<SnapshotFile> {
     let handle: FileHandle;
     try {
-      // O_NONBLOCK: if the path is a pipe, do not wait for its other end.
+      // O_NONBLOCK prevents blocking if the path is a named pipe.
       handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
     } catch (error) {
       throw readFailed(path, error);
@@ -120,7 +126,7 @@ export class SnapshotFile implements Picture {
     hash: 'check' | 'known',
   ): Promise<SnapshotFile> {
     const stats = await handle.stat();
-    if (!stats.isFile()) throw notBbolt(path, 'it is not a file');
+    if (!stats.isFile()) throw notBbolt(path, 'not a regular file');
     const hasHash = hasTrailer(stats.size);
     const bytes = hasHash ? stats.size - TRAILER_BYTES : stats.size;
     const meta = await readMeta(path, bytes, readerOf(handle));
@@ -148,7 +154,7 @@ export class SnapshotFile implements Picture {
     });
   }
 
-  /** Leases by ID, ascending as unsigned numbers, in batches. */
+  /** Yields the leases in batches, in ascending order of their unsigned IDs. */
   async *leases(): AsyncGenerator<readonly (readonly [bigint, LeaseRecord])[]> {
     for await (const leaf of this.leaves(BucketName.Lease)) {
       const batch: (readonly [bigint, LeaseRecord])[] = [];
@@ -158,9 +164,9 @@ export class SnapshotFile implements Picture {
   }
 
   /**
-   * The rows of the bucket `key` by revision, in batches of some leaves: setting or removing the key of
-   * each row in turn leads to the state. `descending` begins with the newest row, so that the first
-   * one met of a key is the one that counts.
+   * Yields the rows of the `key` bucket in revision order, in batches of several leaf pages.
+   * Applying them in ascending order produces the current state. In `descending` order, the first
+   * row for each key is the current one.
    */
   async *rows(direction: Direction = 'ascending'): AsyncGenerator<readonly SnapshotRow[]> {
     let batch: SnapshotRow[] = [];
@@ -182,7 +188,7 @@ export class SnapshotFile implements Picture {
     await this.#checkUnchanged();
   }
 
-  /** Goes through all buckets and decodes what is in them; no page may belong to two places. */
+  /** Decodes the contents of every bucket, and checks that no page is referenced twice. */
   async verify(): Promise<SnapshotCounts> {
     const database = this.#database;
     const seen = database.pageSet();
@@ -216,14 +222,17 @@ export class SnapshotFile implements Picture {
     return { buckets, ...count };
   }
 
-  /** The leaves of any bucket as they are stored: views of the file's pages. */
+  /** Yields the raw leaf pages of a bucket, as views into the file. */
   async *leaves(name: ByteString, direction?: Direction): AsyncGenerator<Page> {
     const bucket = this.#buckets.get(name);
     if (bucket === undefined) return;
     yield* this.#database.leaves(bucket, this.#database.pageSet(), direction);
   }
 
-  /** The bytes of the database in order, a chunk at a time; a chunk is gone when the next one is asked for. */
+  /**
+   * Yields the bytes of the database in order. Each chunk is valid only until the next is
+   * requested.
+   */
   async *chunks(): AsyncGenerator<Buffer> {
     yield* chunksOf(this.path, this.#handle, this.meta.bytes);
     await this.#checkUnchanged();
@@ -238,13 +247,14 @@ export class SnapshotFile implements Picture {
   }
 
   /**
-   * Fails if the file has a newer transaction by now. A running member overwrites the pages of one transaction as soon as
-   * the next is committed; until then, all that was read is consistent.
+   * Throws if the file has a newer transaction than when it was opened. A running member reuses a
+   * transaction's pages once the next one commits. Until then, everything that was read is
+   * consistent.
    */
   async #checkUnchanged(): Promise<void> {
     const newest = await newestTransaction(this.path, readerOf(this.#handle));
     if (newest === this.#database.meta.transaction) return;
-    throw damaged(this.path, undefined, 'it was written to while it was read: its member runs');
+    throw damaged(this.path, undefined, 'the file changed while it was being read, so its etcd member is still running');
   }
 }
 
@@ -261,8 +271,9 @@ const SMALL: ReadonlySet<ByteString> = new Set(
 );
 
 /**
- * Current and compacted revision (mvcc store.restore). The compactions count for the current one: the
- * newest row may have been a tombstone that compaction removed.
+ * Computes the current and compacted revisions (mvcc store.restore). The current revision is at
+ * least the compacted one, because the latest row may have been a tombstone that compaction
+ * removed.
  */
 function revisionsOf(
   { scheduledCompact, finishedCompact }: SmallBuckets,
@@ -272,7 +283,7 @@ function revisionsOf(
   return { revision: Math.max(1, last, compactRevision), compactRevision };
 }
 
-/** Main revision of the last row of any kind; 0 = no rows. */
+/** Returns the main revision of the last row of any kind, or 0 if there are no rows. */
 async function lastRevision(
   database: Database,
   buckets: ReadonlyMap<ByteString, Bucket>,
@@ -284,7 +295,7 @@ async function lastRevision(
     if (leaf.count === 0) continue;
     const revision = mainRevision(leaf.key(leaf.count - 1));
     if (revision >= 0) return revision;
-    throw damaged(database.file.path, leaf.id, 'the key of the last row is no revision');
+    throw damaged(database.file.path, leaf.id, 'the key of the last row is not a revision');
   }
   return 0;
 }

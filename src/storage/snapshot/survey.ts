@@ -2,9 +2,9 @@ import { type ByteString, int64ToByteString } from '../../base/model/bytes.ts';
 import { KeySet, MAX_KEYS } from './key-set.ts';
 import type { SnapshotCounts, SnapshotFile } from './snapshot-file.ts';
 
-/** Prefixes that are told apart; keys of further ones are counted together. */
+/** The maximum number of distinct prefixes. Keys with further prefixes are counted together. */
 const MAX_PREFIXES = 65_536;
-/** Longer prefixes are cut here. */
+/** Longer prefixes are truncated. */
 const MAX_PREFIX_BYTES = 256;
 const SLASH = '/';
 
@@ -14,27 +14,28 @@ interface PrefixCount {
   readonly valueBytes: number;
 }
 
-/** Statistics of the live keys and the leases of a file. */
+/** Statistics about the live keys and the leases in a snapshot. */
 export interface Survey {
   readonly liveKeys: number;
   readonly valueBytes: number;
-  /** Most keys first. */
+  /** Sorted by key count, descending. */
   readonly prefixes: readonly PrefixCount[];
-  /** Live keys of prefixes beyond those that are told apart. */
+  /** The live keys whose prefixes exceeded MAX_PREFIXES. */
   readonly keysOfOtherPrefixes: number;
   readonly leases: number;
-  /** Seconds; 0 without leases. */
+  /** In seconds; 0 if there are no leases. */
   readonly minTtl: number;
   readonly maxTtl: number;
-  /** Live keys whose lease exists. */
+  /** The live keys that are attached to an existing lease. */
   readonly boundKeys: number;
 }
 
 /**
- * Goes through the rows from the newest to the oldest: the first row met of a key is the one that counts. Keys that were
- * met are kept as hashes, 23 bytes a key and at most 128 MiB (plus half of that while the table grows); a file with more
- * rows is read several times, each time for a part of the keys. Leases are kept likewise, but without that bound: they
- * take some tens of bytes in the file as well. Errors: those of SnapshotFile.
+ * Computes statistics by scanning the rows from newest to oldest, so that the first row for each
+ * key is the current one. Keys already seen are kept as hashes, at 23 bytes per key and at most 128
+ * MiB, plus half of that while the table grows. A file with more rows is read in several passes,
+ * one per partition of the keys. Lease IDs are kept the same way but without that limit, since each
+ * also takes a few dozen bytes in the file.
  */
 export async function survey(
   file: SnapshotFile,
@@ -106,7 +107,10 @@ class Counter {
   }
 }
 
-/** The key up to its `depth`-th slash, not counting one at its start; '' = it has none. */
+/**
+ * Returns the key up to and including its `depth`-th slash, not counting a leading one; '' if it
+ * has no slash.
+ */
 export function prefixOf(key: ByteString, depth: number): ByteString {
   let end = key.startsWith(SLASH) ? 1 : 0;
   for (let i = 0; i < depth; i += 1) {
@@ -117,7 +121,7 @@ export function prefixOf(key: ByteString, depth: number): ByteString {
   return key.slice(0, Math.min(end, MAX_PREFIX_BYTES)) as ByteString;
 }
 
-/** A part of a string keeps the whole in memory; a copy does not. */
+/** Copies a string, because a slice would keep the whole key in memory. */
 function copyOf(prefix: ByteString): ByteString {
   return Buffer.from(prefix, 'latin1').toString('latin1') as ByteString;
 }

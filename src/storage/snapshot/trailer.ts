@@ -4,18 +4,23 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { writeAll } from '../../base/util/files.ts';
 import { damaged, readFailed } from '../../etcd/bbolt/faults.ts';
 
-/** SHA-256 of the database, which `etcdctl snapshot save` and the snapshot API append to it. */
+/**
+ * The size of the SHA-256 that `etcdctl snapshot save` and the snapshot API append to a database.
+ */
 export const TRAILER_BYTES = 32;
 const CHUNK_BYTES = 1024 * 1024;
 
-/** True when a file of this size ends in a hash: bbolt files consist of 512-byte blocks (snapshot hasChecksum). */
+/**
+ * Returns true if a file of this size ends in a hash. The size of a bbolt file is a multiple of 512
+ * (snapshot hasChecksum).
+ */
 export function hasTrailer(bytes: number): boolean {
   return bytes % 512 === TRAILER_BYTES;
 }
 
 /**
- * Reads the first bytes of a file in order, a chunk at a time; the chunk is used again for the next. Errors:
- * SNAPSHOT_READ, SNAPSHOT_DAMAGED.
+ * Yields the first `bytes` bytes of a file in chunks, reusing one buffer. Throws SNAPSHOT_READ or
+ * SNAPSHOT_DAMAGED.
  */
 export async function* chunksOf(
   path: string,
@@ -31,13 +36,13 @@ export async function* chunksOf(
     } catch (error) {
       throw readFailed(path, error);
     }
-    if (bytesRead === 0) throw damaged(path, undefined, `it ends at byte ${at}`);
+    if (bytesRead === 0) throw damaged(path, undefined, `unexpected end of file at byte ${at}`);
     yield buffer.subarray(0, bytesRead);
     at += bytesRead;
   }
 }
 
-/** Compares the hash behind the database with the database. Errors: SNAPSHOT_HASH, SNAPSHOT_READ. */
+/** Verifies the trailing hash of a database. Throws SNAPSHOT_HASH if it does not match. */
 export async function checkTrailer(path: string, handle: FileHandle, bytes: number): Promise<void> {
   const digest = await hashOf(path, handle, bytes);
   const trailer = Buffer.alloc(TRAILER_BYTES);
@@ -47,17 +52,17 @@ export async function checkTrailer(path: string, handle: FileHandle, bytes: numb
   } catch (error) {
     throw readFailed(path, error);
   }
-  if (bytesRead < TRAILER_BYTES) throw damaged(path, undefined, 'it ends inside its hash');
+  if (bytesRead < TRAILER_BYTES) throw damaged(path, undefined, 'the trailing hash is truncated');
   if (!digest.equals(trailer)) {
     throw new SyncerError(
       'SNAPSHOT_HASH',
-      `${path}: the SHA-256 at its end is not that of the database`,
+      `${path}: the trailing SHA-256 does not match the database`,
       { file: path },
     );
   }
 }
 
-/** Writes the hash behind a database that has just been written. Errors: SNAPSHOT_READ, those of the file system. */
+/** Appends the hash to a database that has just been written. */
 export async function appendTrailer(
   path: string,
   handle: FileHandle,

@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member, MembershipState } from '../../base/model/changes.ts';
 
-/** A node of the v2 store as it is saved (etcdserver/api/v2store, store.Save). */
+/** A serialized node of the v2 store (etcdserver/api/v2store, store.Save). */
 interface V2Node {
   readonly Value?: unknown;
   readonly Children?: Readonly<Record<string, V2Node>> | null;
@@ -9,18 +9,19 @@ interface V2Node {
 
 const ID = /^[0-9a-f]{1,16}$/;
 /**
- * Where the keys of the old API begin, which may be hundreds of megabytes: Go sorts the children, and the members are
- * below 0. No value can hold these bytes: its quotes are escaped.
+ * Marks the start of the v2 API's keys, which may take hundreds of megabytes. Go sorts the
+ * children, so the members under "0" come first. These bytes cannot occur inside a value, where
+ * quotes are escaped.
  */
 const OLD_KEYS = ',"1":{"Path":"/1",';
 
 /**
- * The members that the v2 store holds, which is what comes with a MsgSnap: 3.4 and 3.5 recover their
- * members from it and not from the database (membership RecoverFromV2, storeMember).
+ * Decodes the membership from the v2 store that accompanies a MsgSnap. etcd 3.4 and 3.5 recover
+ * their members from it, not from the database (membership RecoverFromV2, storeMember). Throws
+ * SNAPSHOT_DAMAGED.
  *
- * @param data JSON of the v2 store, which may end anywhere among its keys; empty = there is none
- *
- * Errors: SNAPSHOT_DAMAGED.
+ * @param data the JSON of the v2 store, which may be truncated anywhere within its keys; empty if
+ *   there is none
  */
 export function decodeV2Members(data: Uint8Array): MembershipState | undefined {
   if (data.length === 0) return undefined;
@@ -49,7 +50,9 @@ export function decodeV2Members(data: Uint8Array): MembershipState | undefined {
   };
 }
 
-/** True when the v2 store, in the form that decodeV2Members takes, has keys of clients. */
+/**
+ * Returns true if the v2 store, in the form that `decodeV2Members` accepts, contains client keys.
+ */
 export function holdsV2Keys(data: Uint8Array): boolean {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   const start = bytes.indexOf(OLD_KEYS);
@@ -66,7 +69,7 @@ function childrenOf(node: V2Node | undefined): Readonly<Record<string, V2Node>> 
   return node?.Children ?? {};
 }
 
-/** Values of the store are JSON themselves. */
+/** The values in the store are themselves JSON. */
 function attributesOf(node: V2Node | undefined): Readonly<Record<string, unknown>> {
   if (typeof node?.Value !== 'string' || node.Value === '') return {};
   const value = parse(node.Value);
@@ -78,7 +81,7 @@ function texts(value: unknown): string[] {
 }
 
 function idOf(name: string): bigint {
-  if (!ID.test(name)) throw damaged(`a member with the ID ${JSON.stringify(name)}`);
+  if (!ID.test(name)) throw damaged(`invalid member ID ${JSON.stringify(name)}`);
   return BigInt(`0x${name}`);
 }
 
@@ -86,10 +89,10 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw damaged('no JSON', error);
+    throw damaged('invalid JSON', error);
   }
 }
 
 function damaged(text: string, cause?: unknown): SyncerError {
-  return new SyncerError('SNAPSHOT_DAMAGED', `the v2 store in the message: ${text}`, {}, { cause });
+  return new SyncerError('SNAPSHOT_DAMAGED', `the v2 store in the snapshot message: ${text}`, {}, { cause });
 }

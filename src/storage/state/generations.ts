@@ -8,9 +8,10 @@ const FIRST = '0';
 const NAME = /^\d{1,16}$/;
 
 /**
- * The generations of the state: one directory each, named by the index of the snapshot that it began
- * with (0 = with the first entry), and a file that names the current one. A new one grows beside the
- * old one; replacing the file is the moment at which it becomes the state.
+ * Manages the generations of the state. Each is a directory named after the index of the snapshot
+ * that it started from, or 0 if it started from the first entry. The file CURRENT names the active
+ * one. A new generation is built beside the old one, and takes over atomically when that file is
+ * replaced.
  */
 export class Generations {
   readonly #dir: string;
@@ -21,7 +22,7 @@ export class Generations {
     this.#current = current;
   }
 
-  /** Errors: DATA_DIR, STATE_DAMAGED when the file names no generation. */
+  /** Throws DATA_DIR if the directory is unusable, and STATE_DAMAGED if CURRENT is invalid. */
   static async open(dir: string): Promise<Generations> {
     try {
       await mkdir(dir, { recursive: true, mode: 0o700 });
@@ -30,7 +31,7 @@ export class Generations {
     }
     const name = await readCurrent(join(dir, CURRENT));
     if (!NAME.test(name)) {
-      throw new SyncerError('STATE_DAMAGED', `${join(dir, CURRENT)} names no generation`);
+      throw new SyncerError('STATE_DAMAGED', `${join(dir, CURRENT)} does not contain a valid generation name`);
     }
     return new Generations(dir, name);
   }
@@ -39,12 +40,15 @@ export class Generations {
     return join(this.#dir, this.#current);
   }
 
-  /** Where the state that begins with the snapshot at `index` lies or will lie. */
+  /**
+   * Returns the directory of the generation that starts from the snapshot at `index`. It may not
+   * exist yet.
+   */
   dirOf(index: number): string {
     return join(this.#dir, String(index));
   }
 
-  /** Makes the generation of `index` the current one, durably. Errors: STATE_WRITE. */
+  /** Durably makes generation `index` the current one. Throws STATE_WRITE on failure. */
   async switchTo(index: number): Promise<void> {
     const path = join(this.#dir, CURRENT);
     try {
@@ -55,12 +59,15 @@ export class Generations {
     this.#current = String(index);
   }
 
-  /** Deletes all but the current generation and that of `keep`. */
+  /** Deletes all generations except the current one and `keep`. */
   async removeOthers(keep?: number): Promise<void> {
     await this.#remove(index => index !== keep);
   }
 
-  /** Deletes the generations that began at or before `index`, where the current one stands; the current one stays. */
+  /**
+   * Deletes the generations that started at or before `index`, the current state's position. The
+   * current generation is kept.
+   */
   async removePassed(index: number): Promise<void> {
     await this.#remove(began => began <= index);
   }

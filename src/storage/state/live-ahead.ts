@@ -4,41 +4,44 @@ import { successor } from '../../base/model/ranges.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
 import type { TableReader } from './state-tables.ts';
 
-/** Live keys of the state that an entry deletes, in their order. */
+/** A query for the live keys that an entry deletes, in key order. */
 interface Wanted {
   readonly name: string;
-  /** @param after the last key read so far; undefined = from the first on */
+  /** @param after the last key read so far; undefined to start at the first key */
   readonly from: (after: ByteString | undefined) => Iterable<ByteString>;
 }
 
 /**
- * Thrown by a read of so many keys that the event loop would stand still: give it to `LiveAhead.read`, then read
- * again.
+ * Thrown by a read of so many keys that it would block the event loop. Pass it to
+ * `LiveKeyReader.prefetch`, then retry the read.
  */
 export class ManyKeys extends Error {
   readonly wanted: Wanted;
 
   constructor(wanted: Wanted) {
-    super('more keys than are read in one turn of the event loop');
+    super('too many keys to read in one turn of the event loop');
     this.wanted = wanted;
   }
 }
 
 /**
- * Reads the live keys that an entry deletes. An entry is applied in one go; where it needs very many keys, they are
- * read beforehand, over as many turns of the event loop as it takes. A source's prefix delete of 100,000 keys is one
- * entry.
+ * Reads the live keys that an entry deletes. An entry is applied synchronously, but a single one
+ * can delete a prefix with 100,000 keys. Such key lists are prefetched over several turns of the
+ * event loop.
  */
 export class LiveAhead {
   readonly #reader: TableReader;
   readonly #held = new Map<string, readonly ByteString[]>();
 
-  /** @param reader must not advance from `read` until the entry is applied and `forget` is called */
+  /**
+   * @param reader must not advance between `prefetch` and the call to `clear` after the entry is
+   *   applied
+   */
   constructor(reader: TableReader) {
     this.#reader = reader;
   }
 
-  /** Implements `StateReader.liveKeys`. Throws ManyKeys. */
+  /** Implements `StateReader.liveKeys`. Throws TooManyKeys. */
   inRange(start: ByteString, end: ByteString | undefined): readonly ByteString[] {
     const reader = this.#reader;
     return this.#all({
@@ -47,7 +50,7 @@ export class LiveAhead {
     });
   }
 
-  /** Implements `StateReader.liveKeysOf`. Throws ManyKeys. */
+  /** Implements `StateReader.liveKeysOf`. Throws TooManyKeys. */
   ofLease(id: bigint): readonly ByteString[] {
     const reader = this.#reader;
     return this.#all({
@@ -59,14 +62,14 @@ export class LiveAhead {
     });
   }
 
-  /** Reads the keys over several turns of the event loop, and holds them until `forget`. */
+  /** Reads the keys over several turns of the event loop, and caches them until `clear`. */
   async read({ wanted }: ManyKeys): Promise<void> {
     const live: ByteString[] = [];
     while (take(wanted.from(live.at(-1)), live)) await yieldTurn();
     this.#held.set(wanted.name, live);
   }
 
-  /** Drops the keys that were read, because the state has moved on. */
+  /** Drops the cached keys. Call it when the state advances. */
   forget(): void {
     if (this.#held.size > 0) this.#held.clear();
   }
@@ -80,7 +83,7 @@ export class LiveAhead {
   }
 }
 
-/** Adds up to MANY_KEYS keys to `live`; true when there may be more. */
+/** Appends up to MANY_KEYS keys to `live`. Returns true if there may be more. */
 function take(keys: Iterable<ByteString>, live: ByteString[]): boolean {
   const full = live.length + MANY_KEYS;
   for (const key of keys) {

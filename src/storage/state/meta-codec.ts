@@ -2,8 +2,8 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthState, MembershipState } from '../../base/model/changes.ts';
 
 /*
- * The small parts of the state are JSON: IDs as hex strings, byte strings as they are (one code unit a
- * byte), password hashes in base64.
+ * The state's metadata is stored as JSON: IDs as hex strings, byte strings unchanged (one code unit
+ * per byte), and password hashes in base64.
  */
 
 export function encodeAuth(auth: AuthState): string {

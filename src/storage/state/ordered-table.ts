@@ -3,23 +3,23 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 
 /**
- * Longest key stored as it is; lmdb takes 1978 bytes. Longer ones share a group: all keys with the same
- * first PLAIN_KEY_BYTES bytes lie in one record under those bytes and a zero byte. That key sorts right
- * behind the exact prefix and before everything that does not start with it, so the order of keys
- * is the order of records, and inside a group the suffixes are sorted.
+ * The longest key that is stored directly; lmdb's limit is 1978 bytes. Longer keys with the same
+ * first PLAIN_KEY_BYTES bytes form a group, which is stored as one record under those bytes plus a
+ * zero byte. That record sorts right after the exact prefix and before every later key without the
+ * prefix. Suffixes are sorted within a group, so key order is preserved.
  */
 const PLAIN_KEY_BYTES = 1_900;
 
 type Member = readonly [suffix: ByteString, value: Buffer];
 
 /**
- * How lmdb gets the bytes of a key: written by us straight from the byte string, which spares a Buffer for
- * each read and each write.
+ * An lmdb key encoder that works directly on byte strings, which saves a Buffer for every read and
+ * write.
  */
 export const BYTE_STRING_KEYS = {
   writeKey(key: ByteString, target: Buffer, start: number): number {
     const { length } = key;
-    // Beyond a few dozen bytes the call into native code pays.
+    // Beyond a few dozen bytes, the native call is faster than the loop.
     if (length > 64) return start + target.write(key, start, length, 'latin1');
     for (let i = 0; i < length; i += 1) target[start + i] = key.charCodeAt(i);
     return start + length;
@@ -29,7 +29,10 @@ export const BYTE_STRING_KEYS = {
   },
 };
 
-/** An ordered table of byte strings of any length over one lmdb database, opened with BYTE_STRING_KEYS. */
+/**
+ * An ordered table with byte-string keys of any length, on top of an lmdb database opened with
+ * BYTE_STRING_KEYS.
+ */
 export class OrderedTable {
   #db: Database<Buffer, ByteString>;
 
@@ -37,12 +40,12 @@ export class OrderedTable {
     this.#db = db;
   }
 
-  /** Takes the new handle after the file was closed and opened again. */
+  /** Replaces the database handle after the file has been reopened. */
   reopened(db: Database<Buffer, ByteString>): void {
     this.#db = db;
   }
 
-  /** Approximate number of keys: those that share a group count as one. */
+  /** The approximate number of keys. A group of long keys counts as one. */
   get count(): number {
     return (this.#db.getStats() as { entryCount: number }).entryCount;
   }
@@ -53,7 +56,10 @@ export class OrderedTable {
     return this.#group(key).find(([held]) => held === suffix)?.[1];
   }
 
-  /** Passes the key's bytes to `read` and returns its result; the bytes are valid only until the next read of a table. */
+  /**
+   * Passes the key's value to `read` without copying it, and returns the result. The bytes are
+   * valid only until the next read of any table.
+   */
   peek<T>(key: ByteString, read: (bytes: Buffer) => T): T | undefined {
     const bytes =
       key.length <= PLAIN_KEY_BYTES ? this.#db.getBinaryFast(toKey(key)) : this.get(key);
@@ -64,7 +70,7 @@ export class OrderedTable {
     return read(Buffer.from(buffer, byteOffset, byteLength));
   }
 
-  /** Call inside a transaction of the environment. The bytes are copied. */
+  /** Must be called inside a transaction. The bytes are copied. */
   put(key: ByteString, value: Buffer): void {
     if (key.length <= PLAIN_KEY_BYTES) {
       this.#db.putSync(toKey(key), value);
@@ -77,7 +83,7 @@ export class OrderedTable {
     this.#db.putSync(groupKey(key), encodeGroup(members));
   }
 
-  /** Call inside a transaction of the environment. */
+  /** Must be called inside a transaction. */
   remove(key: ByteString): void {
     if (key.length <= PLAIN_KEY_BYTES) {
       this.#db.removeSync(toKey(key));
@@ -89,9 +95,12 @@ export class OrderedTable {
     else this.#db.putSync(groupKey(key), encodeGroup(members));
   }
 
-  /** Records in [start, end) ascending; `end` undefined = to the last. A consistent view while it is iterated. */
+  /**
+   * Yields the records in [start, end) in ascending order, from a consistent view. An undefined
+   * `end` means no upper bound.
+   */
   *scan(start: ByteString, end: ByteString | undefined): Generator<readonly [ByteString, Buffer]> {
-    // A start inside a group begins at the group's record.
+    // If `start` is inside a group, begin at the group's record.
     const first = start.length > PLAIN_KEY_BYTES ? groupKey(start) : toKey(start);
     for (const { key, value } of this.#db.getRange({ start: first })) {
       if (key.length <= PLAIN_KEY_BYTES) {
@@ -116,7 +125,7 @@ export class OrderedTable {
   }
 }
 
-/** lmdb refuses an empty key; no key of etcd is empty, but a range may start there. */
+/** lmdb rejects an empty key. etcd keys are never empty, but a range may start at the empty key. */
 const LOWEST_KEY = '\0' as ByteString;
 
 function toKey(key: ByteString): ByteString {
@@ -153,5 +162,5 @@ function decodeGroup(record: Buffer): Member[] {
 }
 
 function damaged(): SyncerError {
-  return new SyncerError('STATE_DAMAGED', 'a record of long keys ends within a key');
+  return new SyncerError('STATE_DAMAGED', 'a record of long keys is truncated');
 }

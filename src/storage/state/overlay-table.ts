@@ -10,26 +10,26 @@ const { default: BTree } = createRequire(import.meta.url)(
   'sorted-btree',
 ) as typeof import('sorted-btree');
 
-/** A change that the table below does not have yet. */
+/** A change that has not been written to the base table yet. */
 interface Cell<Value> {
-  /** Several = very many keys that were deleted at once, ascending. */
+  /** An array is a bulk delete, with its keys in ascending order. */
   readonly key: ByteString | readonly ByteString[];
-  /** undefined = removed. */
+  /** undefined for a delete. */
   readonly value: Value | undefined;
-  /** Index of the entry that made it. */
+  /** The index of the entry that made the change. */
   readonly index: number;
   readonly bytes: number;
-  /** The next change of the key. */
+  /** The next change to the same key. */
   next: Cell<Value> | undefined;
 }
 
-/** Changes that are dropped in one turn of the event loop. */
+/** The maximum number of changes to drop in one turn of the event loop. */
 const MOST_IN_A_TURN = 20_000;
 
-/** The reads that the overlay needs from the table below it. */
+/** The reads that the overlay needs from its base table. */
 export interface BaseTable<Value, Head = Value> {
   get(key: ByteString): Value | undefined;
-  /** A part of the value, if that is cheaper. */
+  /** Returns only part of the value, where that is cheaper. */
   head(key: ByteString): Head | undefined;
   scan(start: ByteString, end: ByteString | undefined): Iterable<readonly [ByteString, Value]>;
 }
@@ -37,38 +37,41 @@ export interface BaseTable<Value, Head = Value> {
 const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
 /**
- * Changes in memory over a table on disk, read as one ordered table. Nearly all reads are of single keys, so
- * the order of the keys is found out only when a range is asked for.
+ * Layers in-memory changes over a table on disk, and reads both as one ordered table. Nearly all
+ * reads are point lookups, so the keys are sorted lazily, on the first range scan.
  */
 export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Value>
   implements BaseTable<Value, Head>
 {
   readonly #base: BaseTable<Value, Head>;
   readonly #keyOf: (row: ByteString) => ByteString;
-  /** The last change of each key; it is newer than any delete of the key in `#deletes`. */
+  /** The latest change to each key. It is newer than any delete of that key in `#deletes`. */
   readonly #cells = new Map<ByteString, Cell<Value>>();
-  /** Keys that were deleted at once, oldest first: in the table below they do not count. */
+  /** Bulk deletes, oldest first. They hide their keys in the base table. */
   readonly #deletes: (readonly ByteString[])[] = [];
-  /** All changes that the table below does not have yet, oldest first. */
+  /** All changes that the base table does not have yet, oldest first. */
   readonly #pending: Cell<Value>[] = [];
-  /** Keys in order: those of all cells but the ones in `#unordered`. */
+  /** The sorted keys of all cells, except those still in `#unordered`. */
   readonly #ordered = new BTree<ByteString, undefined>(undefined, compare);
-  /** Keys that came since the last scan; some may be gone again. */
+  /** Keys added since the last scan. Some may have been dropped again. */
   #unordered: ByteString[] = [];
   #bytes = 0;
 
-  /** @param keyOf maps a row's key to the key by which `deleteKeys` names it; the row's own key unless given */
+  /**
+   * @param keyOf maps a row's key to the key that `deleteKeys` matches it by. Defaults to the row's
+   *   own key.
+   */
   constructor(base: BaseTable<Value, Head>, keyOf = (row: ByteString): ByteString => row) {
     this.#base = base;
     this.#keyOf = keyOf;
   }
 
-  /** Bytes of the pending changes, including those that later ones have replaced. */
+  /** The bytes of all pending changes, including superseded ones. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Deletes of very many keys are pending. */
+  /** True if a bulk delete is pending. */
   get hasDeletes(): boolean {
     return this.#deletes.length > 0;
   }
@@ -85,7 +88,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     return this.#isDeleted(key) ? undefined : this.#base.head(key);
   }
 
-  /** `bytes` is the size of the value, for the bound on memory. */
+  /** @param bytes the size of the value, for memory accounting */
   set(key: ByteString, value: Value | undefined, index: number, bytes: number): void {
     const cost = bytes + key.length + CELL_BYTES;
     const cell: Cell<Value> = { key, value, index, bytes: cost, next: undefined };
@@ -98,9 +101,10 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   }
 
   /**
-   * Removes very many keys at once: only their list is stored, and a lookup goes through it by binary search.
+   * Deletes many keys at once. Only the list is stored, and lookups search it by bisection.
    *
-   * @param keys ascending. `bytes` is their size in memory
+   * @param keys in ascending order
+   * @param bytes the size of the list in memory
    */
   deleteKeys(keys: readonly ByteString[], index: number, bytes: number): void {
     const cell: Cell<Value> = { key: keys, value: undefined, index, bytes, next: undefined };
@@ -114,12 +118,15 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     this.#pending.push(cell);
   }
 
-  /** How many pending changes are of entries up to `index`. */
+  /** Counts the pending changes made by entries up to `index`. */
   countUpTo(index: number): number {
     return countUpTo(this.#pending, index, cell => cell.index);
   }
 
-  /** Writes what the first `count` pending changes leave behind to the table below. None may be of very many keys. */
+  /**
+   * Writes the net effect of the first `count` pending changes to the base table. None of them may
+   * be a bulk delete.
+   */
   writeTo(table: OrderedTable, count: number, encode: (value: Value) => Buffer): void {
     const last = this.#pending[count - 1];
     for (let at = 0; at < count; at += 1) {
@@ -132,9 +139,9 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   }
 
   /**
-   * Yields the writes of `writeTo` one by one, for when they are very many.
+   * Yields the writes of `writeTo` one at a time, for when there are too many for one transaction.
    *
-   * @param deletes gives the writes for keys that were deleted at once; none where another table sees to them
+   * @param deletes returns the writes for a bulk delete. Omit it if another table produces them.
    */
   *toWrites(
     table: TableName,
@@ -153,7 +160,10 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     }
   }
 
-  /** Drops the first `count` pending changes, which the table below has now; what was changed again since stays so. */
+  /**
+   * Drops the first `count` pending changes once the base table has them. Later changes to the same
+   * keys are kept.
+   */
   async drop(count: number): Promise<void> {
     let dropped = 0;
     for (const cell of this.#pending.splice(0, count)) {
@@ -166,7 +176,10 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     }
   }
 
-  /** Values in [start, end) ascending. The table must not change while it is iterated. */
+  /**
+   * Yields the values in [start, end) in ascending order. The table must not change during the
+   * iteration.
+   */
   *scan(start: ByteString, end: ByteString | undefined): Generator<readonly [ByteString, Value]> {
     this.#order();
     const keys = this.#ordered.keys(start);
@@ -189,7 +202,7 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     if (value !== undefined) yield [key, value];
   }
 
-  /** Returns true when a row that has no cell was removed by `deleteKeys`. */
+  /** Returns true if a row without a cell was removed by `deleteKeys`. */
   #isDeleted(row: ByteString): boolean {
     return this.#deletes.length > 0 && this.#deletes.some(keys => isAmong(keys, this.#keyOf(row)));
   }
@@ -199,10 +212,10 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
     if (this.#ordered.size > 0) this.#ordered.delete(key);
   }
 
-  /** Notes the key of an existing cell. */
+  /** Queues the key of a new cell for sorting. */
   #addKey(key: ByteString): void {
     this.#unordered.push(key);
-    // Without scans nothing else removes the keys whose changes were dropped.
+    // Without scans, nothing else would remove the keys of dropped changes.
     if (this.#unordered.length > 2 * this.#cells.size + MIN_UNORDERED) {
       const live = new Set(this.#unordered.filter(held => this.#cells.has(held)));
       this.#unordered = [...live];
@@ -215,17 +228,22 @@ export class OverlayTable<Value extends Head & NonNullable<unknown>, Head = Valu
   }
 }
 
-/** Map nodes and objects around a cell, roughly. */
+/** The approximate memory overhead of a cell, for its map nodes and objects. */
 const CELL_BYTES = 160;
-/** Keys that wait to be ordered before it pays to look which of them are still there. */
+/** Pruning `#unordered` is not worthwhile below this many keys. */
 const MIN_UNORDERED = 1_024;
 
-/** The last of several changes of a key counts. */
+/**
+ * Returns true if a later change to the same key, up to the entry of `last`, supersedes this one.
+ */
 function isReplaced({ next }: Cell<unknown>, last: Cell<unknown> | undefined): boolean {
   return next !== undefined && last !== undefined && next.index <= last.index;
 }
 
-/** How many items at the head of a queue, which is in the order of their entries, are of entries up to `index`. */
+/**
+ * Counts the items at the head of a queue that belong to entries up to `index`. The queue must be
+ * sorted by index.
+ */
 export function countUpTo<T>(
   queue: readonly T[],
   index: number,

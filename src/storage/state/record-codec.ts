@@ -11,7 +11,10 @@ const LEASE_AT = 18;
 const KEY_FIELDS_BYTES = 26;
 const LEASE_BYTES = 16;
 
-/** @param room a buffer to reuse if it is large enough; the caller must be done with the result before the next call */
+/**
+ * @param scratch a buffer to reuse if it is large enough. The result is then valid only until the
+ *   next call.
+ */
 export function encodeKeyRecord(record: KeyRecord, room?: Buffer): Buffer {
   const length = KEY_FIELDS_BYTES + record.value.length;
   const bytes =
@@ -21,14 +24,14 @@ export function encodeKeyRecord(record: KeyRecord, room?: Buffer): Buffer {
   putUint48(bytes, 0, record.createRevision);
   putUint48(bytes, 6, record.modRevision);
   putUint48(bytes, 12, record.version);
-  // Most keys are bound to no lease, and a bigint is dear to write.
+  // Most keys have no lease, and writing a bigint is expensive.
   if (record.lease !== 0n) bytes.writeBigInt64BE(record.lease, LEASE_AT);
   else for (let at = LEASE_AT; at < KEY_FIELDS_BYTES; at += 1) bytes[at] = 0;
   bytes.set(record.value, KEY_FIELDS_BYTES);
   return bytes;
 }
 
-/** Writes like writeUIntBE, without its checks of arguments that can't be wrong: they cost more than the writing. */
+/** Like writeUIntBE, but without its argument checks, which cost more than the write itself. */
 function putUint48(bytes: Buffer, at: number, value: number): void {
   const high = Math.floor(value / 2 ** 32);
   if (high > 0xffff) throw new RangeError(`${value} does not fit into 48 bits`);
@@ -44,10 +47,10 @@ export function decodeKeyRecord(bytes: Buffer): KeyRecord {
   return { ...decodeKeyHead(bytes), value: bytes.subarray(KEY_FIELDS_BYTES) };
 }
 
-/** The record without its value; the bytes may change afterwards. */
+/** Decodes a record without its value. The result does not reference `bytes`. */
 export function decodeKeyHead(bytes: Buffer): KeyHead {
   if (bytes.length < KEY_FIELDS_BYTES)
-    throw new SyncerError('STATE_DAMAGED', 'a key record is cut off');
+    throw new SyncerError('STATE_DAMAGED', 'a key record is truncated');
   return {
     createRevision: uint48At(bytes, 0),
     modRevision: uint48At(bytes, 6),
@@ -56,7 +59,7 @@ export function decodeKeyHead(bytes: Buffer): KeyHead {
   };
 }
 
-/** Most keys are bound to no lease, and a bigint is dear to make. */
+/** Most keys have no lease, and creating a bigint is expensive. */
 function leaseAt(bytes: Buffer): bigint {
   for (let at = LEASE_AT; at < KEY_FIELDS_BYTES; at += 1) {
     if (bytes[at] !== 0) return bytes.readBigInt64BE(LEASE_AT);
@@ -73,6 +76,6 @@ export function encodeLeaseRecord(record: LeaseRecord): Buffer {
 
 export function decodeLeaseRecord(bytes: Buffer): LeaseRecord {
   if (bytes.length < LEASE_BYTES)
-    throw new SyncerError('STATE_DAMAGED', 'a lease record is cut off');
+    throw new SyncerError('STATE_DAMAGED', 'a lease record is truncated');
   return { ttl: Number(bytes.readBigInt64BE(0)), remainingTtl: Number(bytes.readBigInt64BE(8)) };
 }

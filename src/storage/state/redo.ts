@@ -4,19 +4,19 @@ import type { ByteString } from '../../base/model/bytes.ts';
 const TABLE_NAMES = ['key', 'lease', 'attachment'] as const;
 export type TableName = (typeof TABLE_NAMES)[number];
 
-/** One write to a table; `value` undefined = the key is removed. */
+/** One write to a table. An undefined `value` deletes the key. */
 export interface TableWrite {
   readonly table: TableName;
   readonly key: ByteString;
   readonly value: Buffer | undefined;
 }
 
-/** A row of the meta table, which holds the small values of the state. */
+/** A row of the meta table, which holds the state's metadata. */
 export type MetaRow = readonly [name: string, text: string];
 
 /**
- * A redo record of a write that takes several transactions: one of its pieces, stored before it is applied, or the
- * record that commits the pieces. Applying it again changes nothing.
+ * A redo record for a write that spans several transactions. It is either one chunk of the write,
+ * stored before it is applied, or the record that commits all chunks. Applying it is idempotent.
  */
 export interface Redo {
   readonly rows: readonly MetaRow[];
@@ -30,11 +30,11 @@ interface Json {
 
 interface TableJson {
   readonly removed: ByteString[];
-  /** Values in base64. */
+  /** Values are in base64. */
   readonly put: [key: ByteString, value: string][];
 }
 
-/** Writes of one transaction, and of one piece: some milliseconds. */
+/** Writes per chunk, and so per transaction. This many take a few milliseconds. */
 const PIECE = 5_000;
 
 export function* inPieces(writes: Iterable<TableWrite>): Generator<TableWrite[]> {
@@ -48,10 +48,13 @@ export function* inPieces(writes: Iterable<TableWrite>): Generator<TableWrite[]>
   if (piece.length > 0) yield piece;
 }
 
-/** Name of the commit record, which is stored after all pieces: without it they count for nothing. */
+/**
+ * The name of the commit record, which is stored after all chunks. Without it, the chunks are
+ * discarded.
+ */
 export const REDO_COMMIT = 'redo';
 
-/** Name under which a piece is stored; the first is 1. */
+/** Returns the name under which a chunk is stored. Chunks are numbered from 1. */
 export function redoName(piece: number): string {
   return `redo/${piece}`;
 }
@@ -66,7 +69,7 @@ export function encodeRedo({ rows, writes }: Redo): string {
   return JSON.stringify({ rows, tables } satisfies Json);
 }
 
-/** Errors: STATE_DAMAGED. */
+/** Throws STATE_DAMAGED if the record is malformed. */
 export function decodeRedo(text: string): Redo {
   try {
     const { rows, tables } = JSON.parse(text) as Json;
@@ -79,7 +82,7 @@ export function decodeRedo(text: string): Redo {
     });
     return { rows, writes };
   } catch (error) {
-    const text = 'a write that was broken off cannot be read';
+    const text = 'the redo record of an interrupted write is corrupt';
     throw new SyncerError('STATE_DAMAGED', text, {}, { cause: error });
   }
 }

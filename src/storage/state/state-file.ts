@@ -3,18 +3,23 @@ import { join } from 'node:path';
 import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 
 const FILE = 'data.mdb';
-/** Beside the store's own file: a size that it had once, in decimal. The file never shrinks. */
+/**
+ * Holds an earlier size of the lmdb file, in decimal. That file never shrinks, so a smaller one has
+ * been truncated.
+ */
 const SIZE_FILE = 'data.size';
-/** lmdb's page header, and where its meta page has the magic number and the page size (mdb.c MDB_meta). */
+/**
+ * The offsets of the magic number and the page size in an lmdb meta page, after the page header
+ * (mdb.c MDB_meta).
+ */
 const MAGIC_AT = 24;
 const MAGIC = 0xbeefc0de;
 const PAGE_SIZE_AT = 48;
 const META_BYTES = 52;
 
 /**
- * Looks at the store's file before lmdb maps it into memory, where a file that is cut short or holds
- * something else ends the process without a word. Nothing to look at in a new directory.
- * Errors: STATE_DAMAGED.
+ * Validates the store's file before lmdb maps it, because a truncated or foreign file would crash
+ * the process without a message. Does nothing in a new directory. Throws STATE_DAMAGED.
  */
 export async function checkStateFile(dir: string): Promise<void> {
   const path = join(dir, FILE);
@@ -22,21 +27,21 @@ export async function checkStateFile(dir: string): Promise<void> {
   if (size === undefined || size === 0) return;
   const atLeast = await recordedSize(dir);
   if (size < atLeast) {
-    throw new SyncerError('STATE_DAMAGED', `${path} has ${size} bytes and had ${atLeast}`, {
+    throw new SyncerError('STATE_DAMAGED', `${path} is truncated: it has ${size} bytes, but previously had ${atLeast}`, {
       file: path,
     });
   }
-  // Opened for writing, as lmdb will do, so that a file that may not be written is not reported as damaged.
+  // Open it for writing, as lmdb will, so that a read-only file is not reported as damaged.
   await using file = await open(path, 'r+');
   const pageSize = await metaPageSize(file, 0);
   if (pageSize === undefined || (await metaPageSize(file, pageSize)) !== pageSize) {
-    throw new SyncerError('STATE_DAMAGED', `${path} does not begin as a store does`, {
+    throw new SyncerError('STATE_DAMAGED', `${path} does not have a valid lmdb header`, {
       file: path,
     });
   }
 }
 
-/** Notes how large the store's file is, for the check of a later start. */
+/** Records the size of the store's file for `checkStateFile` at the next start. */
 export async function noteStateSize(dir: string): Promise<void> {
   const size = (await sizeOf(join(dir, FILE))) ?? 0;
   await writeFile(join(dir, SIZE_FILE), String(size), { mode: 0o600 });
@@ -51,7 +56,7 @@ async function sizeOf(path: string): Promise<number | undefined> {
   }
 }
 
-/** 0 when none was noted, or the note was cut off by a crash. */
+/** Returns 0 if no size was recorded, or a crash left the file incomplete. */
 async function recordedSize(dir: string): Promise<number> {
   try {
     const text = await readFile(join(dir, SIZE_FILE), 'utf8');
@@ -62,7 +67,10 @@ async function recordedSize(dir: string): Promise<number> {
   }
 }
 
-/** The page size that a meta page names; undefined when there is no valid meta page at `at`. */
+/**
+ * Returns the page size from the meta page at offset `at`; undefined if there is no valid meta
+ * page.
+ */
 async function metaPageSize(
   file: Awaited<ReturnType<typeof open>>,
   at: number,

@@ -6,7 +6,7 @@ import type { BaseTable } from './overlay-table.ts';
 import { decodeKeyHead, decodeKeyRecord, decodeLeaseRecord } from './record-codec.ts';
 import type { Meta, Store } from './store.ts';
 
-/** The three big tables, as decoded values. */
+/** The three large tables, with decoded values. */
 export interface Tables {
   readonly key: BaseTable<KeyRecord, KeyHead>;
   readonly lease: BaseTable<LeaseRecord>;
@@ -15,7 +15,10 @@ export interface Tables {
 
 const NO_KEY = '' as ByteString;
 
-/** The tables of the store that is current when they are read, with their records decoded. */
+/**
+ * Returns decoding views of a store's tables. Each read calls `current`, so the store can be
+ * swapped.
+ */
 export function storeTables(current: () => Store): Tables {
   return {
     key: decoded(() => current().key, decodeKeyRecord, decodeKeyHead),
@@ -28,7 +31,7 @@ export function storeTables(current: () => Store): Tables {
   };
 }
 
-/** A reader of one store. */
+/** Returns a reader for a fixed store. */
 export function storeReader(store: Store): TableReader {
   return new TableReader(
     storeTables(() => store),
@@ -61,12 +64,12 @@ export function attachmentKey(id: bigint, key: ByteString): ByteString {
   return (int64ToByteString(id) + key) as ByteString;
 }
 
-/** The key of an attachment. */
+/** Extracts the etcd key from the key of an attachment row. */
 export function attachedKey(attachment: ByteString): ByteString {
   return attachment.slice(8) as ByteString;
 }
 
-/** A StateReader over tables and the small values that go with them. */
+/** A `StateReader` over a set of tables and their metadata. */
 export class TableReader implements StateReader {
   readonly #tables: Tables;
   readonly #meta: () => Meta;
@@ -123,7 +126,7 @@ export class TableReader implements StateReader {
     return this.#tables.attachment.head(attachmentKey(id, key)) !== undefined;
   }
 
-  /** @param from the first key that is wanted; the first of all unless given */
+  /** @param from the key to start at. Defaults to the first. */
   *scanAttachments(id: bigint, from: ByteString = NO_KEY): Generator<ByteString> {
     const start = attachmentKey(id, from);
     const end = id === -1n ? undefined : leaseKey(BigInt.asIntN(64, id + 1n));
@@ -134,7 +137,7 @@ export class TableReader implements StateReader {
     return [...liveKeysAmong(this, this.scanAttachments(id))];
   }
 
-  /** All leases, by the bytes of their IDs. */
+  /** Yields all leases, in the byte order of their IDs. */
   *leases(): Generator<readonly [bigint, LeaseRecord]> {
     for (const [key, record] of this.#tables.lease.scan(NO_KEY, undefined)) {
       yield [Buffer.from(key, 'latin1').readBigInt64BE(0), record];

@@ -21,8 +21,9 @@ import {
 import { type Meta, Store } from './store.ts';
 
 /*
- * The source's data at a position, durable as far as the destination has it, beyond that in memory. Read
- * this file, then store.ts. It takes changes and does not ask where they come from.
+ * The local copy of the source's data. It is stored on disk up to the position that the destination
+ * has confirmed, and held in memory beyond that. It accepts changes from any kind of source. Read
+ * this file, then store.ts.
  */
 
 interface OverlayTables extends Tables {
@@ -31,29 +32,32 @@ interface OverlayTables extends Tables {
   readonly attachment: OverlayTable<true>;
 }
 
-/** Up to where entries are to be in the store, and the checkpoint that goes with them. */
+/** The index up to which entries should be in the store, and the matching checkpoint. */
 interface Confirmation {
   readonly index: number;
   readonly checkpointIndex: number;
 }
 
-/** A change to the tables; the other changes affect only the small values of Meta. */
+/** A change to the tables. All other changes affect only `Meta`. */
 type TableChange = Exclude<
   Change,
   { readonly kind: 'revision' | 'compact' | 'auth' | 'alarms' | 'membership' }
 >;
 
-/** Changes that go into the store in one turn of the event loop. */
+/** The maximum number of changes to write to the store in one turn of the event loop. */
 const MOST_IN_A_TURN = 20_000;
-/** Bytes that a key takes in memory beyond its length. */
+/** The memory overhead of a key, in addition to its length. */
 const KEY_BYTES = 24;
-/** Size of the buffer that records are encoded into. Most fit; a larger record gets a buffer of its own. */
+/**
+ * The size of the buffer that records are encoded into. Most fit, and a larger record gets its own
+ * buffer.
+ */
 const ROOM_BYTES = 16 * 1024;
 
 /**
- * The state: a durable store that holds it as of the last confirmed entry, and an overlay in memory with
- * what the entries after that one changed. `advance` moves the overlay, `confirm` the store; reads of
- * the state itself (it is a StateReader) see both.
+ * Combines a durable store, which holds the data as of the last confirmed entry, with an in-memory
+ * overlay of the changes made by later entries. `advance` adds to the overlay, and `confirm` moves
+ * changes from there to the store. Reads through the `StateReader` interface see both.
  */
 export class State extends TableReader {
   readonly #generations: Generations;
@@ -61,21 +65,21 @@ export class State extends TableReader {
   readonly #kind: SourceKind | undefined;
   readonly #held: { store: Store };
   readonly #overlay: OverlayTables;
-  /** The small values after each entry that is not in the store yet. */
+  /** The metadata after each entry that is not in the store yet. */
   readonly #metas: Meta[] = [];
-  /** The highest confirmation that was asked for so far. */
+  /** The highest confirmation requested so far. */
   #wanted: Confirmation = { index: 0, checkpointIndex: 0 };
   readonly #current: { meta: Meta };
-  /** Bytes of users and roles in `#metas`, each as often as they have changed. */
+  /** The bytes of users and roles in `#metas`, counted once per change. */
   #authBytes = 0;
   #confirming: Promise<void> = Promise.resolve();
   #durable: Position;
   #flushing = false;
   readonly #liveAhead = new LiveAhead(this);
-  /** The buffer into which records are encoded one after the other: the store copies each at once. */
+  /** Reused to encode each record. The store copies it immediately. */
   readonly #room = Buffer.allocUnsafeSlow(ROOM_BYTES);
 
-  /** Reads only the confirmed entries: the state that the destination holds. */
+  /** Reads only confirmed data, which is what the destination holds. */
   readonly confirmedReader: TableReader;
   /** Notified when `confirmed` has advanced. */
   readonly confirmedAdvanced = new Condition();
@@ -106,65 +110,70 @@ export class State extends TableReader {
   }
 
   /**
-   * Opens or creates the state of a source in `dir`. Errors: STATE_FORMAT, STATE_DAMAGED, SOURCE_CLUSTER_MISMATCH.
+   * Opens or creates the state of a source in `dir`. Throws STATE_FORMAT, STATE_DAMAGED or
+   * SOURCE_CLUSTER_MISMATCH.
    *
-   * @param kind the kind of source whose positions the state is to have; undefined = whichever it has
+   * @param kind the kind of source that the state's positions must belong to; undefined to accept
+   *   any
    */
   static async open(dir: string, clusterId: bigint, kind?: SourceKind): Promise<State> {
     const generations = await Generations.open(dir);
     const store = await Store.open(generations.currentDir, clusterId, kind);
-    // A crash may have left the previous generation, which is as large as this one.
+    // A crash may have left the previous generation behind, which is as large as this one.
     await generations.removePassed(store.meta.position.index);
     return new State(store, generations, clusterId, kind);
   }
 
-  /** Last entry whose changes are visible here. */
+  /** The last entry whose changes are visible to reads. */
   get resolved(): Position {
     return this.#current.meta.position;
   }
 
-  /** Last entry in the store. */
+  /** The last entry in the store. */
   get confirmed(): Position {
     return this.#store.meta.position;
   }
 
-  /** Last entry that survives a power cut: the log may be trimmed up to here. */
+  /** The last entry that survives a power failure. The log may be trimmed up to here. */
   get durable(): Position {
     return this.#durable;
   }
 
-  /** Index of the last checkpoint known to be at the destination; 0 = none yet. */
+  /** The index of the last checkpoint known to be at the destination; 0 if there is none yet. */
   get checkpointIndex(): number {
     return this.#store.meta.checkpointIndex;
   }
 
-  /** Keys in the store, about. */
+  /** The approximate number of keys in the store. */
   get keyCount(): number {
     return this.#store.key.count;
   }
 
-  /** Bytes that the overlay holds, roughly. */
+  /** The approximate size of the overlay. */
   get overlayBytes(): number {
     const { key, lease, attachment } = this.#overlay;
     return key.bytes + lease.bytes + attachment.bytes + this.#authBytes;
   }
 
-  /** Throws ManyKeys: see `readAhead`. */
+  /** Throws TooManyKeys if the keys must be read with `readAhead` first. */
   override liveKeys(start: ByteString, end: ByteString | undefined): readonly ByteString[] {
     return this.#liveAhead.inRange(start, end);
   }
 
-  /** Throws ManyKeys: see `readAhead`. */
+  /** Throws TooManyKeys if the keys must be read with `readAhead` first. */
   override liveKeysOf(id: bigint): readonly ByteString[] {
     return this.#liveAhead.ofLease(id);
   }
 
-  /** Reads the keys of a ManyKeys error over several turns of the event loop, and keeps them until the next `advance`. */
+  /**
+   * Reads the keys of a TooManyKeys error over several turns of the event loop, and caches them
+   * until the next `advance`.
+   */
   async readAhead(keys: ManyKeys): Promise<void> {
     await this.#liveAhead.read(keys);
   }
 
-  /** Applies the changes of the next entry. In memory, at once. */
+  /** Applies the changes of the next entry to the overlay, synchronously. */
   advance(position: Position, changes: readonly Change[]): void {
     this.#liveAhead.forget();
     const before = this.#current.meta;
@@ -192,16 +201,16 @@ export class State extends TableReader {
       }
     }
     const { checkpointIndex } = before;
-    // Written out: this is made for every entry, and a spread costs ten times as much.
+    // List the fields explicitly: this runs for every entry, and a spread is ten times slower.
     const meta = { position, checkpointIndex, revision, compactRevision, auth, alarms, membership };
     this.#current.meta = meta;
     this.#metas.push(meta);
   }
 
   /**
-   * Entries up to `index` are confirmed: their changes go into the store in one transaction, with
-   * `checkpointIndex`, and with what is confirmed while the transaction before is under way. Resolves
-   * when the store has them. Errors: STATE_WRITE.
+   * Confirms the entries up to `index`, writing their changes and `checkpointIndex` to the store
+   * atomically. Confirmations that arrive during a write are merged into the next one. Resolves
+   * when the store has the changes. Throws STATE_WRITE on failure.
    */
   confirm(index: number, checkpointIndex: number): Promise<void> {
     const wanted = this.#wanted;
@@ -210,37 +219,41 @@ export class State extends TableReader {
       checkpointIndex: Math.max(checkpointIndex, wanted.checkpointIndex),
     };
     const step = this.#confirming.then(() => this.#writeConfirmed(this.#wanted));
-    // A failure is reported to whoever waits for this step; later steps fail by themselves.
+    // The caller of this write gets its failure. Later writes fail on their own.
     this.#confirming = step.catch(() => undefined);
     return step;
   }
 
-  /** Confirms all that is resolved; the checkpoint's index stays. Errors: STATE_WRITE. */
+  /** Confirms every resolved entry, without changing the checkpoint index. */
   confirmResolved(): Promise<void> {
     return this.confirm(this.resolved.index, 0);
   }
 
   /**
-   * Opens the store in which the state of the snapshot at `index` is, or is to be loaded: it is complete when
-   * its position is that index, else empty. The caller hands it to `switchTo` or `leaveGeneration`. Errors: INTERNAL
-   * when that is the current store and it has advanced since, for the load would overwrite it.
+   * Opens the store for the snapshot at `index`. If its position is that index, it is fully loaded.
+   * Otherwise it is empty. The caller must pass it to `switchTo` or `closeGeneration`. Throws
+   * INTERNAL if it is the current store and has advanced since, because a load would overwrite it.
    */
   async openGeneration(index: number): Promise<Store> {
     const dir = this.#generations.dirOf(index);
     if (dir === this.#generations.currentDir && this.confirmed.index !== index) {
-      const text = `the state that began with entry ${index} stands at ${this.confirmed.index}`;
+      const text = `cannot load the snapshot at index ${index}: the state that started from it is already at index ${this.confirmed.index}`;
       throw new SyncerError('INTERNAL', text);
     }
     await this.#generations.removeOthers(index);
     const store = await Store.open(dir, this.#clusterId, this.#kind);
     if (store.meta.position.index === index || store.isEmpty) return store;
-    // The remains of a load that broke off may be from another file: two 3.4 snapshots can have the same index.
+    // Discard an interrupted load. It may come from a different file, since two etcd 3.4 snapshots
+    // can have the same index.
     await store.close();
     await this.#generations.removeOthers();
     return await Store.open(dir, this.#clusterId, this.#kind);
   }
 
-  /** Closes a store of `openGeneration`. One that is not complete is deleted: the log may need its room. */
+  /**
+   * Closes a store from `openGeneration`. An incomplete one is deleted, because the log may need
+   * the space.
+   */
   async leaveGeneration(store: Store): Promise<void> {
     const isComplete = store.meta.position.index > 0;
     try {
@@ -251,8 +264,9 @@ export class State extends TableReader {
   }
 
   /**
-   * A loaded store becomes the state, which must have nothing unconfirmed. Its old store is closed and deleted.
-   * A crash leaves the one or the other. Errors: STATE_WRITE.
+   * Makes a loaded store the current one, then closes and deletes the old store. The state must
+   * have no unconfirmed entries. A crash leaves one store or the other in effect. Throws
+   * STATE_WRITE on failure.
    */
   async switchTo(next: Store, checkpointIndex: number): Promise<void> {
     await this.#confirming;
@@ -270,22 +284,22 @@ export class State extends TableReader {
     await this.#generations.removeOthers();
   }
 
-  /** Bytes that a copy takes on the disk. Errors: those of the file system. */
+  /** Returns the disk space that `copyTo` needs. */
   async copyBytes(): Promise<number> {
     return await this.#store.copyBytes();
   }
 
   /**
-   * Copies what is confirmed at some moment into an empty directory, which is to be adopted elsewhere; returns the
-   * file. Errors: STATE_WRITE.
+   * Copies a consistent view of the confirmed state into an empty directory, for `adoptCopy` on
+   * another instance. Returns the path of the file. Throws STATE_WRITE on failure.
    */
   async copyTo(dir: string): Promise<string> {
     return await this.#store.copyTo(dir);
   }
 
   /**
-   * Returns the index of the last entry in the copy of a state whose file lies in `dir`. Errors: STATE_DAMAGED,
-   * STATE_FORMAT, SOURCE_CLUSTER_MISMATCH, STATE_WRITE.
+   * Returns the index of the last entry in the copy in `dir`. Throws STATE_DAMAGED, STATE_FORMAT,
+   * SOURCE_CLUSTER_MISMATCH or STATE_WRITE.
    */
   async indexOfCopy(dir: string): Promise<number> {
     const copy = await Store.open(dir, this.#clusterId, this.#kind);
@@ -294,8 +308,8 @@ export class State extends TableReader {
   }
 
   /**
-   * Makes a copy that stands at entry `index`, newer than ours, the state; nothing may be unconfirmed. Errors: those of
-   * `indexOfCopy`.
+   * Replaces the state with a newer copy, which is at entry `index`. The state must have no
+   * unconfirmed entries.
    */
   async adoptCopy(dir: string, index: number): Promise<void> {
     const place = this.#generations.dirOf(index);
@@ -417,7 +431,10 @@ export class State extends TableReader {
     yield* attachment.toWrites('attachment', attachments, () => PRESENT);
   }
 
-  /** Yields at least one write for each key, so that none of the turns has to look through very many. */
+  /**
+   * Yields at least one write per key, so that the work in each turn of the event loop stays
+   * bounded.
+   */
   *#deletes(keys: readonly ByteString[]): Generator<TableWrite> {
     for (const key of keys) {
       yield { table: 'key', key, value: undefined };
@@ -428,7 +445,7 @@ export class State extends TableReader {
     }
   }
 
-  /** Follows the store's own flushes, which come after each commit. */
+  /** Advances `durable` once the store has finished the flush that follows each commit. */
   #flushSoon(): void {
     if (this.#flushing) return;
     this.#flushing = true;
@@ -438,7 +455,8 @@ export class State extends TableReader {
       .then(() => {
         this.#durable = reached;
       })
-      // A failed flush fails the next commit as well, which reports it; `durable` just stays.
+      // A failed flush also fails the next commit, which reports it. `durable` simply does not
+      // advance.
       .catch(() => undefined)
       .finally(() => {
         this.#flushing = false;
@@ -449,5 +467,8 @@ export class State extends TableReader {
 
 const PRESENT = Buffer.from(EMPTY_BYTES);
 
-/** Most bytes of changes that the destination already has and that wait in memory to be confirmed. */
+/**
+ * When replaying entries that the destination already has, confirm them once the overlay exceeds
+ * this size.
+ */
 export const MAX_SILENT_BYTES = 8 * 1024 * 1024;

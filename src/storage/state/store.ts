@@ -29,19 +29,20 @@ import {
 import { checkStateFile, noteStateSize } from './state-file.ts';
 
 const FORMAT_VERSION = 1;
-/** Format of the state of a source that is not followed by its raft log: its positions are no entries. */
+/** The format version for sources other than raft, whose positions are not raft indexes. */
 const KINDS_FORMAT_VERSION = 2;
 /**
- * Address space for the file, twice what etcd advises as its largest database; beyond it lmdb maps anew. From a small
- * start the library would double it again and again and keep every map: a page read through several maps counts several
- * times as our memory.
+ * The address space reserved for the file: twice etcd's recommended maximum database size. Beyond
+ * it, lmdb remaps. Starting small would make the library double the size repeatedly and keep every
+ * mapping, and a page read through several mappings counts several times towards the process's
+ * memory.
  */
 const MAP_BYTES = 16 * 1024 ** 3;
 
-/** The parts of the state that are small enough to be values. */
+/** The state's metadata: everything that is small enough to keep in memory. */
 export interface Meta {
   readonly position: Position;
-  /** Index of the last checkpoint known to be at the destination; 0 = none. */
+  /** The index of the last checkpoint known to be at the destination; 0 if there is none. */
   readonly checkpointIndex: number;
   readonly revision: number;
   readonly compactRevision: number;
@@ -61,9 +62,11 @@ const NEW_META: Meta = {
 };
 
 /**
- * The embedded store: lmdb with one table per kind. A transaction is visible when `commit` resolves and on
- * disk when `flushed` does; a crash leaves the last committed state, a power cut the last flushed one
- * (lmdb's overlapping sync), each a whole transaction with the index in it.
+ * The state's on-disk store: an lmdb environment with one table each for keys, leases and lease
+ * attachments. A transaction is visible when `commit` resolves, and on disk when `flushed`
+ * resolves. A process crash preserves the last committed transaction, and a power failure the last
+ * flushed one (lmdb's overlapping sync). Either way the data and its position match, because they
+ * are written together.
  */
 export class Store {
   readonly key: OrderedTable;
@@ -75,7 +78,7 @@ export class Store {
   #last: Meta;
   #failure: SyncerError | undefined;
   #copying: Promise<void> | undefined;
-  /** The transaction under way, or the last one. */
+  /** The transaction in flight, or the last one. */
   #writing: Promise<void> = Promise.resolve();
 
   private constructor(
@@ -94,9 +97,11 @@ export class Store {
   }
 
   /**
-   * Errors: STATE_FORMAT, STATE_DAMAGED, STATE_WRITE, SOURCE_CLUSTER_MISMATCH.
+   * Opens or creates a store, and completes any interrupted write. Throws STATE_FORMAT,
+   * STATE_DAMAGED, STATE_WRITE or SOURCE_CLUSTER_MISMATCH.
    *
-   * @param kind the kind of source whose positions the store is to have; undefined = whichever it has
+   * @param kind the kind of source that the store's positions must belong to; undefined to accept
+   *   any
    */
   static async open(dir: string, clusterId: bigint, kind?: SourceKind): Promise<Store> {
     try {
@@ -110,15 +115,16 @@ export class Store {
     try {
       last = await readMeta(meta, clusterId, kind, dir);
     } catch (error) {
-      // Not closed after a failed write: lmdb would wait for its flush without end.
+      // Do not close after a failed write: lmdb would wait forever for its flush.
       if (error instanceof SyncerError) await env.close();
       throw error;
     }
     const store = new Store(dir, env, meta, last);
     try {
       if (await store.#redo()) store.#last = await readMeta(meta, clusterId, kind, dir);
-      // After SIGKILL lmdb shows what was committed and not flushed, and after a reboot it does not (`mdb_pick_meta`): it
-      // has to be on disk before anybody relies on the position. Without a transaction there is nothing to flush.
+      // After SIGKILL, lmdb shows transactions that were committed but not flushed, which a reboot
+      // would lose (`mdb_pick_meta`). They must be on disk before a caller relies on the position.
+      // lmdb flushes only after a transaction, so write one.
       await store.#transaction(() => meta.putSync('opened', new Date().toISOString()));
       if (kind === 'watch') await store.#countByRevisions(clusterId);
       await store.flushed();
@@ -129,7 +135,10 @@ export class Store {
     return store;
   }
 
-  /** Converts the position of a learner's state from an entry to its revision, after which a watch can go on. */
+  /**
+   * Converts a state written by the raft source for use by the watch source, by replacing its raft
+   * index with its revision.
+   */
   async #countByRevisions(clusterId: bigint): Promise<void> {
     const { source = 'raft' } = JSON.parse(
       this.#meta.get('format') ?? '{}',
@@ -137,7 +146,7 @@ export class Store {
     if (source !== 'raft') return;
     const before = this.#last;
     const index = before.position.index === 0 ? 0 : before.revision;
-    // The checkpoint's revision is not known, only whether there was a checkpoint.
+    // The checkpoint's revision is unknown. Record only whether there was a checkpoint.
     const checkpointIndex = Math.min(before.checkpointIndex, 1);
     const meta = { ...before, position: { index, term: 0 }, checkpointIndex };
     await this.#transaction(() => {
@@ -151,14 +160,15 @@ export class Store {
     return this.#last;
   }
 
-  /** Nothing was ever written to its tables. */
+  /** True if all three tables are empty. */
   get isEmpty(): boolean {
     return this.key.count + this.lease.count + this.attachment.count === 0;
   }
 
   /**
-   * Writes a transaction: what `write` does to the tables, and the meta values that changed. It must not throw: lmdb
-   * would commit what was written before. Errors: STATE_WRITE, after which the store takes no more.
+   * Commits one transaction with the table writes of `write` and the metadata that changed. `write`
+   * must not throw, because lmdb would commit its partial writes. Throws STATE_WRITE on failure,
+   * after which the store rejects all writes.
    */
   async commit(meta: Meta, write: () => void): Promise<void> {
     const rows = metaRows(meta, this.#last);
@@ -171,10 +181,10 @@ export class Store {
   }
 
   /**
-   * Commits so many writes that one transaction would stall the event loop: in several, each in a turn of its own. All
-   * writes are stored as redo records before the first is applied, and `open` finishes what a crash has broken off.
-   * Until the last one, readers may find some of the writes beside the meta values from before. Errors: those of
-   * `commit`.
+   * Like `commit`, for so many writes that one transaction would block the event loop. Uses several
+   * transactions, one per turn. All writes are stored as redo records before the first is applied,
+   * and `open` completes them after a crash. Until the last transaction, readers may see some of
+   * the writes together with the old metadata.
    */
   async commitInTurns(meta: Meta, writes: Iterable<TableWrite>): Promise<void> {
     let number = 1;
@@ -182,7 +192,8 @@ export class Store {
       await this.#note(redoName(number), { rows: [], writes: piece });
       number += 1;
     }
-    // From this record on the writes will be applied, if need be by the next open.
+    // This is the commit point: from here on the writes will be applied, if necessary by the next
+    // `open`.
     await this.#note(REDO_COMMIT, { rows: metaRows(meta, this.#last), writes: [] });
     await this.#redo();
     this.#last = meta;
@@ -195,8 +206,8 @@ export class Store {
   }
 
   /**
-   * Applies the redo records, which changes nothing where they were applied before. False when none were committed.
-   * Errors: STATE_DAMAGED, STATE_WRITE.
+   * Applies and deletes the redo records. This is idempotent. Returns false if there was no commit
+   * record.
    */
   async #redo(): Promise<boolean> {
     this.#env.resetReadTxn();
@@ -208,9 +219,9 @@ export class Store {
       const noted = this.#meta.get(name);
       if (noted === undefined) break;
       names.push(name);
-      // Without the commit record not everything was noted: the pieces are only removed.
+      // Without the commit record the chunks are incomplete, so they are only deleted.
       if (commit === undefined) continue;
-      // Before the transaction, which must not throw.
+      // Decode outside the transaction, which must not throw.
       const { writes } = decodeRedo(noted);
       await this.#transaction(() => this.#writeAll(writes));
     }
@@ -234,8 +245,8 @@ export class Store {
   }
 
   /**
-   * Writes a part of a state that is being loaded; meta, and with it the position, comes with the last `commit`.
-   * Errors: STATE_WRITE, after which the store takes no more.
+   * Writes part of a snapshot that is being loaded. The metadata and the position follow in the
+   * final `commit`. Throws STATE_WRITE on failure, after which the store rejects all writes.
    */
   async load(write: () => void): Promise<void> {
     await this.#transaction(write);
@@ -257,12 +268,15 @@ export class Store {
     }
   }
 
-  /** Bytes that a copy takes on the disk. Errors: those of the file system. */
+  /** Returns the disk space that `copyTo` needs. */
   async copyBytes(): Promise<number> {
     return (await stat(join(this.#dir, 'data.mdb'))).size;
   }
 
-  /** Copies what is committed at some moment into an empty directory; returns the file. Errors: STATE_WRITE. */
+  /**
+   * Copies a consistent view of the committed data into an empty directory, and returns the path of
+   * the file. Throws STATE_WRITE on failure.
+   */
   async copyTo(dir: string): Promise<string> {
     try {
       this.#copying = this.#copy(dir);
@@ -274,22 +288,23 @@ export class Store {
   }
 
   /**
-   * Another host opens the transaction that was flushed last, not the newest one (`mdb_pick_meta`): it must not be older
-   * than the one we read, whose pages alone are kept while the file is copied.
+   * Flushes before copying. On another host, lmdb opens the last flushed transaction rather than
+   * the newest (`mdb_pick_meta`). That must not be older than the read transaction, since older
+   * pages may be overwritten during the copy.
    */
   async #copy(dir: string): Promise<void> {
     const reading = this.#env.useReadTransaction();
     try {
       await this.flushed();
-      // With its free pages: in a copy that was compacted, lmdb (3.5.6) ends the process when a transaction frees many
-      // (`mdb_page_alloc`, "key.mv_size > 0").
+      // Do not compact the copy: lmdb 3.5.6 aborts the process when a transaction frees many pages
+      // in a compacted file (`mdb_page_alloc`, "key.mv_size > 0").
       await this.#env.backup(dir, false);
     } finally {
       reading.done();
     }
   }
 
-  /** Resolves when everything committed is on disk. Errors: STATE_WRITE. */
+  /** Resolves when everything committed is on disk. Throws STATE_WRITE on failure. */
   async flushed(): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
     try {
@@ -300,9 +315,10 @@ export class Store {
   }
 
   /**
-   * Gives back the memory that the file is mapped into: every page that was read stays mapped, and counts as ours. For
-   * a caller that alone uses the store and reads through all of it: the tables must not be used meanwhile.
-   * Errors: STATE_WRITE, STATE_DAMAGED, after which the store takes no more.
+   * Reopens the file to release its memory map. Every page that was read stays mapped and counts
+   * towards the process's memory, which matters to a caller that touches the whole store. That
+   * caller must have exclusive use of the store, and must not use the tables until this resolves.
+   * Throws STATE_WRITE or STATE_DAMAGED, after which the store rejects all writes.
    */
   async releaseMapped(): Promise<void> {
     await this.#writing;
@@ -321,7 +337,10 @@ export class Store {
     }
   }
 
-  /** After a failed commit lmdb would wait for its flush without end: what was committed before is on disk. */
+  /**
+   * Flushes and closes the store. Does nothing after a failed commit, because lmdb would wait
+   * forever for its flush. Earlier commits are on disk by then.
+   */
   async close(): Promise<void> {
     if (this.#failure !== undefined) return;
     await this.#copying?.catch(() => undefined);
@@ -344,7 +363,7 @@ interface OpenFile {
   readonly meta: Database<string, string>;
 }
 
-/** Errors: STATE_DAMAGED. */
+/** Throws STATE_DAMAGED if lmdb cannot open the file. */
 function openFile(dir: string): OpenFile {
   try {
     const env = open<Buffer, Buffer>({
@@ -354,10 +373,11 @@ function openFile(dir: string): OpenFile {
       maxDbs: 8,
       mapSize: MAP_BYTES,
       separateFlushed: true,
-      // Neighbours in the tree are not neighbours in the file. When the file is larger than the memory limit, reading ahead
-      // at each page fault evicts the pages that are needed next.
+      // Pages that are adjacent in the tree are not adjacent in the file. If the file exceeds the
+      // memory limit, read-ahead on each page fault evicts the pages that are needed next.
       noReadAhead: true,
-      // With batching, lmdb's internal promise of a batch would be rejected unhandled when a commit fails.
+      // With batching, a failed commit would cause an unhandled rejection of lmdb's internal batch
+      // promise.
       eventTurnBatching: false,
       permissionsMode: 0o600,
     } as Parameters<typeof open>[0]) as RootDatabase<Buffer, Buffer>;
@@ -365,7 +385,7 @@ function openFile(dir: string): OpenFile {
   } catch (error) {
     throw new SyncerError(
       'STATE_DAMAGED',
-      `can't open ${dir}: ${errorText(error)}`,
+      `could not open ${dir}: ${errorText(error)}`,
       {},
       { cause: error },
     );
@@ -380,7 +400,10 @@ function openTable(env: RootDatabase<Buffer, Buffer>, name: string): Database<Bu
   } as DatabaseOptions & { name: string });
 }
 
-/** lmdb rejects a failed transaction with an error that holds a promise, which is rejected with the cause. */
+/**
+ * Extracts the cause of a failed transaction. lmdb's error holds a promise that is rejected with
+ * it.
+ */
 async function commitCause(error: unknown): Promise<unknown> {
   if (!(error instanceof Error) || !('commitError' in error)) return error;
   const none = Symbol('none');
@@ -408,18 +431,18 @@ async function readMeta(
     const { version, cluster, source = 'raft' } = JSON.parse(format) as StateFormat;
     const known = source === 'raft' ? FORMAT_VERSION : KINDS_FORMAT_VERSION;
     if (version !== known) {
-      const text = `${dir} has format ${version}, this is ${known}`;
+      const text = `${dir} has format version ${version}, but this release requires version ${known}`;
       throw new SyncerError('STATE_FORMAT', text);
     }
     const isTaken = source === 'raft' && kind === 'watch';
     if (kind !== undefined && source !== kind && !isTaken) {
-      const text = `${dir} was written with --source=${source}, this is --source=${kind}`;
+      const text = `${dir} was written with --source=${source} and cannot be used with --source=${kind}`;
       throw new SyncerError('STATE_FORMAT', text);
     }
     if (cluster !== id) {
       throw new SyncerError(
         'SOURCE_CLUSTER_MISMATCH',
-        `${dir} belongs to cluster ${cluster}, the source is ${id}`,
+        `${dir} belongs to cluster ${cluster}, but the source is cluster ${id}`,
       );
     }
     const position = db.get('position');
@@ -439,7 +462,7 @@ async function readMeta(
 interface StateFormat {
   readonly version: number;
   readonly cluster: string;
-  /** Left out where it is raft. */
+  /** Omitted for the raft source. */
   readonly source?: SourceKind;
 }
 
@@ -455,7 +478,7 @@ function decodeWith<T>(text: string | undefined, decode: (text: string) => T, in
   return text === undefined ? initial : decode(text);
 }
 
-/** The small values that differ from those before, and the position, as they are written. */
+/** Encodes the position, and the metadata that differs from `before`, as rows of the meta table. */
 function metaRows(meta: Meta, before: Meta): readonly MetaRow[] {
   const rows: MetaRow[] = [['position', encodePosition(meta)]];
   if (meta.auth !== before.auth) rows.push(['auth', encodeAuth(meta.auth)]);
@@ -483,7 +506,7 @@ function decodePosition(
 function writeError(error: unknown): SyncerError {
   return new SyncerError(
     'STATE_WRITE',
-    `can't write the state: ${errorText(error)}`,
+    `could not write the state: ${errorText(error)}`,
     {},
     { cause: error },
   );

@@ -21,10 +21,10 @@ export async function checkViewsAgree(plane: ControlPlane, results: Results): Pr
   const stale = await converge(async () =>
     differences((await client.report()).informer.objects, await listConfigMaps(standbyApi)),
   );
-  results.none('differences of the informer from a fresh list', stale);
+  results.none('differences between the informer and a fresh list', stale);
   const listed = pluck(await listConfigMaps(standbyApi), 'resourceVersion');
   const stored = await etcd.standbyRevisions(`/registry/configmaps/${NAMESPACE}/`);
-  results.none('differences of that list from etcd', differences(listed, stored));
+  results.none('differences between that list and etcd', differences(listed, stored));
   results.figure('ConfigMaps compared', Object.keys(stored).length);
 }
 
@@ -35,7 +35,7 @@ export async function checkControllersWork(
 ): Promise<void> {
   await scale(standbyApi, replicas);
   const problems = await converge(() => unreconciled(standbyApi, replicas));
-  results.none(`work left undone after scaling to ${replicas} Pods`, problems);
+  results.none(`unreconciled after scaling to ${replicas} Pods`, problems);
 }
 
 /** The informer's requests between two reports. */

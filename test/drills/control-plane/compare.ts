@@ -37,7 +37,10 @@ export async function converge(problems: () => Promise<string[]>): Promise<strin
   }
 }
 
-/** For a precondition, without which the rest of a scenario would prove nothing. */
+/**
+ * Like `converge`, but throws on timeout. Use it for preconditions that the rest of a scenario
+ * depends on.
+ */
 export async function mustConverge(what: string, problems: () => Promise<string[]>): Promise<void> {
   const remaining = await converge(problems);
   if (remaining.length > 0)

@@ -10,7 +10,7 @@ import { createClusterPki, createEtcdPki, writeKubeconfig } from './pki.ts';
 import type { Resources } from './resources.ts';
 import { createWorkload, NAMESPACE, scale, unreconciled } from './workload.ts';
 
-/** Of the Deployment when a scenario begins. */
+/** The Deployment's replica count when a scenario begins. */
 export const INITIAL_REPLICAS = 2;
 
 export interface Programs {

@@ -18,7 +18,7 @@ interface Scenario {
   run(plane: ControlPlane, results: Results): Promise<void>;
 }
 
-/** Each gets a new control plane. */
+/** Each scenario gets a new control plane. */
 const SCENARIOS: readonly Scenario[] = [
   { name: 'planned move', run: plannedMove },
   { name: 'early failover', run: earlyFailover, sourceElectionTimeoutMs: 10_000 },
@@ -32,7 +32,7 @@ const controllerManager = findProgram('KUBE_CONTROLLER_MANAGER_BIN', ['kube-cont
 
 export const controlPlane: Drill = {
   name: 'control-plane',
-  about: 'replica mode under kube-apiserver and kube-controller-manager: a planned move, failovers',
+  about: 'replica mode under kube-apiserver and kube-controller-manager: switchover and failovers',
   lacking: () => [
     ...(apiServer === undefined ? ['kube-apiserver'] : []),
     ...(controllerManager === undefined ? ['kube-controller-manager'] : []),

@@ -93,7 +93,7 @@ export class EtcdSites {
     await this.#pair.syncer.caughtUp(CATCH_UP_MS);
   }
 
-  /** Nothing passes between the source and etcd-syncer any more, and neither side is notified. */
+  /** Silently blocks all traffic between the source and etcd-syncer. */
   partition(): void {
     for (const link of this.#links) link.set({ holds: 'both' });
   }
@@ -114,7 +114,7 @@ export class EtcdSites {
     return /"Leader" : [1-9]/.test(fields);
   }
 
-  /** The mod revision of each key at the standby, by the rest of the key after `prefix`. */
+  /** The mod revision of each key at the standby, indexed by the key without `prefix`. */
   async standbyRevisions(prefix: string): Promise<Record<string, string>> {
     const json = await this.#standbyCtl(['get', '--prefix', prefix, '-w', 'json']);
     const { kvs = [] } = JSON.parse(json) as { kvs?: { key: string; mod_revision: number }[] };

@@ -32,7 +32,10 @@ export async function lateFailover(plane: ControlPlane, results: Results): Promi
   await failOver(plane, results, replicated);
 }
 
-/** Kills the source's site after clients have seen writes that the standby lacks. Returns what the standby has. */
+/**
+ * Kills the source's site after clients have seen writes that the standby lacks. Returns the
+ * replicated ConfigMaps.
+ */
 async function loseSourceSite(plane: ControlPlane, results: Results): Promise<ConfigMaps> {
   const { etcd, sourceApi, standbyApi, client, loadBalancer } = plane;
   await client.pause();
@@ -68,9 +71,9 @@ async function failOver(
   const { exitCode, status } = await etcd.promote(['--accept-loss']);
   if (exitCode !== 0) throw new Error(`promote exited with ${exitCode}: ${JSON.stringify(status)}`);
   const promotedMs = performance.now();
-  results.figure('seconds that the promotion took', status.seconds?.toFixed(1) ?? 'not reported');
+  results.figure('seconds to promote', status.seconds?.toFixed(1) ?? 'not reported');
   results.none(
-    'warnings of promote',
+    'promotion warnings',
     status.warnings.map(warning => JSON.stringify(warning)),
   );
   await standbyApi.ready();
@@ -80,16 +83,17 @@ async function failOver(
   const seconds = (performance.now() - promotedMs) / 1_000;
   results.figure('seconds from the promotion to the end of that check', seconds.toFixed(1));
   results.none(
-    'differences of a fresh list from the state at the partition',
+    'differences between a fresh list and the state at the partition',
     differences(await listConfigMaps(standbyApi), replicated),
   );
   const requests = requestsBetween(atSource, await client.report());
-  results.figure('requests of the informer', requests.join(', '));
+  results.figure('informer requests', requests.join(', '));
 
   await client.write(60);
   await client.pause();
   await checkViewsAgree(plane, prefixed(results, 'after new writes'));
-  // Fewer than the lost scaling had: a controller that still caches the lost Pods would not create another.
+  // Fewer Pods than the lost scale-up created: a controller that still caches those Pods would not
+  // create another.
   await checkControllersWork(plane, results, INITIAL_REPLICAS + 1);
   results.figure('restarts of the controller manager', controllerManager.exits.length);
 }

@@ -15,7 +15,7 @@ export interface EtcdPki {
   readonly syncer: Identity;
 }
 
-/** What both sites share, because they serve one Kubernetes cluster. */
+/** The credentials that both sites share, because they serve one Kubernetes cluster. */
 export interface ClusterPki {
   readonly apiServer: Identity;
   readonly admin: Identity;

@@ -1,4 +1,4 @@
-/** Disposes what was added, in reverse order. Node.js 20 has no AsyncDisposableStack. */
+/** Disposes of its resources in reverse order. Node.js 20 has no AsyncDisposableStack. */
 export class Resources implements AsyncDisposable {
   readonly #items: (Disposable | AsyncDisposable)[] = [];
 

@@ -36,7 +36,7 @@ export async function scale(api: ApiServer, replicas: number): Promise<void> {
   await api.send('PATCH', `${APPS}/deployments/web`, { spec: { replicas } });
 }
 
-/** What the controllers have yet to do for the Deployment to have `replicas`. */
+/** Lists what the controllers still have to reconcile before the Deployment has `replicas` Pods. */
 export async function unreconciled(api: ApiServer, replicas: number): Promise<string[]> {
   const { status } = await api.get<{ status: { replicas?: number } }>(`${APPS}/deployments/web`);
   const replicaSets = (await api.get<List>(`${APPS}/replicasets`)).items.length;

@@ -12,7 +12,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** Answers nothing, and counts who connects. */
+/** Starts a server that never responds, and counts its connections. */
 async function silentServer() {
   let connections = 0;
   const server = createServer();
@@ -32,7 +32,7 @@ async function connected(client: Client): Promise<void> {
   );
 }
 
-test('one name may stand for several members: after a failure it is connected to anew, not for each call', async () => {
+test('reconnects after a failure, since a name may lead to several members, but not once per failed call', async () => {
   const { url, connections } = await silentServer();
   const endpoints = new Endpoints([url], undefined);
   onTestFinished(() => endpoints.disconnect());
@@ -49,7 +49,7 @@ test('one name may stand for several members: after a failure it is connected to
   expect(connections()).toBe(2);
 });
 
-test('of several endpoints the next one is taken at once, unless another call has turned to it', async () => {
+test('fails over to the next endpoint at once, unless another call already has', async () => {
   const [a, b] = [await silentServer(), await silentServer()];
   const endpoints = new Endpoints([a.url, b.url], undefined);
   onTestFinished(() => endpoints.disconnect());
@@ -64,7 +64,7 @@ test('of several endpoints the next one is taken at once, unless another call ha
   expect([a.connections(), b.connections()]).toEqual([2, 1]);
 });
 
-test('a connection that takes longer than a call has is not begun anew', async () => {
+test('does not restart a connection attempt that outlasts the deadline of a call', async () => {
   const { url, connections } = await silentServer();
   const endpoints = new Endpoints([url], undefined);
   onTestFinished(() => endpoints.disconnect());
@@ -76,11 +76,11 @@ test('a connection that takes longer than a call has is not begun anew', async (
   expect(connections()).toBe(1);
 });
 
-test('a connection that a member took and never answered on is given up, for one to whoever is there now', async () => {
+test('replaces a connection that was accepted but never answered', async () => {
   const member = createServer();
   const taken: Socket[] = [];
   const listener = createTcpServer(socket => {
-    // The first one hangs, and nothing tells that it is gone.
+    // The first connection hangs, with no sign that the member is gone.
     if (taken.push(socket) > 1) member.emit('connection', socket);
   });
   await new Promise<void>(resolve => listener.listen(0, '127.0.0.1', resolve));

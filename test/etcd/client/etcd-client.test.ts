@@ -3,7 +3,7 @@ import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { fakeMember } from '../../mirror/check/fake-member.ts';
 
-test('a token that a server restored from a backup waits for in vain is renewed', async () => {
+test('renews a token on which a server restored from a backup hangs', async () => {
   let logins = 0;
   const logIn = (): Uint8Array => {
     logins += 1;

@@ -4,8 +4,8 @@ import type { ErrorCode } from '../../../src/base/errors/error-codes.ts';
 type Statuses = readonly (keyof typeof status)[];
 
 /**
- * All that api/v3rpc/rpctypes/error.go has in etcd 3.4.23, 3.5.16, 3.5.30, 3.6.14 and 3.7.1, with the statuses that members
- * give it, by what it is for us.
+ * Every error in api/v3rpc/rpctypes/error.go of etcd 3.4.23, 3.5.16, 3.5.30, 3.6.14 and 3.7.1, with
+ * the gRPC statuses that members send it with, grouped by the error code that it maps to.
  */
 export const ETCD_TEXTS: readonly (readonly [ErrorCode, Statuses, text: string])[] = [
   [

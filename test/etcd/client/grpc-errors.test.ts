@@ -8,7 +8,7 @@ function refusal(code: status, details: string): ServiceError {
 }
 
 test.each([
-  // What etcd gives no status of its own comes as UNKNOWN.
+  // Errors to which etcd assigns no status arrive as UNKNOWN.
   [status.UNKNOWN, 'raft proposal dropped', false],
   [status.UNKNOWN, 'raft: stopped', false],
   [status.UNKNOWN, 'etcdserver: request timed out, leader transfer took too long', false],
@@ -16,7 +16,7 @@ test.each([
   [status.RESOURCE_EXHAUSTED, 'Received message larger than max (140000000 vs 134217728)', false],
   [status.UNAVAILABLE, 'etcdserver: leader changed', true],
   [status.FAILED_PRECONDITION, 'etcdserver: rpc not supported for learner', true],
-])('%i %s passes: tried again, elsewhere: %s', (code, details, isElsewhere) => {
+])('%i %s is retried (on another endpoint: %s)', (code, details, isElsewhere) => {
   const error = refusal(code, details);
   expect(fromGrpcError(error, 'KV/Txn', 'http://one').code).toBe('DEST_UNREACHABLE');
   expect(isConnectionTrouble(error)).toBe(isElsewhere);
@@ -25,13 +25,13 @@ test.each([
 test.each([
   [status.DATA_LOSS, 'etcdserver: corrupt cluster', 'DEST_CORRUPT'],
   [status.FAILED_PRECONDITION, 'etcdserver: role name not found', 'DEST_REFUSED'],
-])('%i %s: %s, and SOURCE_REFUSED at the source', (code, details, ours) => {
+])('%i %s maps to %s, or to SOURCE_REFUSED at the source', (code, details, ours) => {
   const error = refusal(code, details);
   expect(fromGrpcError(error, 'KV/Txn', 'http://one').code).toBe(ours);
   expect(fromGrpcError(error, 'KV/Txn', 'http://one', 'source').code).toBe('SOURCE_REFUSED');
 });
 
-test.each(ETCD_TEXTS)('%s %j %s: the same when a proxy says it', (ours, statuses, text) => {
+test.each(ETCD_TEXTS)('%s is the code for %j %s, also when a proxy relays it', (ours, statuses, text) => {
   for (const name of [...statuses, 'UNKNOWN'] as const) {
     const error = refusal(status[name], text);
     expect(fromGrpcError(error, 'KV/Txn', 'http://proxy').code, name).toBe(ours);
@@ -39,10 +39,10 @@ test.each(ETCD_TEXTS)('%s %j %s: the same when a proxy says it', (ours, statuses
 });
 
 test.each([
-  // Members say these without a status of their own.
+  // Members send these without a specific status.
   [status.UNKNOWN, 'etcdserver: request cancelled', 'DEST_UNREACHABLE'],
   [status.UNKNOWN, 'not a primary lessor', 'DEST_UNREACHABLE'],
-  // The client inside `etcd grpc-proxy`, and balancers of HTTP.
+  // These come from the client inside `etcd grpc-proxy`, and from HTTP load balancers.
   [status.UNKNOWN, 'etcdclient: no available endpoints', 'DEST_UNREACHABLE'],
   [status.UNKNOWN, 'Received HTTP status code 500', 'DEST_UNREACHABLE'],
   [status.UNKNOWN, 'Received HTTP status code 413', 'DEST_LIMITS', 'client_max_body_size'],
@@ -52,7 +52,7 @@ test.each([
     'DEST_LIMITS',
     '--max-send-bytes',
   ],
-])('%i %s on the way to the members: %s', (code, text, ours, hint = '') => {
+])('%i %s, from a member or a proxy, maps to %s', (code, text, ours, hint = '') => {
   const error = fromGrpcError(refusal(code, text), 'KV/Txn', 'http://proxy');
   expect(error.code).toBe(ours);
   expect(error.message).toContain(hint);
@@ -64,7 +64,7 @@ test.each([
     'connect ECONNREFUSED 127.0.0.1:1',
   ],
   ['timed out. Resolution note: no such name', 'timed out (no such name)'],
-])('why there is no connection stands there without the frame of grpc-js: %s', (reason, said) => {
+])('reports the cause of a connection failure without the grpc-js boilerplate: %s', (reason, said) => {
   const details = `No connection established. Last error: ${reason}`;
   const error = refusal(status.UNAVAILABLE, details);
   expect(fromGrpcError(error, 'KV/Txn', 'http://one').message).toBe(`http://one KV/Txn: ${said}`);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FrameReader, frame } from '../../../src/etcd/client/grpc-frames.ts';
 
-test('messages come out whole however their bytes are split', () => {
+test('reassembles messages however their bytes are split', () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 20 }));
   const sizes = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 });
   const property = fc.property(messages, sizes, (sent, chunkSizes) => {
@@ -22,6 +22,6 @@ test('messages come out whole however their bytes are split', () => {
 test.each([
   ['too large', [0, 255, 255, 255, 255], 'larger than max (4294967295 vs 20)'],
   ['compressed', [1, 0, 0, 0, 1], 'compressed'],
-])('a message that is %s is refused at its prefix', (_, prefix, text) => {
+])('rejects a message that is %s as soon as its prefix arrives', (_, prefix, text) => {
   expect(() => new FrameReader(20).push(Buffer.from(prefix), () => undefined)).toThrow(text);
 });

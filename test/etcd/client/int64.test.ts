@@ -3,7 +3,7 @@ import Long from 'long';
 import { expect, test } from 'vitest';
 import { toBigInt, toId, toLong } from '../../../src/etcd/client/int64.ts';
 
-test('all 64 bits come through, both ways, signed and unsigned', () => {
+test('preserves all 64 bits in both directions, signed and unsigned', () => {
   fc.assert(
     fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }), value => {
       const signed = BigInt.asIntN(64, value);
@@ -17,6 +17,6 @@ test('all 64 bits come through, both ways, signed and unsigned', () => {
   );
 });
 
-test('what is absent is 0', () => {
+test('converts an absent value to 0', () => {
   expect([undefined, null, 0, Long.ZERO].map(toBigInt)).toEqual([0n, 0n, 0n, 0n]);
 });

@@ -13,10 +13,10 @@ import { FaultLink } from '../../kit/fault-link.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ line }) => line === '3.5') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
-test('calls by HTTP/2 alone: certificates, a user, refusals and a restart are as with those of gRPC', async () => {
+test('the plain HTTP/2 client handles certificates, auth, errors and a restart like the gRPC client', async () => {
   using certs = new CertificateFolder();
   const authority = await Authority.create('the authority');
   const ca = certs.write('ca.crt', authority.pem);
@@ -56,7 +56,7 @@ test('calls by HTTP/2 alone: certificates, a user, refusals and a restart are as
     await member?.stop('SIGKILL');
     await expect(touch('there')).rejects.toMatchObject({ code: 'DEST_UNREACHABLE' });
     member?.start();
-    // Its tokens are unknown after that.
+    // The restart invalidates the member's auth tokens.
     await expect
       .poll(() => touch('there').then(() => 'done', String), { timeout: 30_000 })
       .toBe('done');
@@ -66,7 +66,7 @@ test('calls by HTTP/2 alone: certificates, a user, refusals and a restart are as
   await expect(touch('there')).rejects.toThrow('the client is closed');
 }, 120_000);
 
-test('a connection to a member without a leader is replaced, since its address may lead to others', async () => {
+test('replaces a connection to a member without a leader, since its address may lead to other members', async () => {
   await using broken = await EtcdCluster.start({ programs, size: 2 });
   await using healthy = await EtcdCluster.start({ programs });
   await using link = await FaultLink.start(healthy.endpoints[0]);

@@ -16,7 +16,7 @@ const KINE: Record<string, Uint8Array> = {
 };
 
 test.each([true, false])(
-  'kine is refused as a source, by name (HTTP/2 alone: %s)',
+  'refuses kine as a source, and names it in the error (plain HTTP/2: %s)',
   async usesHttp2 => {
     const server = createServer((request, response) => {
       response.setHeader('content-type', 'application/grpc');

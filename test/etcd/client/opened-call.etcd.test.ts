@@ -13,7 +13,10 @@ interface Login {
   readonly password?: string;
 }
 
-/** A client as the writer's: the stream of the next transaction is open while nothing is to be sent. */
+/**
+ * Creates a client like the writer's, which opens the stream for the next transaction while it is
+ * idle.
+ */
 function clientOf(endpoint: string, { user, password }: Login = {}): EtcdClient {
   const login = { user, password, tls: undefined };
   return new EtcdClient({
@@ -32,16 +35,16 @@ async function put(client: EtcdClient, key: string, value = ''): Promise<void> {
 
 async function putAndOpenNext(client: EtcdClient, key: string): Promise<void> {
   await put(client, key);
-  // It is opened in a later turn of the event loop than the answer's.
+  // The next stream opens in a later turn of the event loop than the response.
   for (let i = 0; i < 3; i += 1) await new Promise(resolve => setImmediate(resolve));
 }
 
-/** A process goes on for a moment after it was told to stop. */
+/** Puts until a call fails. A process keeps running for a moment after SIGSTOP is sent. */
 async function putForever(client: EtcdClient, key: string): Promise<never> {
   for (;;) await put(client, key);
 }
 
-/** Some calls may fail on what was there before; then they work again. */
+/** Retries a put until it succeeds. The first calls may still fail on the old connection. */
 async function worksAgain(client: EtcdClient, key: string): Promise<void> {
   for (;;) {
     try {
@@ -53,8 +56,8 @@ async function worksAgain(client: EtcdClient, key: string): Promise<void> {
   }
 }
 
-describe.each(await releasesForLongSuites(1))('a stream that waits, etcd $version', programs => {
-  test('each request has its own answer, one after the other and many at once', async () => {
+describe.each(await releasesForLongSuites(1))('preopened streams, etcd $version', programs => {
+  test('sequential and concurrent requests each get their own response', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     const client = clientOf(cluster.endpoints[0] ?? '');
     for (let i = 0; i < 5; i += 1) await putAndOpenNext(client, `one-${i}`);
@@ -67,7 +70,7 @@ describe.each(await releasesForLongSuites(1))('a stream that waits, etcd $versio
     client.close();
   });
 
-  test('a stop ends a request that would have a minute', async () => {
+  test('an abort cancels a request long before its deadline', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     const [member] = cluster.members;
     const client = clientOf(cluster.endpoints[0] ?? '');
@@ -82,7 +85,7 @@ describe.each(await releasesForLongSuites(1))('a stream that waits, etcd $versio
     client.close();
   }, 10_000);
 
-  test('its connection is reset, its server ends or stands still: the next ones go on', async () => {
+  test('recovers after a connection reset, a server crash and a server freeze', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     const [member] = cluster.members;
     await using link = await FaultLink.start(cluster.endpoints[0] ?? '');
@@ -103,7 +106,7 @@ describe.each(await releasesForLongSuites(1))('a stream that waits, etcd $versio
     client.close();
   });
 
-  test('the rights of when it was opened do not count, those of the request do', async () => {
+  test('uses the permissions at the time of the request, not of opening the stream', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     const endpoint = cluster.endpoints[0] ?? '';
     const admin = new Etcd3({ hosts: [endpoint] });
@@ -116,7 +119,7 @@ describe.each(await releasesForLongSuites(1))('a stream that waits, etcd $versio
     const root = new Etcd3({ hosts: [endpoint], auth: { username: 'root', password: 'secret' } });
     const client = clientOf(endpoint, { user: 'writer', password: 'secret' });
     await putAndOpenNext(client, 'a');
-    // The token that the stream was opened with is one of an older revision of users and roles.
+    // The stream was opened with a token that now has an old auth revision.
     await root.role('other').create();
     await putAndOpenNext(client, 'renewed');
     await root.user('writer').removeRole('root');

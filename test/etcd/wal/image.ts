@@ -1,6 +1,9 @@
 import { crc32c } from '../../storage/snapshot/crc32c.ts';
 
-/** walpb and raftpb messages by hand: nothing of the reader's own code is in what it reads. */
+/**
+ * The walpb and raftpb messages are encoded here directly, so that the test input shares no code
+ * with the reader.
+ */
 const varint = (value: number | bigint): number[] => {
   const bytes: number[] = [];
   let rest = BigInt(value);
@@ -14,12 +17,12 @@ const bytesField = (number: number, value: Uint8Array): number[] => [
   ...value,
 ];
 
-/** Writes the files of a member's log, with the checksum going on from file to file. */
+/** Builds the files of a member's WAL. The checksum is chained from one file to the next. */
 export class WalImage {
   #crc = 0;
   #frames: Buffer[] = [];
 
-  /** Begins a file: the checksum so far, then who the log belongs to. */
+  /** Starts a file with the running checksum, followed by the member and cluster IDs. */
   begin(): this {
     this.#frames = [];
     if (this.#crc !== 0) this.#frame(4, Buffer.alloc(0), this.#crc);
@@ -49,12 +52,12 @@ export class WalImage {
     return this;
   }
 
-  /** Where the next frame begins. */
+  /** The offset of the next frame. */
   get length(): number {
     return Buffer.concat(this.#frames).length;
   }
 
-  /** The file, with zeros behind as members allocate them. */
+  /** Returns the file, followed by zeros like those that members preallocate. */
   bytes(zeros = 4096): Buffer {
     return Buffer.concat([...this.#frames, Buffer.alloc(zeros)]);
   }

@@ -13,19 +13,22 @@ import { CommandError, runCommand } from '../../kit/run-command.ts';
 import { MemberClient } from '../../oracle/client.ts';
 
 const releases = await availableReleases();
-if (releases.length === 0) throw new Error('no etcd could be had: see `npm run etcd`');
+if (releases.length === 0) throw new Error('no etcd release is available: see `npm run etcd`');
 
-/** Every line's log is read in test/oracle, too; in CI two minor versions are enough for two files. */
+/**
+ * test/oracle also reads the WAL of every minor version, so in CI two are enough for the two-file
+ * case.
+ */
 const chosen = RUNS_ALL_LINES
   ? releases
   : releases.filter((_, i) => i === 0 || i === releases.length - 1);
 
-/** Sizes of the values, in bytes; together more than a file of 64 MiB. */
+/** Together the values exceed one WAL file of 64 MiB. */
 const VALUES = 52;
 const VALUE_BYTES = 1_400_000;
 
 describe.each(chosen)('etcd $version', programs => {
-  test('the log of a member that was killed, in two files, is read by the reader and the command; damaged, up to where it is whole, or not at all', async () => {
+  test('the reader and log dump read the two-file WAL of a killed member, stop at a torn tail and reject corruption', async () => {
     await using cluster = await EtcdCluster.start({ programs, flags: ['--max-wals=0'] });
     const [member] = cluster.members;
     if (member === undefined) throw new Error('no member');
@@ -38,7 +41,7 @@ describe.each(chosen)('etcd $version', programs => {
           value: Buffer.alloc(VALUE_BYTES, key),
         });
       }
-      // While the member runs.
+      // The WAL is also readable while the member is running.
       expect((await WalDirectory.open(member.dataDir)).lastIndex).toBeGreaterThan(VALUES);
       await member.stop('SIGKILL');
     } finally {
@@ -68,7 +71,10 @@ describe.each(chosen)('etcd $version', programs => {
   });
 });
 
-/** The same files, cut off in the last of the large entries, as by a crash, then with a changed bit far before it. */
+/**
+ * Dumps the WAL after truncating it within the last large entry, as a crash would, and again after
+ * flipping a bit much earlier.
+ */
 async function dumpDamaged(dataDir: string, whole: readonly Printed[]): Promise<void> {
   const wal = join(dataDir, 'member', 'wal');
   const [first = '', second = ''] = readdirSync(wal)

@@ -4,7 +4,9 @@ import { WalDirectory } from '../../../src/etcd/wal/wal-directory.ts';
 import { Folder } from '../../storage/snapshot/file.ts';
 import { fileName, WalImage } from './image.ts';
 
-/** Index, term and data of all entries; or the code and message that reading failed with. */
+/**
+ * Returns the term, index and data of every entry, or the error code and message if reading fails.
+ */
 async function entriesOf(folder: Folder): Promise<string[] | string> {
   try {
     const wal = await WalDirectory.open(folder.dir);
@@ -22,8 +24,8 @@ async function entriesOf(folder: Folder): Promise<string[] | string> {
 const three = (): WalImage =>
   new WalImage().begin().snapshot(0, 0).entry(1, 1, 'a').entry(2, 1, 'bb').state(1, 2);
 
-describe('a log of one file', () => {
-  test('is read with who wrote it and what was committed', async () => {
+describe('a WAL of one file', () => {
+  test('yields its member ID, cluster ID, commit index and entries', async () => {
     using folder = new Folder();
     folder.write(three().entry(3, 2, 'c').bytes(), fileName(0, 0));
     const wal = await WalDirectory.open(folder.dir);
@@ -33,19 +35,19 @@ describe('a log of one file', () => {
     expect(await entriesOf(folder)).toEqual(['1/1 a', '1/2 bb', '2/3 c']);
   });
 
-  test('entries replace those of their index and all behind', async () => {
+  test('lets an entry replace the one at its index and all later ones', async () => {
     using folder = new Folder();
     folder.write(three().entry(3, 1, 'old').entry(2, 2, 'new').bytes(), fileName(0, 0));
     expect(await entriesOf(folder)).toEqual(['1/1 a', '2/2 new']);
   });
 
-  test('a snapshot stands in for the entries before it', async () => {
+  test('lets a snapshot replace the entries before it', async () => {
     using folder = new Folder();
     folder.write(three().snapshot(90, 3).entry(91, 3, 'z').bytes(), fileName(0, 0));
     expect(await entriesOf(folder)).toEqual(['3/91 z']);
   });
 
-  test('a hole without a snapshot is damage', async () => {
+  test('is damaged if it has a gap without a snapshot', async () => {
     using folder = new Folder();
     const image = three();
     const at = image.length;
@@ -55,7 +57,7 @@ describe('a log of one file', () => {
     );
   });
 
-  test('cut off anywhere in its last record, it ends before it', async () => {
+  test('ends before its last record if that is truncated at any point', async () => {
     using folder = new Folder();
     const image = three();
     const before = image.length;
@@ -68,7 +70,7 @@ describe('a log of one file', () => {
     expect(await entriesOf(folder)).toHaveLength(3);
   });
 
-  test('a sector of zeros in its last record is a torn write', async () => {
+  test('treats a sector of zeros in its last record as a torn write', async () => {
     using folder = new Folder();
     const bytes = three().entry(3, 1, 'x'.repeat(2_000)).bytes();
     bytes.fill(0, 1_024, 1_536);
@@ -76,7 +78,7 @@ describe('a log of one file', () => {
     expect(await entriesOf(folder)).toEqual(['1/1 a', '1/2 bb']);
   });
 
-  test('a changed bit anywhere in the records is damage, or the end where a length is gone', async () => {
+  test('never yields a wrong entry after a bit flip, and silently loses at most the last record', async () => {
     using folder = new Folder();
     const image = three().entry(3, 1, 'cc').entry(4, 1, 'dd');
     const bytes = image.bytes();
@@ -89,17 +91,17 @@ describe('a log of one file', () => {
       const outcome = await entriesOf(folder);
       if (typeof outcome === 'string') expect(outcome).toMatch(/^WAL_DAMAGED: .*: offset \d+: /);
       else {
-        // Never a wrong entry: at most the end is missing. Padding may say anything.
+        // At most the tail is missing. A flip in the padding has no effect.
         expect(outcome).toEqual(whole.slice(0, outcome.length));
         if (outcome.length < whole.length) silent.push(at);
       }
     }
-    // Left open: an unfinished last record, and one whose fields can't be told from one.
+    // Undetectable: damage that makes the last record look like an unfinished write.
     expect(silent.filter(at => at < image.length - 32)).toEqual([]);
   });
 });
 
-describe('a log of several files', () => {
+describe('a WAL of several files', () => {
   const files = (): [string, Buffer][] => {
     const image = new WalImage().begin().entry(1, 1, 'a').entry(2, 1, 'b');
     const first = image.bytes(0);
@@ -112,26 +114,26 @@ describe('a log of several files', () => {
     ];
   };
 
-  test('is one row of entries, its checksum going on', async () => {
+  test('yields one sequence of entries, with the checksum chained across files', async () => {
     using folder = new Folder();
     for (const [name, bytes] of files()) folder.write(bytes, name);
     expect(await entriesOf(folder)).toEqual(['1/1 a', '1/2 b', '1/3 c', '1/4 d']);
   });
 
-  test('may have lost its first files, which members remove', async () => {
+  test('is readable after the member has purged its first files', async () => {
     using folder = new Folder();
     for (const [name, bytes] of files().slice(1)) folder.write(bytes, name);
     expect(await entriesOf(folder)).toEqual(['1/3 c', '1/4 d']);
   });
 
-  test('is damaged when one in the middle is missing', async () => {
+  test('is damaged if a file in the middle is missing', async () => {
     using folder = new Folder();
     const [first, , third] = files();
     for (const file of [first, third]) if (file !== undefined) folder.write(file[1], file[0]);
     expect(await entriesOf(folder)).toMatch(/^WAL_DAMAGED: .*offset 0: the file before it/);
   });
 
-  test('is damaged when one before the last is cut off, or follows another', async () => {
+  test('is damaged if a file before the last is truncated or comes from another WAL', async () => {
     using folder = new Folder();
     const [first, second, third] = files();
     if (first === undefined || second === undefined || third === undefined) throw new Error();
@@ -144,7 +146,7 @@ describe('a log of several files', () => {
   });
 });
 
-test('a folder without a log says so', async () => {
+test('reports a directory that contains no WAL', async () => {
   using folder = new Folder();
   expect(await entriesOf(folder)).toMatch(/^WAL_READ: .*there are no .wal files/);
   const outcome = await WalDirectory.open(folder.path('nowhere')).catch(toSyncerError);

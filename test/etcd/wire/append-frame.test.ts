@@ -8,7 +8,7 @@ import { type Message, MessageType } from '../../../src/etcd/wire/types.ts';
 const position = fc.maxSafeNat().map(number => number % 2 ** 48);
 const id = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });
 
-test('a frame is read as the message that it was made of', () => {
+test('an encoded append frame decodes to the original message', () => {
   const heads = fc.record({ to: id, from: id, term: position, index: position, commit: position });
   const data = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 5 });
   fc.assert(

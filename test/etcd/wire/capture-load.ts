@@ -4,7 +4,7 @@ import type { EtcdCluster } from '../../kit/cluster.ts';
 const LEASE = '7587850000000000001';
 const SHORT_LEASE = '7587850000000000002';
 
-/** A short load with a request of every kind that the client API can put into the log. */
+/** A short workload with every kind of request that the client API can put into the log. */
 export class CaptureLoad {
   readonly #cluster: EtcdCluster;
   readonly #client: Etcd3;
@@ -23,7 +23,7 @@ export class CaptureLoad {
     this.#client.close();
   }
 
-  /** Keys, transactions, leases, compaction, alarm, downgrade. */
+  /** Exercises keys, transactions, leases, compaction, alarms, downgrade and auth. */
   async writeAll(): Promise<void> {
     await this.#keys();
     await this.#transactions();
@@ -35,7 +35,7 @@ export class CaptureLoad {
     await this.#auth();
   }
 
-  /** So many puts at once that the leader gathers them into frames of several entries. */
+  /** Sends concurrent puts, so that the leader batches several entries into one frame. */
   async burst(count: number): Promise<void> {
     await Promise.all(
       Array.from({ length: count }, (_, i) =>
@@ -123,7 +123,7 @@ export class CaptureLoad {
     await this.#cluster.etcdctl(['downgrade', 'cancel']);
   }
 
-  /** Names and passwords that exist nowhere else. */
+  /** The names and passwords are throwaway values, used nowhere else. */
   async #auth(): Promise<void> {
     const ctl = (...args: string[]) => this.#cluster.etcdctl(args);
     const asRoot = (...args: string[]) => ctl('--user=root:throw-away', ...args);

@@ -8,7 +8,7 @@ import { freePort } from '../../kit/ports.ts';
 import { until } from '../../kit/until.ts';
 import { addSeat, Follower, peersOf } from '../../transport/follower.ts';
 
-/** Dials members through their proxies; streams wait until `streamsMayStart`. */
+/** Dials members through their proxies, and delays streams until `streamsMayStart` returns true. */
 class ProxiedHttp extends PeerHttp {
   proxies: ReadonlyMap<string, string> = new Map();
   streamsMayStart: () => boolean = () => true;
@@ -36,7 +36,7 @@ class ProxiedHttp extends PeerHttp {
   }
 }
 
-/** A seat whose connections to and from the members all go through recording proxies. */
+/** A learner whose connections to and from the members all go through recording proxies. */
 export class CaptureSeat {
   readonly cluster: EtcdCluster;
   readonly follower: Follower;
@@ -75,7 +75,8 @@ export class CaptureSeat {
       makeHttp: tls => {
         const http = new ProxiedHttp(tls);
         http.proxies = proxies;
-        // Before there are streams, members send by POST: some of those are wanted, too.
+        // Members send by POST until the streams exist, and the capture should include some of
+        // those requests.
         http.streamsMayStart = () => inbound.hasSent('POST /raft HTTP/1.1');
         return http;
       },
@@ -86,7 +87,7 @@ export class CaptureSeat {
   /** Asks the leader for its commit index. */
   readIndex(): void {
     const leader = this.follower.messages.findLast(({ type }) => type === MessageType.App)?.from;
-    if (leader === undefined) throw new Error('no leader was heard');
+    if (leader === undefined) throw new Error('no append has been received from a leader');
     const data = Buffer.from('read-index-0001');
     this.follower.transport.send([
       message({
@@ -98,7 +99,7 @@ export class CaptureSeat {
     ]);
   }
 
-  /** Waits until a message of this type has come, `after` a number of messages. */
+  /** Waits for a message of this type, ignoring the first `after` messages. */
   async receives(type: number, after: number, what: string): Promise<void> {
     await until(() => this.follower.messages.slice(after).some(m => m.type === type), what);
   }

@@ -7,7 +7,10 @@ import { type Entry, MessageType } from '../../../src/etcd/wire/types.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { type Capture, isStream, loadCaptures, parseStream } from './captures.ts';
 
-/** The log that a line's members sent: of each index the entry of the highest term, from 1 on without a gap. */
+/**
+ * Reconstructs the log from a capture, taking the entry with the highest term at each index.
+ * Asserts that it starts at 1 and has no gaps.
+ */
 function logOf({ files, seat }: Capture): Entry[] {
   const byIndex = new Map<number, Entry>();
   for (const item of files
@@ -23,7 +26,7 @@ function logOf({ files, seat }: Capture): Entry[] {
   return log;
 }
 
-/** What test/etcd/wire/capture-load.ts leaves behind, by hand: see its puts and what deletes them. */
+/** The keys that test/etcd/wire/capture-load.ts leaves, derived from its puts and deletes. */
 const KEYS = [
   '\x00\xff\x80\x0a version=1 4 bytes',
   'a version=3 0 bytes',
@@ -36,10 +39,14 @@ const KEYS = [
   't version=2 1 bytes',
 ];
 
-/** The state that the log leads to, and the entries that were refused. */
+/**
+ * Applies the captured log, and returns the final state and the entries that were refused or
+ * ambiguous.
+ */
 function applied(capture: Capture): { state: MemoryState; refused: string[] } {
   const state = new MemoryState();
-  // Eight seconds: three halves of the election timeout that the members were given (lease.MinLeaseTTL).
+  // The minimum lease TTL is 8 s: 1.5 times the election timeout of the captured members
+  // (lease.MinLeaseTTL).
   const profile = sourceProfile([capture.version], 3, 8);
   const refused: string[] = [];
   for (const entry of logOf(capture)) {
@@ -57,8 +64,8 @@ const runs = loadCaptures().map(capture => ({
   ...applied(capture),
 }));
 
-describe.each(runs)('the log of $line, applied', ({ capture, state, refused }) => {
-  test('leaves the keys of the load, as the members had them', () => {
+describe.each(runs)('applying the captured log of $line', ({ capture, state, refused }) => {
+  test('produces the keys that the workload left on the members', () => {
     const keys = [...state.scanKeys('' as ByteString, undefined)].map(
       ([key, { version, lease, value }]) =>
         `${key} version=${version} ${value.length} bytes${lease === 0n ? '' : ' leased'}`,
@@ -68,20 +75,20 @@ describe.each(runs)('the log of $line, applied', ({ capture, state, refused }) =
     expect(refused).toEqual([]);
   });
 
-  test('leaves the lease with what its checkpoint says', () => {
+  test('leaves the lease with the remaining TTL from its checkpoint', () => {
     expect(state.leases().map(([, { ttl, remainingTtl }]) => [ttl, remainingTtl])).toEqual([
       [7_200, 6_900],
     ]);
   });
 
-  test('leaves auth off, with the administrator alone', () => {
+  test('leaves auth disabled, with only the root user and role', () => {
     const { enabled, users, roles } = state.auth;
     expect(enabled).toBe(false);
     expect([...users.keys()]).toEqual(['root']);
     expect([...roles.keys()]).toEqual(['root']);
   });
 
-  test('leaves the members, the seat promoted', () => {
+  test('produces the final membership, with the learner promoted', () => {
     const members = [...state.membership.members.values()];
     expect(new Set(members.map(({ id }) => capture.names.get(id)))).toEqual(
       new Set(capture.names.values()),

@@ -22,7 +22,7 @@ import {
   secondPayload,
 } from './second-decoder.ts';
 
-// Property tests take seconds on a machine that is busy.
+// Property tests can take seconds on a busy machine.
 vi.setConfig({ testTimeout: 60_000 });
 
 const captures = loadCaptures();
@@ -35,7 +35,7 @@ const snapshots = captures.flatMap(({ line, files }) =>
   files.filter(({ kind }) => kind === 'snapshot').map(({ bytes }) => ({ line, bytes })),
 );
 
-/** Plain arrays instead of slices of the input, so that equal means equal bytes. */
+/** Converts slices of the input to plain arrays, so that equality depends only on the bytes. */
 function plain<T>(value: T): T {
   return structuredClone(value);
 }
@@ -44,7 +44,7 @@ function isMessage(item: Item): item is Message {
   return item !== 'link-heartbeat';
 }
 
-/** Every entry that a line's appends carried. */
+/** Returns every entry in the appends of a capture. */
 function entriesOf({ files, seat }: Capture): Entry[] {
   return files
     .filter(isStream)
@@ -63,17 +63,17 @@ describe.each(streams)('$name', ({ capture: { line, seat }, file }) => {
       : { ...secondMessageStream(bytes), entries: [] };
   const bodies = 'messages' in second ? second.messages : second.bodies;
 
-  test('a second implementation reads the same messages', () => {
+  test('parses to the same messages as the reference decoder', () => {
     expect(whole.length).toBeGreaterThan(0);
     expect(whole).toEqual(second.items);
   });
 
-  test('byte by byte it is the same', () => {
+  test('parses the same when fed one byte at a time', () => {
     const single = Array.from(bytes, byte => Uint8Array.of(byte));
     expect(plain(parseStream(file, seat, single))).toEqual(whole);
   });
 
-  test('in any chunks it is the same', () => {
+  test('parses the same however it is split into chunks', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(bytes.length), { maxLength: 30 }), cuts => {
         const at = [0, ...cuts.sort((a, b) => a - b), bytes.length];
@@ -84,7 +84,7 @@ describe.each(streams)('$name', ({ capture: { line, seat }, file }) => {
     );
   });
 
-  test('messages are written again with the same fields', () => {
+  test('re-encodes messages with the same fields', () => {
     for (const body of bodies) {
       const again = encodeMessage(decodeMessage(new Reader(body)));
       const withoutSnapshot = { ...decodeMessage(new Reader(body)) };
@@ -94,7 +94,7 @@ describe.each(streams)('$name', ({ capture: { line, seat }, file }) => {
     }
   });
 
-  test('entries are written again byte for byte', () => {
+  test('re-encodes entries byte for byte', () => {
     const writer = new Writer();
     for (const body of second.entries) {
       const entry = decodeEntry(new Reader(body));
@@ -103,7 +103,7 @@ describe.each(streams)('$name', ({ capture: { line, seat }, file }) => {
       const again = writer.finish();
       expect(again.length).toBe(entrySize(entry));
       expect(canonicalEntry(again)).toEqual(canonicalEntry(body));
-      // Up to 3.6 members write zeros as we do; later ones leave them out.
+      // Up to 3.6, members write zero fields, as this encoder does. Later versions omit them.
       if (line !== '3.7') expect(Buffer.from(again)).toEqual(Buffer.from(body));
     }
   });
@@ -114,13 +114,13 @@ describe.each(captures)('$line', capture => {
   const entries = entriesOf(capture);
   const normal = entries.filter(({ type }) => type === EntryType.Normal);
 
-  test('every entry decodes, and a second implementation reads the same request', () => {
+  test('every entry decodes to the same request as with the reference decoder', () => {
     for (const { data } of normal) {
       expect(plain(decodePayload(data, { v2Requests }))).toEqual(secondPayload(data, v2Requests));
     }
   });
 
-  test('conf changes are written again', () => {
+  test('conf changes survive re-encoding', () => {
     const changes = entries.filter(({ type }) => type === EntryType.ConfChange);
     expect(changes.length).toBeGreaterThanOrEqual(8);
     for (const { data } of changes) {
@@ -130,7 +130,7 @@ describe.each(captures)('$line', capture => {
     }
   });
 
-  test('the load left nothing out', () => {
+  test('the capture covers every expected request kind and message type', () => {
     const kinds = new Set<string>(
       normal.map(({ data }) => {
         const payload = decodePayload(data, { v2Requests });
@@ -172,7 +172,7 @@ describe.each(captures)('$line', capture => {
       expect(types).toContain(type);
   });
 
-  test('our sign of life on a message stream is theirs, but for zeros', () => {
+  test("the link heartbeat on a message stream equals etcd's, except for zero fields", () => {
     const beats = files
       .filter(({ kind }) => kind === 'message')
       .flatMap(({ bytes }) => secondMessageStream(bytes))
@@ -182,7 +182,7 @@ describe.each(captures)('$line', capture => {
     for (const beat of beats) expect(canonicalMessage(beat)).toEqual(ours);
   });
 
-  test('/version and /members', () => {
+  test('the responses of /version and /members parse', () => {
     const text = (kind: string) =>
       files.find(file => file.kind === kind)?.bytes.toString('utf8') ?? '';
     for (const { kind, headers, bytes } of files)
@@ -194,7 +194,7 @@ describe.each(captures)('$line', capture => {
     expect(members.find(({ id }) => id === seat)?.isLearner).toBe(true);
   });
 
-  test('streams say which version sends them', () => {
+  test("streams carry the sender's version in a header", () => {
     for (const { kind, headers } of files)
       if (kind === 'msgapp' || kind === 'message')
         expect(headers['x-server-version']).toBe(version);
@@ -210,13 +210,13 @@ describe.each(captures)('$line', capture => {
     const path = join(CAPTURES, line, 'described.txt');
     if (process.env.REWRITE !== undefined) writeFileSync(path, text);
     expect(text).toBe(readFileSync(path, 'utf8'));
-    // Values and passwords are not told.
+    // Descriptions omit values and passwords.
     expect(text).not.toContain('throw-away');
   });
 });
 
-describe.each(snapshots)('snapshot of $line', ({ bytes }) => {
-  test('a message, then a bbolt file', () => {
+describe.each(snapshots)('the snapshot from $line', ({ bytes }) => {
+  test('consists of a message followed by a bbolt file', () => {
     const length = Number(bytes.readBigUInt64BE(0));
     const body = bytes.subarray(8, 8 + length);
     const snap = decodeMessage(new Reader(body));
@@ -225,7 +225,7 @@ describe.each(snapshots)('snapshot of $line', ({ bytes }) => {
     expect(snap.snapshot?.confState.learners).toEqual([snap.to]);
     expect(snap.snapshot?.confState.voters).toEqual([snap.from]);
     expect(snap.snapshot?.index).toBeGreaterThan(300);
-    // Magic of bbolt's first meta page (bbolt page.go).
+    // The magic number in bbolt's first meta page (bbolt page.go).
     expect(bytes.readUInt32LE(8 + length + 16)).toBe(0xed0cdaed);
   });
 });

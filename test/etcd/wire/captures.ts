@@ -6,7 +6,7 @@ import type { Item } from './second-decoder.ts';
 
 export const CAPTURES = join(import.meta.dirname, '../../..', 'testdata', 'wire');
 
-/** One recorded body. */
+/** One recorded HTTP body. */
 export interface CapturedFile {
   readonly file: string;
   readonly kind: 'msgapp' | 'message' | 'posts' | 'snapshot' | 'version' | 'members';
@@ -16,15 +16,15 @@ export interface CapturedFile {
   readonly bytes: Buffer;
 }
 
-/** What members of one etcd line sent to a seat. */
+/** The traffic that members of one etcd minor version (`line`) sent to a learner. */
 export interface Capture {
   readonly line: string;
   readonly version: string;
   readonly seat: bigint;
-  /** Names by ID. */
+  /** Member names by ID. */
   readonly names: ReadonlyMap<bigint, string>;
   readonly files: readonly CapturedFile[];
-  /** Whether members of this line put requests of the old store into the log (PayloadOptions). */
+  /** True if members of this minor version put v2 requests into the log (see `PayloadOptions`). */
   readonly v2Requests: boolean;
 }
 
@@ -42,12 +42,12 @@ interface Index {
 
 const id = (hex: string): bigint => BigInt(`0x${hex}`);
 
-/** Every line under testdata/wire. Errors: Error when there is none. */
+/** Loads the capture of every minor version in testdata/wire. Throws if there is none. */
 export function loadCaptures(): Capture[] {
   const lines = readdirSync(CAPTURES)
     .filter(name => existsSync(join(CAPTURES, name, 'index.json')))
     .sort();
-  if (lines.length === 0) throw new Error('nothing was captured: see testdata/wire/README.md');
+  if (lines.length === 0) throw new Error('no captures found: see testdata/wire/README.md');
   return lines.map(line => {
     const dir = join(CAPTURES, line);
     const index = JSON.parse(readFileSync(join(dir, 'index.json'), 'utf8')) as Index;
@@ -70,14 +70,14 @@ export function loadCaptures(): Capture[] {
   });
 }
 
-/** Whether a file is a stream of messages. */
+/** True if the file is a stream of messages. */
 export function isStream({ kind }: CapturedFile): boolean {
   return kind === 'msgapp' || kind === 'message' || kind === 'posts';
 }
 
 /**
- * What our parser makes of a stream that comes in these chunks; `items` has it also after an error. Errors:
- * WireError.
+ * Feeds the chunks to the production parser and returns the parsed items. Throws `WireError` for
+ * malformed input, in which case `items` holds what was parsed before the error.
  */
 export function parseStream(
   { kind, from }: CapturedFile,

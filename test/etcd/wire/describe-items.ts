@@ -6,7 +6,10 @@ const TYPE_NAMES = new Map<number, string>(
   Object.entries(MessageType).map(([name, type]) => [type, name]),
 );
 
-/** Lines for what a stream holds: a line per message, its entries below it, repetitions counted. */
+/**
+ * Describes a stream with one line per message and its entries below it. Consecutive repeats are
+ * collapsed into a count.
+ */
 export function describeItems(items: readonly Item[], names: ReadonlyMap<bigint, string>): string {
   const lines: { text: string; times: number }[] = [];
   for (const item of items) {
@@ -43,7 +46,7 @@ function describeMessage(m: Message, names: ReadonlyMap<bigint, string>): string
   return [head, ...conf, ...m.entries.map(entry => `  ${describeEntry(entry)}`)].join('\n');
 }
 
-/** Member IDs differ with every capture; their names don't. */
+/** Replaces member IDs, which differ in every capture, with the members' stable names. */
 function withNames(text: string, names: ReadonlyMap<bigint, string>): string {
   let named = text;
   for (const [id, name] of names) named = named.replaceAll(id.toString(16), name);

@@ -10,7 +10,9 @@ import { EntryType, type Message, MessageType } from '../../../src/etcd/wire/typ
 import { isStream, loadCaptures, parseStream } from './captures.ts';
 import { secondPayload } from './second-decoder.ts';
 
-/** Attributes entries that members of each line wrote for themselves. */
+/**
+ * The attributes entries that the captured members of each minor version published for themselves.
+ */
 const published = loadCaptures().flatMap(capture => {
   const seen = new Map<number, Uint8Array>();
   for (const file of capture.files.filter(isStream)) {
@@ -44,14 +46,14 @@ const SEAT: MemberAttributes = {
   clientUrls: [],
 };
 
-test('every line is there with its members', () => {
+test('the captures contain the attributes of at least three members for every minor version', () => {
   for (const line of ['3.4', '3.5', '3.6', '3.7']) {
     expect(published.filter(entry => entry.line === line).length).toBeGreaterThanOrEqual(3);
   }
 });
 
-describe.each(published)('what a member of $line wrote at $index', ({ line, data, v2Requests }) => {
-  test('is what our encoder writes, byte by byte', () => {
+describe.each(published)('the entry that a $line member wrote at index $index', ({ line, data, v2Requests }) => {
+  test('is reproduced byte for byte by the encoder', () => {
     const payload = decodePayload(data, { v2Requests });
     if (payload.kind === 'v2') {
       expect(['3.4', '3.5']).toContain(line);
@@ -77,8 +79,8 @@ describe.each(published)('what a member of $line wrote at $index', ({ line, data
   });
 });
 
-describe('the entry of a seat', () => {
-  test('as members of 3.4 and 3.5 write it, without client URLs', () => {
+describe("the learner's attributes entry", () => {
+  test('is encoded as 3.4 and 3.5 members do, without client URLs', () => {
     const path = Buffer.from('/0/members/e3282101ff3a166/attributes').toString('hex');
     const value = Buffer.from('{"name":"etcd-syncer"}').toString('hex');
     expect(hex(encodeV2Attributes(SEAT))).toBe(
@@ -89,7 +91,7 @@ describe('the entry of a seat', () => {
     );
   });
 
-  test('as members of 3.6 and 3.7 write it, without client URLs', () => {
+  test('is encoded as 3.6 and 3.7 members do, without client URLs', () => {
     const data = encodeMemberAttrSet(SEAT);
     expect(decodePayload(data, { v2Requests: false })).toMatchObject({
       header: { id: SEAT.requestId, username: '', authRevision: 0 },
@@ -97,7 +99,7 @@ describe('the entry of a seat', () => {
     });
   });
 
-  test('a second decoder reads what was meant', () => {
+  test('is read correctly by the reference decoder', () => {
     const { requestId, memberId, name, clientUrls } = SEAT;
     for (const v2Requests of [true, false]) {
       expect(secondPayload(encodeMemberAttrSet(SEAT), v2Requests)).toEqual({
@@ -117,15 +119,15 @@ describe('the entry of a seat', () => {
   test.each([
     ['request ID 0', { requestId: 0n }],
     ['a negative request ID', { requestId: -1n }],
-    ['a request ID beyond 64 bits', { requestId: 1n << 64n }],
+    ['a request ID wider than 64 bits', { requestId: 1n << 64n }],
     ['member ID 0', { memberId: 0n }],
-    ['no name', { name: '' }],
+    ['an empty name', { name: '' }],
     ['a quote in the name', { name: 'a"b' }],
-    ['a byte that JSON escapes', { name: 'a\u2028b' }],
-    ['a name of 65', { name: 'x'.repeat(65) }],
+    ['a character that JSON escapes', { name: 'a\u2028b' }],
+    ['a name of 65 characters', { name: 'x'.repeat(65) }],
     ['a line break', { name: 'x\n' }],
     ['a URL with a quote', { clientUrls: ['http://h"'] }],
-  ])('is not written with %s', (_, flaw) => {
+  ])('is rejected with %s', (_, flaw) => {
     expect(() => encodeV2Attributes({ ...SEAT, ...flaw })).toThrow(RangeError);
     expect(() => encodeMemberAttrSet({ ...SEAT, ...flaw })).toThrow(RangeError);
   });

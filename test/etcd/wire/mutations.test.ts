@@ -10,7 +10,10 @@ import { isStream, loadCaptures, parseStream } from './captures.ts';
 import { mutate, mutation } from './mutations.ts';
 import type { Item } from './second-decoder.ts';
 
-/** Runs that are made each time, beside one of a new seed; fast-check prints the seed of a failure: it goes here. */
+/**
+ * Fixed seeds that run every time, plus one random seed (undefined). When a run fails, add the seed
+ * that fast-check prints.
+ */
 const SEEDS: readonly (number | undefined)[] = [1, 20_260_711, -730_015_483, undefined];
 const TIMEOUT_MS = 120_000;
 const FRAME_LIMIT = 64 * 1024;
@@ -29,7 +32,9 @@ const appended = captures.flatMap(({ files, seat, v2Requests }) =>
     .map(entry => ({ entry, v2Requests })),
 );
 
-/** What an attempt gives; undefined when it is refused. Any error but WireError fails the test. */
+/**
+ * Returns the result, or undefined if `attempt` throws `WireError`. Any other error fails the test.
+ */
 function orRefused<T>(attempt: () => T): T | undefined {
   try {
     return attempt();
@@ -47,7 +52,7 @@ function check<Ts extends [unknown, ...unknown[]]>(
     fc.assert(property, seed === undefined ? { numRuns } : { numRuns, seed });
 }
 
-/** Bytes that the items hold on to, and what they add up to as objects. */
+/** Counts the bytes and the objects that the items retain. */
 function sizeOf(items: readonly Item[]): { bytes: number; objects: number } {
   let bytes = 0;
   let objects = 0;
@@ -61,7 +66,7 @@ function sizeOf(items: readonly Item[]): { bytes: number; objects: number } {
   return { bytes, objects };
 }
 
-/** The items up to the first refusal. */
+/** Returns the items parsed before the first `WireError`. */
 function parsed(stream: (typeof streams)[number], bytes: Uint8Array, cuts: readonly number[]) {
   const at = [0, ...cuts.map(cut => Math.floor(cut * bytes.length)).sort((a, b) => a - b)];
   const items: Item[] = [];
@@ -73,12 +78,15 @@ function parsed(stream: (typeof streams)[number], bytes: Uint8Array, cuts: reado
 const anyStream = fc.constantFrom(...streams);
 const mutations = fc.array(mutation, { minLength: 1, maxLength: 4 });
 const cuts = fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { maxLength: 6 });
-/** Changes near the start would hide all that comes behind them: most recordings are cut short. */
+/**
+ * The fraction of a recording to keep. Most are truncated, because a mutation near the start would
+ * hide everything after it.
+ */
 const share = fc.oneof(fc.constant(1), fc.double({ min: 0, max: 0.2, noNaN: true }));
 
-describe('any change to what members sent', () => {
+describe('mutated captures', () => {
   test(
-    'gives messages or WireError, never more than the bytes can hold, and the same in any chunks',
+    'yield messages or a WireError, retain no more than the input size, and parse the same in any chunks',
     () => {
       check(
         fc.property(anyStream, share, mutations, cuts, (stream, part, changes, cutAt) => {
@@ -88,7 +96,7 @@ describe('any change to what members sent', () => {
           expect(items).toEqual(parsed(stream, given, []));
           const size = sizeOf(items);
           expect(size.bytes).toBeLessThanOrEqual(given.length);
-          // A link heartbeat takes a byte; an entry two in a message.
+          // A link heartbeat takes one byte, and an entry in a message takes at least two.
           expect(size.objects).toBeLessThanOrEqual(given.length);
         }),
         300,
@@ -98,7 +106,7 @@ describe('any change to what members sent', () => {
   );
 
   test(
-    'a message that is read is written and read the same',
+    'yield only messages that survive re-encoding',
     () => {
       const bodies = captures.flatMap(({ files, seat }) =>
         files.filter(isStream).flatMap(file => parseStream(file, seat, [file.bytes])),
@@ -122,7 +130,7 @@ describe('any change to what members sent', () => {
   );
 
   test(
-    'an entry is decoded and described, or refused with WireError',
+    'yield entries that are either decoded and described, or rejected with a WireError',
     () => {
       check(
         fc.property(fc.constantFrom(...appended), mutations, ({ entry, v2Requests }, changes) => {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 
-/** A change to recorded bytes. Places are fractions of the length, so that they fit any recording. */
+/** A change to recorded bytes. `at` is a fraction of the length, so that it fits any recording. */
 export type Mutation =
   | { readonly kind: 'set' | 'insert'; readonly at: number; readonly byte: number }
   | { readonly kind: 'flip'; readonly at: number; readonly bit: number }
@@ -10,10 +10,10 @@ export type Mutation =
 
 const place = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
 
-/** Bytes that mean something to varints, tags and lengths, and any others. */
+/** A byte that is significant in varints, tags and lengths, or a random one. */
 const byte = fc.oneof(fc.constantFrom(0, 1, 2, 0x7f, 0x80, 0xff, 0x08, 0x0a, 0x3a), fc.nat(255));
 
-/** Runs of bytes that are extreme as numbers, lengths, tags or frames. */
+/** Byte sequences that are extreme values for numbers, lengths, tags or frames. */
 const runs = fc.constantFrom(
   [...Array<number>(9).fill(0xff), 0x01],
   Array<number>(8).fill(0xff),
@@ -38,7 +38,7 @@ export const mutation: fc.Arbitrary<Mutation> = fc.oneof(
   fc.record({ kind: fc.constant('cut' as const), at: place }),
 );
 
-/** The bytes with all changes made, in order; the input stays as it is. */
+/** Applies the mutations in order to a copy of `bytes`. */
 export function mutate(bytes: Uint8Array, mutations: readonly Mutation[]): Uint8Array {
   return mutations.reduce(apply, Uint8Array.from(bytes));
 }

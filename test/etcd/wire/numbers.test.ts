@@ -6,8 +6,8 @@ const EDGES = [7, 8, 14, 21, 28, 31, 32, 35, 49]
   .flatMap(bits => [2 ** bits - 1, 2 ** bits, 2 ** bits + 1])
   .concat(0, 1, Number.MAX_SAFE_INTEGER - 1, Number.MAX_SAFE_INTEGER);
 
-describe('numbers on both sides of where another way of reading them begins', () => {
-  test.each(EDGES)('a varint of %d', value => {
+describe('numbers at the boundaries between decoding paths', () => {
+  test.each(EDGES)('reads a varint of %d, and rejects it when truncated', value => {
     const bytes = new Writer().uint(value).finish();
     const reader = new Reader(bytes);
     expect(reader.uint()).toBe(value);
@@ -17,13 +17,13 @@ describe('numbers on both sides of where another way of reading them begins', ()
     }
   });
 
-  test('a varint beyond 2^53, and one longer than any', () => {
+  test('rejects a varint that reaches 2^53 or is longer than 10 bytes', () => {
     const beyond = new Writer().int64(2n ** 53n).finish();
     expect(() => new Reader(beyond).uint()).toThrow('beyond 2^53');
     expect(() => new Reader(new Uint8Array(11).fill(0x80)).uint()).toThrow('longer than 10 bytes');
   });
 
-  test.each(EDGES)('a big-endian u64 of %d, in one chunk and cut anywhere', value => {
+  test.each(EDGES)('reads a big-endian u64 of %d, wherever it is split', value => {
     const bytes = Buffer.alloc(8);
     bytes.writeBigUInt64BE(BigInt(value));
     for (let cut = 0; cut <= 8; cut += 1) {
@@ -36,7 +36,7 @@ describe('numbers on both sides of where another way of reading them begins', ()
     }
   });
 
-  test('a u64 of which all bits are set is over any limit', () => {
+  test('treats a u64 with all bits set as over any limit', () => {
     const buffer = new FrameBuffer();
     buffer.push(new Uint8Array(8).fill(0xff));
     expect(() => buffer.takeLength(Number.MAX_SAFE_INTEGER, 'length')).toThrow('over the limit');

@@ -30,7 +30,10 @@ const request = (field: number, fields: readonly Field[]): Uint8Array =>
   message([header, [field, message(fields)]]);
 const has = (data: Uint8Array, text: string): boolean => Buffer.from(data).includes(text);
 
-/** What an entry does to a source where alice and a user without password exist; of an error its code. */
+/**
+ * Applies an entry to a source that has the user alice and a user without a password. Returns the
+ * result, or the error code.
+ */
 function effectOf(data: Uint8Array, version: string): unknown {
   const profile = sourceProfile([version], 3, 2);
   const state = new MemoryState();
@@ -58,10 +61,10 @@ function effectOf(data: Uint8Array, version: string): unknown {
   }
 }
 
-describe('secrets in requests', () => {
+describe('redactPasswords', () => {
   test.each([
     [
-      'user add of 3.4',
+      'redacts a 3.4 user add',
       request(1100, [
         [1, 'bob'],
         [2, SECRET],
@@ -73,7 +76,7 @@ describe('secrets in requests', () => {
       1100,
     ],
     [
-      'user add of 3.4 with options',
+      'redacts a 3.4 user add with options',
       request(1100, [
         [1, 'bob'],
         [2, SECRET],
@@ -87,7 +90,7 @@ describe('secrets in requests', () => {
       1100,
     ],
     [
-      'change of a password',
+      'redacts a password change',
       request(1103, [
         [1, 'bob'],
         [2, SECRET],
@@ -116,13 +119,13 @@ describe('secrets in requests', () => {
     expect(has(data, SECRET)).toBe(true);
     const redacted = redactPasswords(data);
     expect(has(redacted, SECRET)).toBe(false);
-    // Nor is it left where it came from.
+    // The secret is wiped from the original buffer too.
     expect(has(data, SECRET)).toBe(false);
     expect(Buffer.from(redacted)).toEqual(Buffer.from(request(field, fields)));
     expect(redactPasswords(redacted.slice())).toEqual(redacted);
   });
 
-  test('a hash is kept, an empty password stays empty', () => {
+  test('keeps a hash, and leaves an empty password empty', () => {
     const data = request(1100, [
       [1, 'bob'],
       [2, ''],
@@ -131,7 +134,7 @@ describe('secrets in requests', () => {
     expect(redactPasswords(data)).toEqual(data);
   });
 
-  test('the password of a user that is to have none is wiped, and not given out to be hashed', () => {
+  test('wipes the password of a no-password user without passing it on for hashing', () => {
     const given: string[] = [];
     const added = (noPassword: number): Uint8Array =>
       redactPasswords(
@@ -145,7 +148,7 @@ describe('secrets in requests', () => {
     expect(given).toEqual([`${SECRET}0`]);
   });
 
-  test('each of several is replaced, wherever it stands', () => {
+  test('replaces every password in an entry, in any position', () => {
     const user = message([
       [2, SECRET],
       [1, 'bob'],
@@ -155,7 +158,7 @@ describe('secrets in requests', () => {
     expect(has(redactPasswords(data), SECRET)).toBe(false);
   });
 
-  test('other entries are the same objects', () => {
+  test('returns other entries as the same objects', () => {
     const entries: Entry[] = [
       { type: EntryType.Normal, term: 1, index: 1, data: new Uint8Array(0) },
       {
@@ -176,7 +179,10 @@ describe('secrets in requests', () => {
   });
 });
 
-/** Fields of a user request in any order, repeated, of odd types and lengths, under any of the numbers. */
+/**
+ * The fields of a user request: in any order, repeated, and with unexpected types, lengths and
+ * field numbers.
+ */
 const inner = fc.array(
   fc.tuple(
     fc.integer({ min: 1, max: 6 }),
@@ -196,8 +202,8 @@ const outer = fc.array(
   { minLength: 1, maxLength: 4 },
 );
 
-describe('redacted, an entry does what it did', () => {
-  test.each(VERSIONS)('to a source of %s', version => {
+describe('a redacted entry has the same effect as the original', () => {
+  test.each(VERSIONS)('on a %s source', version => {
     fc.assert(
       fc.property(outer, inner, fc.constantFrom(1012, 1100, 1103), (fields, user, field) => {
         for (const data of [message(fields), request(field, user), message([...fields, header])]) {
@@ -208,7 +214,7 @@ describe('redacted, an entry does what it did', () => {
     );
   });
 
-  test.each(loadCaptures())('in the log of $line', ({ files, seat, version }) => {
+  test.each(loadCaptures())('in the captured log of $line', ({ files, seat, version }) => {
     const profile = sourceProfile([version], 3, 8);
     const entries = new Map<number, Entry>();
     for (const item of files.filter(isStream).flatMap(f => parseStream(f, seat, [f.bytes]))) {
@@ -225,7 +231,7 @@ describe('redacted, an entry does what it did', () => {
       expect(applyEntry(redacted[i] as Entry, state, profile)).toEqual(applied);
       state.advance(applied.changes);
     });
-    // At least the tokens of its logins.
+    // At least the entries with login tokens were redacted.
     const isOther = ({ data }: Entry, i: number) =>
       Buffer.compare(data, log[i]?.data ?? data) !== 0;
     expect(redacted.filter(isOther).length).toBeGreaterThan(5);

@@ -14,8 +14,9 @@ import {
 } from '../../../src/etcd/wire/types.ts';
 
 /*
- * A second implementation of what members send, by reflection on protos/*.proto: our own decoders must
- * not prove themselves. It gives the same types, so that results can be compared whole.
+ * An independent decoder for what members send, using reflection on protos/*.proto, so that the
+ * production decoders are not tested against themselves. It returns the same types, so that results
+ * can be compared directly.
  */
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -95,7 +96,9 @@ export function secondMessage(bytes: Uint8Array): Message {
   };
 }
 
-/** The bytes of a message or entry, by a writer that leaves out zeros and what members add for each other. */
+/**
+ * Re-encodes a message in a canonical form, without zero fields and without `snapshot` and `vote`.
+ */
 export function canonicalMessage(bytes: Uint8Array): Uint8Array {
   const { snapshot, vote, ...fields } = decode(PbMessage, bytes);
   const entries = list(fields.entries).map(withoutZeros);
@@ -120,10 +123,10 @@ function withoutZeros(fields: Fields): Fields {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isZero(value)));
 }
 
-/** A message on a stream, or the sign of life in between. */
+/** A message on a stream, or a link heartbeat between messages. */
 export type Item = Message | 'link-heartbeat';
 
-/** What a message stream says: lengths and messages. */
+/** Decodes a message stream, which consists of length-prefixed messages. */
 export function secondMessageStream(bytes: Buffer): { items: Item[]; bodies: Buffer[] } {
   const bodies: Buffer[] = [];
   for (let at = 0; at + 8 <= bytes.length; ) {
@@ -140,7 +143,10 @@ export function secondMessageStream(bytes: Buffer): { items: Item[]; bodies: Buf
   return { items, bodies };
 }
 
-/** What a msgapp stream says, from a member to a seat; `bodies` are the entries and messages in it. */
+/**
+ * Decodes a msgapp stream from a member to a learner. `messages` and `entries` are the encoded
+ * messages and entries in it.
+ */
 export function secondMsgAppStream(
   bytes: Buffer,
   from: bigint,
@@ -159,7 +165,7 @@ export function secondMsgAppStream(
   const part = (): Buffer => {
     const length = number();
     at += length;
-    if (at > bytes.length) throw new RangeError('cut off');
+    if (at > bytes.length) throw new RangeError('truncated frame');
     return bytes.subarray(at - length, at);
   };
   try {
@@ -186,13 +192,15 @@ export function secondMsgAppStream(
       }
     }
   } catch (error) {
-    // The recording ends within a frame.
+    // A RangeError means that the recording ends within a frame.
     if (!(error instanceof RangeError)) throw error;
   }
   return { items, messages, entries };
 }
 
-/** The payload of a normal entry. `v2Requests` as in decodePayload. */
+/**
+ * Decodes the payload of a normal entry. `v2Requests` has the same meaning as in `decodePayload`.
+ */
 export function secondPayload(data: Uint8Array, v2Requests: boolean): Payload {
   if (data.length === 0) return { kind: 'empty' };
   const bare = v2Requests ? v2Of(data) : undefined;
@@ -215,7 +223,9 @@ export function secondPayload(data: Uint8Array, v2Requests: boolean): Payload {
   };
 }
 
-/** Told apart by the method, which no InternalRaftRequest can hold in its second field. */
+/**
+ * Recognizes a v2 request by its method, which cannot occur in field 2 of an InternalRaftRequest.
+ */
 function v2Of(data: Uint8Array): Payload | undefined {
   let fields: Fields;
   try {

@@ -7,7 +7,7 @@ import type { Message } from '../../../src/etcd/wire/types.ts';
 const KIB = 1024;
 const LIMITS = { maxKeptBytes: 100 * KIB, maxBytes: 10_000 * KIB };
 
-/** A MsgSnap as 3.5 writes it, with a v2 store of so many bytes. */
+/** Encodes a MsgSnap as 3.5 does, with a v2 store of `dataBytes` bytes. */
 function snapshotOf(dataBytes: number): Uint8Array {
   const data = Uint8Array.from({ length: dataBytes }, (_, i) => i % 251);
   const confState = new Writer().uintField(1, 7).finish();
@@ -17,7 +17,7 @@ function snapshotOf(dataBytes: number): Uint8Array {
   return head.bytesField(9, snapshot).boolField(10, false).uintField(11, 0).finish();
 }
 
-/** Gives the front of a message and four bytes of a database in pieces. */
+/** Feeds the parser a message followed by four bytes of a bbolt file, in chunks of `chunkBytes`. */
 function take(body: Uint8Array, pieceBytes: number): { message?: Message; rest: number[] } {
   const front = new SnapshotFront(LIMITS);
   const length = Buffer.alloc(8);
@@ -33,10 +33,10 @@ function take(body: Uint8Array, pieceBytes: number): { message?: Message; rest: 
   return { rest: [] };
 }
 
-describe('the message in front of a database', () => {
+describe('the message that precedes a snapshot file', () => {
   const edge = LIMITS.maxKeptBytes - snapshotOf(0).length;
   test.each([0, 10, edge - 10, edge, edge + 1, edge + 64 * KIB, 1_000 * KIB])(
-    'with a v2 store of %d bytes is read, if only the beginning of that',
+    'is parsed with a v2 store of %d bytes, keeping at least the start of the store',
     dataBytes => {
       const body = snapshotOf(dataBytes);
       const whole = decodeMessage(new Reader(body));
@@ -56,19 +56,19 @@ describe('the message in front of a database', () => {
   );
 
   test.each([
-    ['something else that is long', new Writer().bytesField(12, new Uint8Array(200 * KIB))],
+    ['a large field other than the snapshot', new Writer().bytesField(12, new Uint8Array(200 * KIB))],
     ['a snapshot without data', new Writer().bytesField(9, new Uint8Array(200 * KIB).fill(0x10))],
     [
-      'data that goes past the end',
+      'data that extends past the end',
       new Writer().raw(Buffer.alloc(200 * KIB, '4affff7f0affff7f', 'hex')),
     ],
     [
-      'much behind the data',
+      'many bytes after the data',
       new Writer().bytesField(9, Uint8Array.of(10, 0)).raw(new Uint8Array(200 * KIB)),
     ],
     ['tiny fields', new Writer().raw(Buffer.alloc(200 * KIB, '0801', 'hex'))],
     [
-      'tiny fields, though all of it is kept',
+      'tiny fields within the size limit',
       new Writer().raw(Buffer.alloc(90 * KIB, '0801', 'hex')),
     ],
     [
@@ -76,7 +76,7 @@ describe('the message in front of a database', () => {
       new Writer().raw(Buffer.from([0x7b])).raw(Buffer.alloc(90 * KIB, 8)),
     ],
     ['random bytes', new Writer().raw(Buffer.alloc(200 * KIB, 0xff))],
-  ])('a long message with %s is refused', (_, writer) => {
+  ])('is rejected if it is large and has %s', (_, writer) => {
     expect(() => take(writer.finish(), 64 * KIB)).toThrow(WireError);
   });
 });

@@ -9,7 +9,8 @@ import { MsgAppParser } from '../../../src/etcd/wire/msgapp-stream.ts';
 import { decodeMessage, encodeMessage, message } from '../../../src/etcd/wire/raft-message.ts';
 import type { Message } from '../../../src/etcd/wire/types.ts';
 
-// A second implementation of the wire, by reflection: our own codec must not prove itself.
+// An independent, reflection-based implementation of the wire format, so that the codec is not
+// tested against itself.
 const raftpb = protobuf.parse(`syntax = "proto2"; package raftpb;
 message Entry { optional int32 Type = 1; optional uint64 Term = 2; optional uint64 Index = 3; optional bytes Data = 4; }
 message Message { optional int32 type = 1; optional uint64 to = 2; optional uint64 from = 3; optional uint64 term = 4;
@@ -73,7 +74,7 @@ function parse(chunks: readonly Uint8Array[]): { messages: Message[]; heartbeats
 }
 
 describe('msgapp stream', () => {
-  test('frames that refer back to the one before', () => {
+  test('decodes frames that continue from the previous one', () => {
     const { messages, heartbeats } = parse([sample()]);
     expect(heartbeats).toBe(2);
     expect(messages.map(m => [m.index, m.logTerm, m.entries.map(e => e.index), m.commit])).toEqual([
@@ -83,12 +84,12 @@ describe('msgapp stream', () => {
     ]);
   });
 
-  test('one byte at a time is the same', () => {
+  test('parses the same when fed one byte at a time', () => {
     const bytes = sample();
     expect(parse([...bytes].map(byte => Uint8Array.of(byte)))).toEqual(parse([bytes]));
   });
 
-  test('any cut is the same', () => {
+  test('parses the same however it is split into chunks', () => {
     const bytes = sample();
     fc.assert(
       fc.property(fc.array(fc.nat(bytes.length), { maxLength: 8 }), cuts => {
@@ -99,7 +100,7 @@ describe('msgapp stream', () => {
     );
   });
 
-  test('a length over the limit is refused before it is read', () => {
+  test('rejects a length over the limit before reading the body', () => {
     const parser = new MsgAppParser(
       1n,
       2n,
@@ -117,7 +118,7 @@ describe('msgapp stream', () => {
   });
 });
 
-test('the limit of a frame is on its entries together, and holds before they are there', () => {
+test('the frame limit applies to the total size of the entries, and is enforced before they arrive', () => {
   const make = () =>
     new MsgAppParser(
       1n,
@@ -133,8 +134,8 @@ test('the limit of a frame is on its entries together, and holds before they are
   expect(() => parser.feed(u64(600))).toThrow(WireError);
 });
 
-describe('entries by the million', () => {
-  test('a message of more entries than a leader ever sends is refused, not decoded', () => {
+describe('the limit on entries per message', () => {
+  test('rejects a message with more entries than a leader ever sends', () => {
     const body = Buffer.alloc(2 * 262_145);
     for (let at = 0; at < body.length; at += 2) body[at] = 0x3a;
     expect(() => decodeMessage(new Reader(body))).toThrow(WireError);
@@ -149,7 +150,7 @@ describe('entries by the million', () => {
   });
 });
 
-test('members of a snapshot by the million are refused, not decoded', () => {
+test('rejects a snapshot with an excessive number of members', () => {
   const field = (tag: number, bytes: Buffer): Buffer => {
     const length = bytes.length;
     return Buffer.concat([
@@ -164,7 +165,7 @@ test('members of a snapshot by the million are refused, not decoded', () => {
   expect(() => decodeMessage(new Reader(snapshot(70_000)))).toThrow('metadata of a snapshot');
 });
 
-describe('any bytes', () => {
+describe('the decoders', () => {
   const sinks = { message: () => undefined, linkHeartbeat: () => undefined };
   const onlyWireErrors = (decode: () => unknown): void => {
     try {
@@ -174,7 +175,7 @@ describe('any bytes', () => {
     }
   };
 
-  test('throw nothing but WireError', () => {
+  test('throw only WireError for random bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), bytes => {
         onlyWireErrors(() => decodeMessage(new Reader(bytes)));
@@ -186,7 +187,7 @@ describe('any bytes', () => {
     );
   });
 
-  test('mutations of valid bytes likewise', () => {
+  test('throw only WireError for mutations of a valid stream', () => {
     const valid = sample();
     fc.assert(
       fc.property(fc.nat(valid.length - 1), fc.nat(255), (at, byte) => {
@@ -200,7 +201,7 @@ describe('any bytes', () => {
 });
 
 describe('raft message', () => {
-  test('what we write is read the same by a second implementation', () => {
+  test('an independent implementation decodes an encoded message to the same fields', () => {
     const sent = message({
       type: 4,
       to: 2n ** 64n - 1n,
@@ -225,7 +226,7 @@ describe('raft message', () => {
     expect(decodeMessage(new Reader(encodeMessage(sent)))).toEqual(sent);
   });
 
-  test('types that are no types are written as they were read: ten bytes when negative', () => {
+  test('negative types, which take ten bytes, survive a round trip', () => {
     const entries = [{ type: -1, term: 1, index: 2, data: Uint8Array.of(7) }];
     const sent = message({ type: -2, term: 3, entries });
     expect(decodeMessage(new Reader(encodeMessage(sent)))).toEqual(sent);
@@ -233,7 +234,7 @@ describe('raft message', () => {
     expect(decodeConfChange(encodeConfChange(change))).toEqual(change);
   });
 
-  test('a frame of the message stream comes out of its parser', () => {
+  test('a message frame survives a round trip through the parser', () => {
     const seen: Message[] = [];
     const sent = message({ type: 9, to: 1n, from: 2n, term: 4, context: Uint8Array.of(1, 2) });
     new MessageParser({ message: m => seen.push(m), linkHeartbeat: () => undefined }).feed(
@@ -244,7 +245,7 @@ describe('raft message', () => {
 });
 
 describe('payload', () => {
-  test('a bare v2 request of 3.4 and 3.5 is no InternalRaftRequest', () => {
+  test('a bare v2 request of 3.4 and 3.5 is not decoded as an InternalRaftRequest', () => {
     const v2 = protobuf
       .parse(
         `syntax = "proto2"; message R { optional uint64 ID = 1; optional string Method = 2; optional string Path = 3; optional string Val = 4; optional bool Dir = 5; }`,

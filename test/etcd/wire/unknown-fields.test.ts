@@ -4,20 +4,20 @@ import { decodePayload } from '../../../src/etcd/wire/internal-raft-request.ts';
 import type { Payload } from '../../../src/etcd/wire/types.ts';
 
 /*
- * From 3.5 on members write a request to the log with the fields that they don't know, word for word. So any
- * client decides what lies there, within what a member's decoder lets through.
+ * From 3.5 on, members copy the unknown fields of a request into the log verbatim. Any client can
+ * therefore put into the log whatever a member's decoder accepts.
  */
 
 const VALUE = Uint8Array.of(7);
 
-/** The data of an entry: a put with these bytes between its key and its value. */
+/** Encodes a put entry with these bytes between its key and its value. */
 function putWith(unknown: readonly number[]): Uint8Array {
   const put = new Writer().textField(1, 'key').raw(Uint8Array.from(unknown)).bytesField(2, VALUE);
   const header = new Writer().uintField(1, 9).finish();
   return new Writer().bytesField(4, put.finish()).bytesField(100, header).finish();
 }
 
-/** The tag of 64 bits that a varint of ten bytes can hold, and more. */
+/** Encodes a 64-bit value as a varint of up to ten bytes, to build oversized tags and lengths. */
 function varint(value: bigint): number[] {
   return [...new Writer().int64(value).finish()];
 }
@@ -25,22 +25,22 @@ function varint(value: bigint): number[] {
 const OPEN = 0x7b;
 const CLOSE = 0x7c;
 
-describe('fields that members let through', () => {
+describe('accepts the fields that members accept', () => {
   test.each<[string, readonly number[]]>([
-    ['groups 65 deep', [...Array<number>(65).fill(OPEN), ...Array<number>(65).fill(CLOSE)]],
+    ['groups nested 65 deep', [...Array<number>(65).fill(OPEN), ...Array<number>(65).fill(CLOSE)]],
     [
-      'groups 100,000 deep',
+      'groups nested 100,000 deep',
       [...Array<number>(100_000).fill(OPEN), ...Array<number>(100_000).fill(CLOSE)],
     ],
     [
       'a group with all kinds of fields',
       [OPEN, 8, 1, 9, ...Array(8).fill(0), 10, 1, 0xff, 13, 0, 0, 0, 0, CLOSE],
     ],
-    ['a group that another number ends', [OPEN, 0x74]],
+    ['a group closed by a different field number', [OPEN, 0x74]],
     ['a group with field number 0', [OPEN, 0x00, 0x01, 0x04]],
     ['a group with a tag of 64 bits', [OPEN, ...varint(-8n), 0x01, CLOSE]],
     ['the highest field number', [...varint(2n ** 34n - 8n), 0x01]],
-    ['a tag of which 32 bits of the number are dropped', [...varint(2n ** 60n + 0x78n), 0x01]],
+    ['a tag whose field number is truncated to 32 bits', [...varint(2n ** 60n + 0x78n), 0x01]],
     [
       'a length with bits beyond the 64th',
       [0x7a, 0x81, ...Array<number>(8).fill(0x80), 0x02, 0xff],
@@ -54,13 +54,13 @@ describe('fields that members let through', () => {
     }
   });
 
-  test('a known field whose number is only in the low bits of its tag', () => {
+  test('a known field whose tag has extra high bits', () => {
     const bytes = putWith([...varint(2n ** 35n + 0x18n), 0x05]);
     expect(decodePayload(bytes, { v2Requests: false })).toMatchObject({ request: { lease: 5n } });
   });
 });
 
-describe('known fields of another wire type, which 3.7 members take for unknown ones', () => {
+describe('skips known fields with the wrong wire type, as 3.7 members do', () => {
   const wrong = [0x08, 0x05, 0x15, 0, 0, 0, 0, 0x1a, 0x01, 0xff, 0x2b, 0x2c];
 
   test('in a put', () => {
@@ -95,7 +95,7 @@ describe('known fields of another wire type, which 3.7 members take for unknown 
   });
 
   test.each(['PUT', 'POST', 'DELETE', 'QGET', 'SYNC'])(
-    'a bare v2 %s is still told apart',
+    'still recognizes a bare v2 %s',
     method => {
       const data = new Writer().uintField(1, 3).textField(2, method).textField(3, '/0/x').finish();
       expect(decodePayload(data, { v2Requests: true })).toMatchObject({ kind: 'v2', method });
@@ -103,15 +103,15 @@ describe('known fields of another wire type, which 3.7 members take for unknown 
   );
 });
 
-describe('fields that members refuse', () => {
+describe('rejects the fields that members reject', () => {
   test.each<[string, readonly number[]]>([
-    ['an end without a group', [CLOSE]],
+    ['a group end without a start', [CLOSE]],
     ['a group without an end', [OPEN, OPEN, CLOSE]],
     ['wire type 6', [0x7e]],
     ['wire type 7 in a group', [OPEN, 0x7f, CLOSE]],
     ['field number 0', [0x00, 0x01]],
     ['a negative field number', [...varint(2n ** 34n), 0x01]],
-    ['a field number of which no low bit is set', [...varint(2n ** 35n), 0x01]],
+    ['a field number whose low 32 bits are zero', [...varint(2n ** 35n), 0x01]],
     ['a length past the end', [0x7a, 0x7f]],
     ['a length past the end in a group', [OPEN, 0x7a, 0x7f, CLOSE]],
     ['a negative length', [0x7a, ...varint(-1n)]],
@@ -121,7 +121,7 @@ describe('fields that members refuse', () => {
     expect(() => decodePayload(putWith(unknown), { v2Requests: false })).toThrow(WireError);
   });
 
-  test('a group that goes on behind the end of its message', () => {
+  test('a group that extends past the end of its message', () => {
     const bytes = Uint8Array.of(OPEN, 0x08, 0x01, CLOSE);
     const reader = new Reader(bytes, 0, 3);
     expect(() => reader.skip(reader.tag())).toThrow(WireError);

@@ -10,13 +10,13 @@ import { within } from '../../kit/within.ts';
 import { Folder, SAVED_BY_ETCD } from '../../storage/snapshot/file.ts';
 
 test.each([false, true])(
-  'stopped while the file is checked, it ends before the destination is asked (dry run: %s)',
+  'exits without contacting the destination if stopped while it verifies the file (dry run: %s)',
   async dryRun => {
     using folder = new Folder();
     const config = loadConfig(
       {
         dataDir: folder.path('data'),
-        // Nobody is there: it would be tried for ever.
+        // Nothing listens there, so a connection attempt would be retried forever.
         destEndpoints: [`127.0.0.1:${await freePort()}`],
         httpListen: `127.0.0.1:${await freePort()}`,
       },

@@ -14,7 +14,7 @@ import { etcdImage, field, lease, row, tombstone, uint64 } from '../../storage/s
 const CLUSTER = 0xabcn;
 const CHECKPOINT = '__etcd_syncer__/abc';
 
-/** Rows with all that can happen to a key, and leases of which one has ended. */
+/** Covers every kind of key history. Lease 8 has expired. */
 const image = etcdImage({
   key: [
     row(2, '/a/often'),
@@ -63,7 +63,7 @@ function standbyOf(
   });
 }
 
-/** What became of it: keys with their numbers, values and leases; the checkpoint apart. */
+/** Reads the standby's file back. The checkpoint is returned separately from the other keys. */
 async function made(folder: Folder) {
   const { meta, rows, leases } = await readAll(folder.path('standby.db'));
   const keys = rows.map(({ key, revision, record }) => {
@@ -75,8 +75,8 @@ async function made(folder: Folder) {
   return { meta, keys: keys.slice(0, -1), last, checkpoint, leases };
 }
 
-describe('the file of a new standby', () => {
-  test('has each key with its own revisions, and all before the first of its own is to be compacted', async () => {
+describe('the snapshot file of a new standby', () => {
+  test("keeps the source revisions of each key and compacts at the standby's first revision", async () => {
     using folder = new Folder();
     const report = await standbyOf(folder).run();
     const { meta, keys, last, checkpoint, leases } = await made(folder);
@@ -84,7 +84,7 @@ describe('the file of a new standby', () => {
     expect(keys).toEqual([
       ['/a/often', 2, 2, 1, 'v', 0n],
       ['/a/once', 3, 3, 1, 'x', 7n],
-      // Its lease has ended.
+      // Its lease has expired.
       ['/b/other', 4, 4, 1, 'v', 0n],
       ['/a/often', 5, 2, 2, 'new', 0n],
       ['/a/gone', 6, 6, 1, 'v', 0n],
@@ -104,7 +104,7 @@ describe('the file of a new standby', () => {
     expect(statSync(folder.path('standby.db')).mode & 0o777).toBe(0o600);
   });
 
-  test('has the keys that are chosen, under their new names, and so have the roles', async () => {
+  test('applies the filter and the destination prefix to keys and to role permissions', async () => {
     using folder = new Folder();
     await standbyOf(folder, { prefix: '/a/', excludePrefix: '/a/b', destPrefix: '/z/' }).run();
     const { keys, meta } = await made(folder);
@@ -114,7 +114,7 @@ describe('the file of a new standby', () => {
     expect(role?.permissions).toEqual([{ permType: 0, key: '/z/once', rangeEnd: '' }]);
   });
 
-  test('has users, with auth on where we can log in; what it lacks is held', async () => {
+  test('contains the users, enables auth if etcd-syncer can log in, and records held changes', async () => {
     using folder = new Folder();
     const report = await standbyOf(folder, { destUser: 'root' }).run();
     const { auth } = (await made(folder)).meta;
@@ -126,7 +126,7 @@ describe('the file of a new standby', () => {
     expect(readdirSync(folder.path('data/auth-held'))).toHaveLength(1);
   });
 
-  test('has none with --auth=skip, and its checkpoint says so', async () => {
+  test('contains no users with --auth=skip, which the checkpoint records', async () => {
     using folder = new Folder();
     await standbyOf(folder, { auth: 'skip' }).run();
     const { meta, checkpoint } = await made(folder);
@@ -134,7 +134,7 @@ describe('the file of a new standby', () => {
     expect(checkpoint.skipsAuth).toBe(true);
   });
 
-  test('of a source without keys has the checkpoint alone', async () => {
+  test('contains only the checkpoint if the source has no keys', async () => {
     using folder = new Folder();
     await standbyOf(folder, {}, etcdImage({}).build()).run();
     const { keys, last } = await made(folder);
@@ -142,8 +142,8 @@ describe('the file of a new standby', () => {
   });
 });
 
-describe('a run that broke off', () => {
-  test('before the file had its name is made up for by the next', async () => {
+describe('a repeated run', () => {
+  test('completes a run that was interrupted before the file was renamed into place', async () => {
     using folder = new Folder();
     const stopped = standbyOf(folder);
     const running = stopped.run();
@@ -153,7 +153,7 @@ describe('a run that broke off', () => {
     await standbyOf(folder).run();
     const first = await made(folder);
 
-    // All was done but the last step.
+    // Simulates a crash just before the last step.
     expect(readdirSync(folder.path('data/snapshot')).sort()).toEqual(['99-3.db', '99-3.json']);
     rmSync(folder.path('standby.db'));
     await standbyOf(folder).run();
@@ -162,7 +162,7 @@ describe('a run that broke off', () => {
     expect(second.leases).toEqual(first.leases);
   });
 
-  test('replaces no file, and takes no snapshot that the data directory is past', async () => {
+  test('refuses to overwrite a file or to use a snapshot older than the data directory', async () => {
     using folder = new Folder();
     await standbyOf(folder).run();
     await expect(standbyOf(folder).run()).rejects.toMatchObject({ code: 'SNAPSHOT_WRITE' });

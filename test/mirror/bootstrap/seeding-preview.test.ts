@@ -8,7 +8,7 @@ import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { previewSeeding } from '../../../src/mirror/bootstrap/seeding-preview.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 
-test('a page that is too much for one answer is asked for in smaller ones', async () => {
+test('requests smaller pages when a response is too large', async () => {
   const kvs = Array.from({ length: 8 }, (_, i) => ({ key: Buffer.from(`k${i}`) }));
   const range = async ({ limit = 0 }: RangeRequest): Promise<pb.RangeResponse> => {
     if (limit > 16) throw new SyncerError('DEST_UNREACHABLE', 'larger than max');

@@ -18,8 +18,8 @@ function authOf(enabled: boolean, ...users: [ByteString, User][]): AuthState {
 const own = { user: 'root', hash: 'hash of ours' };
 const source = authOf(true, user('root', 'root'), user('ann', 'reader'));
 
-describe('the users that a standby is born with', () => {
-  test('are those of the source, our own with its own password, and auth is on', () => {
+describe('the initial auth state of a standby', () => {
+  test("copies the source's users, keeps etcd-syncer's own password and enables auth", () => {
     const { auth, held } = standbyAuth(source, own, []);
     expect(auth.enabled).toBe(true);
     expect(auth.users.get(name('ann'))).toEqual(source.users.get(name('ann')));
@@ -37,35 +37,35 @@ describe('the users that a standby is born with', () => {
     ]);
   });
 
-  test('have ours as root, also when the source has no such user', () => {
+  test("gives etcd-syncer's user the root role even if the source has no such user", () => {
     const { auth, held } = standbyAuth(source, { ...own, user: 'syncer' }, []);
     expect(auth.users.get(name('syncer'))?.roles).toEqual(['root']);
     expect(auth.users.get(name('root'))).toEqual(source.users.get(name('root')));
     expect([auth.enabled, held]).toEqual([true, []]);
   });
 
-  test('leave auth off when we could not log in, and hold it', () => {
+  test('leaves auth off and holds that change if etcd-syncer could not log in', () => {
     const { auth, held } = standbyAuth(source, undefined, []);
     expect(auth.enabled).toBe(false);
     expect([...auth.users.keys()]).toEqual(['root', 'ann']);
     expect(held.map(({ subject }) => subject)).toEqual(['auth']);
   });
 
-  test('are without those that the standby is to keep, of which there are none yet', () => {
+  test('omits the users that the standby manages itself', () => {
     const { auth, held } = standbyAuth(source, { ...own, user: 'syncer' }, ['root', 'ann']);
     expect([...auth.users.keys()]).toEqual(['syncer']);
-    // etcd starts with auth on only where there is a root.
+    // etcd can only start with auth enabled if a root user exists.
     expect(auth.enabled).toBe(false);
     expect(held.map(({ subject }) => subject)).toEqual(['root', 'ann', 'auth']);
   });
 
-  test('have auth off where the source has', () => {
+  test('leaves auth off if it is off at the source', () => {
     const off = authOf(false, user('ann', 'reader'));
     const { auth, held } = standbyAuth(off, undefined, []);
     expect([auth.enabled, held]).toEqual([false, []]);
   });
 
-  test('leave out names that no text is equal to', () => {
+  test('skips names that are not valid UTF-8', () => {
     const odd = authOf(false, user('\xff', 'reader'), user('ann', 'reader', '\xff'));
     const { auth, held } = standbyAuth(odd, undefined, []);
     expect([...auth.users.keys()]).toEqual(['ann']);

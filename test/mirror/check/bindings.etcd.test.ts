@@ -6,9 +6,9 @@ import { checkPair } from './run-check.ts';
 
 const all = await availableReleases();
 const newest = all.at(-1);
-if (newest === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (newest === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const current = all.find(({ version }) => version === '3.5.30') ?? newest;
-/** Each release on either side once. */
+/** Uses each release once as the source and once as the destination. */
 const round = all.map((source, i) => ({
   source,
   destination: all[(i + 1) % all.length] ?? source,
@@ -19,13 +19,13 @@ const pairs = [
 ];
 
 test.each(pairs)(
-  'bindings are compared without values, too, source $source.version to destination $destination.version',
+  'compares lease bindings even when values are skipped: source $source.version, destination $destination.version',
   async releases => {
     await using pair = await Pair.start(releases);
     pair.syncer.start();
     const { source, destination } = pair;
     const granted = await source.etcdctl(['lease', 'grant', '3600']);
-    // It is printed with leading zeros.
+    // etcdctl prints the ID with leading zeros.
     const [, lease = ''] = /^lease 0*([0-9a-f]+) /.exec(granted) ?? [];
     for (const key of ['bound/1', 'bound/2']) {
       await source.etcdctl(['put', key, 'value', `--lease=${lease}`]);

@@ -17,7 +17,7 @@ import { checkPair, endpointsOf, runCheck } from './run-check.ts';
 
 const all = await availableReleases();
 const release = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
 const TIMEOUT_MS = 300_000;
@@ -29,7 +29,7 @@ async function startPair(...syncerArgs: readonly string[]): Promise<Pair> {
   return pair;
 }
 
-/** Waits until the destination has all that was written to the source so far. */
+/** Waits until the destination has everything written to the source so far. */
 async function arrived(pair: Pair, markKey = 'arrived'): Promise<void> {
   const mark = String(Date.now());
   await pair.source.etcdctl(['put', markKey, mark]);
@@ -43,9 +43,9 @@ async function revisionOf(cluster: EtcdCluster): Promise<number> {
   return (JSON.parse(printed) as { header: { revision: number } }).header.revision;
 }
 
-describe('the source rests', () => {
+describe('with an idle source', () => {
   test(
-    'what somebody wrote to the destination is found though the checkpoint does not move',
+    'finds direct writes to the destination although the checkpoint does not move',
     async () => {
       await using pair = await startPair();
       await fill({ endpoints: pair.source.endpoints, from: 0, to: 300 }, String);
@@ -67,12 +67,12 @@ describe('the source rests', () => {
       ]);
       expect(stdout + stderr).not.toContain('very secret');
 
-      // Of keys alone the value is no matter.
+      // --keys-only ignores values.
       expect((await checkPair(pair, ['--keys-only'])).report.by_kind).toMatchObject({
         'key-missing': 1,
         value: 0,
       });
-      // For people, and with fewer shown than found.
+      // Text output, with a limit below the number of differences.
       const shown = await runCheck([...endpointsOf(pair), '--limit=1']);
       expect(shown.code).toBe(1);
       expect(shown.stdout).toContain('2 differences: 1 key-missing, 1 value.');
@@ -82,7 +82,7 @@ describe('the source rests', () => {
   );
 
   test(
-    'users: certain by the replicator; without it, what may be on its way is said to be that',
+    'reports a missing user as certain with a running instance, and as unsettled without one',
     async () => {
       await using pair = await startPair();
       await pair.source.etcdctl(['user', 'add', 'ann:secret']);
@@ -95,7 +95,8 @@ describe('the source rests', () => {
       for (const skip of ['--no-auth', '--auth=skip', '--dest-keep-users=ann']) {
         expect((await checkPair(pair, [skip])).code).toBe(0);
       }
-      // Reading users makes entries that the checkpoint does not follow at once.
+      // Reading users creates raft entries, and the checkpoint does not advance past them
+      // immediately.
       for (const [args, code] of [
         [await listenAsPod(), 'TLS_NAME'],
         [['--http-listen=127.0.0.1:1'], 'STATUS_UNREACHABLE'],
@@ -110,7 +111,7 @@ describe('the source rests', () => {
   );
 
   longTest(
-    'a sample: all keys, some values, the same ones for the same seed',
+    '--sample compares all keys and a subset of the values that depends on the seed',
     async () => {
       await using pair = await startPair();
       await fill({ endpoints: pair.source.endpoints, from: 0, to: 400 }, String);
@@ -134,7 +135,7 @@ describe('the source rests', () => {
 });
 
 test(
-  'filter and rename: only what is replicated, under its name there',
+  'compares only replicated keys, under their destination names',
   async () => {
     const filter = ['--prefix=/a/', '--exclude-prefix=/a/tmp/', '--dest-prefix=/z/'];
     await using pair = await startPair(...filter);
@@ -160,7 +161,7 @@ test(
     const role = await destination.etcdctl(['role', 'get', 'app']);
     expect(role).toContain('[/z/, /z0)');
     expect(role).not.toMatch(/\/a\/|\/other/);
-    // Without the filter these are other keys.
+    // Without the filter, the two sides have different keys.
     expect((await checkPair(pair)).code).toBe(1);
 
     await destination.etcdctl(['put', '/z/x/3', 'wrong']);
@@ -184,7 +185,7 @@ test(
 );
 
 test(
-  'compactions on the way: goes on at newer pairs, misses nothing and finds nothing that is not there',
+  'continues at newer revisions after a compaction, without missed or false differences',
   async () => {
     await using pair = await startPair();
     await fill({ endpoints: pair.source.endpoints, from: 0, to: 6_000 }, String);
@@ -199,7 +200,7 @@ test(
     const compacting = (async () => {
       while (!over.is) {
         await sleep(700);
-        // As the controllers of Kubernetes do: up to now.
+        // Compacts up to the current revision, as Kubernetes controllers do.
         await pair.source.etcdctl(['compact', String(await revisionOf(pair.source))]);
       }
     })();
@@ -226,7 +227,7 @@ test(
 );
 
 test(
-  'ended on the way, it goes on from there, with what it had found',
+  'resumes an interrupted check and keeps the differences found so far',
   async () => {
     await using pair = await startPair();
     await fill({ endpoints: pair.source.endpoints, from: 0, to: 600 }, String);
@@ -259,7 +260,7 @@ test(
 );
 
 test(
-  'where nothing can be told: exit 3 and why',
+  'exits with code 3 and a reason when the result is unknown',
   async () => {
     await using pair = await startPair();
     await fill({ endpoints: pair.source.endpoints, from: 0, to: 200 }, String);
@@ -268,14 +269,14 @@ test(
     expect([elsewhere.code, elsewhere.stdout]).toEqual([3, '']);
     expect(elsewhere.stderr).toContain('CHECK_NO_CHECKPOINT');
 
-    // This one knows no operators.
+    // This instance has admin requests disabled.
     const forbidden = await runCheck([...endpointsOf(pair), '--repair', '--yes']);
     expect([forbidden.code, forbidden.stderr]).toEqual([
       3,
       expect.stringContaining('HTTP_FORBIDDEN'),
     ]);
 
-    // With the replicator gone the checkpoint stays. The source may rest as well.
+    // Once etcd-syncer is down the checkpoint stops moving, which is fine while the source is idle.
     await pair.syncer.kill();
     const alone = await runCheck([...endpointsOf(pair), '--repair', '--yes']);
     expect([alone.code, alone.stderr]).toEqual([3, expect.stringContaining('STATUS_UNREACHABLE')]);
@@ -299,7 +300,7 @@ test(
 );
 
 test(
-  'auth is on at both sides: with users that are root, else it says who may not',
+  'needs root users when auth is enabled on both sides, and names the side that refuses',
   async () => {
     const users = ['--source-user=root:source', '--dest-user=root:destination'];
     await using pair = await Pair.start({
@@ -364,7 +365,7 @@ test(
 );
 
 test(
-  '--check-interval: metrics and an error while something differs',
+  '--check-interval reports differences through metrics and an error',
   async () => {
     await using pair = await startPair(
       '--check-interval=1s',
@@ -408,7 +409,7 @@ test(
 );
 
 test(
-  'a snapshot file: the destination as it was then, and nothing of what changed in between',
+  'compares a snapshot file with the destination at that time, ignoring keys changed in between',
   async () => {
     await using pair = await startPair();
     const { source, destination } = pair;
@@ -438,7 +439,7 @@ test(
         stderr,
       ).toEqual([`value ${bulkKey(3)}`, `key-missing ${bulkKey(4)}`]);
       expect(code).toBe(1);
-      // The load goes on changing fifty keys of a kind; of the others all is known.
+      // The load keeps changing fifty keys of each kind. All other keys can be compared.
       expect(report.compared.keys).toBeGreaterThan(300);
       expect(report.unknown_keys).toBeLessThan(50);
 
@@ -452,7 +453,10 @@ test(
   TIMEOUT_MS,
 );
 
-/** Listens until the test ends as a pod does, whose certificate is not for the loopback address; returns the flags. */
+/**
+ * Listens until the test ends, like a pod whose certificate does not cover the loopback address.
+ * Returns the flags that point `check` at it.
+ */
 async function listenAsPod(): Promise<readonly string[]> {
   const folder = new CertificateFolder();
   const authority = await Authority.create('pods');
@@ -467,7 +471,7 @@ async function listenAsPod(): Promise<readonly string[]> {
   return [`--http-url=https://127.0.0.1:${port}`, `--http-server-ca-file=${ca}`];
 }
 
-/** NaN while it is not there. */
+/** Returns NaN if the metric is absent. */
 async function metricOf(pair: Pair, name: string): Promise<number> {
   const line = (await pair.syncer.get('/metrics'))
     .split('\n')
@@ -482,7 +486,7 @@ async function untilMetric(
 ): Promise<void> {
   const deadline = Date.now() + 90_000;
   while (!condition(await metricOf(pair, name))) {
-    if (Date.now() > deadline) throw new Error(`${name} did not come to that`);
+    if (Date.now() > deadline) throw new Error(`timed out waiting for ${name} to reach the expected value`);
     await sleep(200);
   }
 }

@@ -1,18 +1,18 @@
 import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
 import { onTestFinished } from 'vitest';
 
-/** Nobody listens there. */
+/** An endpoint on which nothing listens. */
 export const DEAD = 'http://127.0.0.1:1';
 
-/** Encoded messages. */
+/** Handlers take and return encoded protobuf messages. */
 type Unary = (request: Buffer) => Uint8Array;
 type Streamed = (stream: ServerDuplexStream<Buffer, Uint8Array>) => void;
 
 /**
- * Answers some methods of etcd's API until the test ends; returns its endpoint.
+ * Serves the given methods of etcd's API until the test ends, and returns the endpoint.
  *
- * @param unary by `Service/Method`
- * @param streamed likewise
+ * @param unary handlers keyed by `Service/Method`
+ * @param streamed streaming handlers, keyed the same way
  */
 export async function fakeMember(
   unary: Readonly<Record<string, Unary>>,

@@ -6,7 +6,7 @@ import type { KeyPage } from '../../../src/mirror/writer/planner/page-cursor.ts'
 
 type Side = ReadonlyMap<string, string>;
 
-/** The keys ascending, in pages whose lengths go round in `lengths`. */
+/** Yields the keys in ascending order, cycling through `lengths` for the page sizes. */
 async function* pages(side: Side, lengths: readonly number[]): AsyncGenerator<KeyPage> {
   const all = [...side]
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -21,7 +21,7 @@ async function* pages(side: Side, lengths: readonly number[]): AsyncGenerator<Ke
 const side = fc.dictionary(fc.stringMatching(/^[a-d]{1,3}$/), fc.stringMatching(/^[xy]$/));
 const lengths = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 3 });
 
-test('every key of either side comes once, ascending, with what both hold, in whatever pages', async () => {
+test('yields each key once, in order, with the values of both sides, for any page sizes', async () => {
   await fc.assert(
     fc.asyncProperty(side, side, lengths, lengths, async (a, b, cutA, cutB) => {
       const [left, right] = [new Map(Object.entries(a)), new Map(Object.entries(b))];
@@ -40,7 +40,7 @@ test('every key of either side comes once, ascending, with what both hold, in wh
   );
 });
 
-test('an error of one side ends the whole', async () => {
+test('fails when either side fails', async () => {
   async function* broken(): AsyncGenerator<KeyPage> {
     yield [[bytes('a'), { value: Buffer.from('1'), lease: 0n }]];
     throw new Error('gone');

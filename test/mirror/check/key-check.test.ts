@@ -12,9 +12,9 @@ import { Patience } from '../../../src/mirror/check/retry-budget.ts';
 const signal = new AbortController().signal;
 const key = bytes('only at the source');
 
-const noPrefix = () => Promise.reject(new Error('no prefix to look under'));
+const noPrefix = () => Promise.reject(new Error('unexpected request: there is no prefix to scan'));
 
-/** Compares a source of one key with an empty destination. */
+/** Compares a source that has one key with an empty destination. */
 async function compare(count: KeyCheckOptions['count']): Promise<KeyCheck> {
   const check = new KeyCheck({
     source: {
@@ -52,13 +52,13 @@ async function compare(count: KeyCheckOptions['count']): Promise<KeyCheck> {
 }
 
 test.each([
-  ['is there', async () => 5, 5],
-  ['is not asked for', undefined, 0],
+  ['succeeds', async () => 5, 5],
+  ['is skipped', undefined, 0],
   [
-    'takes too long',
+    'times out',
     () => Promise.reject(new SyncerError('SOURCE_UNREACHABLE', 'Deadline exceeded')),
     0,
   ],
-])('the number of all keys %s: the comparison goes on', async (_, count, total) => {
+])('compares the keys when counting them %s', async (_, count, total) => {
   expect((await compare(count)).progress).toMatchObject({ compared: 1, total });
 });

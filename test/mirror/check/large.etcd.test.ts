@@ -7,16 +7,19 @@ import { checkPair } from './run-check.ts';
 
 const all = await availableReleases();
 const release = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
 const KEYS = RUNS_ALL_LINES ? 200_000 : 60_000;
 const VALUE_BYTES = RUNS_ALL_LINES ? 200 : 800;
-/** Some 50 MiB of keys and values go by on each side; the heap may not hold even the keys of one. */
+/**
+ * About 50 MiB of keys and values are read from each side. The heap is too small to hold even one
+ * side's keys.
+ */
 const MAX_HEAP_MIB = 32;
 const MAX_RSS_MIB = 160;
 
-test(`${KEYS} keys: in bounded memory, and the last of them as well`, async () => {
+test(`compares all ${KEYS} keys in bounded memory`, async () => {
   await using pair = await Pair.start({ source: programs, destination: programs });
   pair.syncer.start();
   await pair.syncer.caughtUp();
@@ -33,7 +36,7 @@ test(`${KEYS} keys: in bounded memory, and the last of them as well`, async () =
   expect([code, report.first], stderr).toEqual([0, []]);
   expect(report.compared).toMatchObject({ keys: KEYS + 1, values: KEYS + 1 });
   console.log(
-    `${KEYS} keys in ${report.seconds.toFixed(1)} s, at most ${peakRssMiB.toFixed(0)} MiB`,
+    `${KEYS} keys in ${report.seconds.toFixed(1)} s, peak RSS ${peakRssMiB.toFixed(0)} MiB`,
   );
   expect(peakRssMiB).toBeGreaterThan(0);
   expect(peakRssMiB).toBeLessThan(MAX_RSS_MIB);

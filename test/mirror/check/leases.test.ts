@@ -8,7 +8,7 @@ import { lookAtLeases } from '../../../src/mirror/check/leases.ts';
 import { paceOf } from '../../../src/mirror/check/pace.ts';
 import { Patience } from '../../../src/mirror/check/retry-budget.ts';
 
-/** A member that has applied no more than the lease 1 until something is read of it that has to be true by now. */
+/** A lagging member that knows only lease 1 until a linearizable read makes it catch up. */
 function lagging(readable: string) {
   let applied = [1n];
   return {
@@ -24,7 +24,7 @@ function lagging(readable: string) {
   };
 }
 
-test('with a filter, only leases that carry a replicated key have to be there with their TTL', async () => {
+test('with a filter, checks presence and TTL only for leases attached to a replicated key', async () => {
   const signal = new AbortController().signal;
   const cluster = (ids: readonly bigint[], ttl: bigint) => ({
     range: async () => new pb.RangeResponse(),
@@ -55,7 +55,7 @@ test('with a filter, only leases that carry a replicated key have to be there wi
 test.each([
   ['/a/', '/a/'],
   ['', '\0'],
-])('members that lag lack no lease (source prefix %j)', async (prefix, readable) => {
+])('does not report leases as missing because a member lags (source prefix %j)', async (prefix, readable) => {
   const signal = new AbortController().signal;
   const told: number[][] = [];
   const look = await lookAtLeases({

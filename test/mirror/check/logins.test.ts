@@ -4,7 +4,7 @@ import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { DEAD, fakeMember } from './fake-member.ts';
 
-test('a login at a cluster whose first member is down: the second attempt goes to the next one', async () => {
+test('tries the next member after a login fails because the first is down', async () => {
   const token = pb.AuthenticateResponse.encode({ token: 't' }).finish();
   const alive = await fakeMember({ 'Auth/Authenticate': () => token });
   const options = { tls: undefined, user: undefined, password: undefined };

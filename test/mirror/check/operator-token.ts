@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** A file with a token of operators; gone when disposed. */
+/** A temporary admin token file, deleted on disposal. */
 export class OperatorToken implements Disposable {
   readonly path: string;
   readonly #dir: string;

@@ -13,7 +13,7 @@ import { Patience } from '../../../src/mirror/check/retry-budget.ts';
 const logger = createLogger({ level: 'error', format: 'json' });
 const END = 'behind all';
 
-/** Keys as a server has them, which looks at all keys of a range to count them. */
+/** A fake server that, like etcd, visits every key in a range to count them. */
 class CountingServer {
   readonly #keys: readonly string[];
   readonly #header = { member_id: toLong(1n) };
@@ -48,7 +48,7 @@ class CountingServer {
     } as unknown as pb.RangeResponse;
   }
 
-  /** Of the first key that is not before it. */
+  /** Returns the index of the first key that is not less than `key`. */
   #place(key: string): number {
     let [low, high] = [0, this.#keys.length];
     while (low < high) {
@@ -96,25 +96,26 @@ const shapes: readonly (readonly [string, (number: number) => string])[] = [
   ['numbered', number => `bulk/${String(number).padStart(8, '0')}`],
   ['hex', number => `/registry/pods/${((number * 2_654_435_761) >>> 0).toString(16)}`],
   [
-    'of many kinds',
+    'nested paths',
     number => `/registry/kind-${number % 37}/namespace-${number % 11}/name-${number}`,
   ],
   [
-    'of any bytes',
+    'arbitrary bytes',
     number => String.fromCharCode(number % 251, (number >> 3) % 256, (number >> 9) % 256),
   ],
 ];
 
-test.each(shapes)('the pages of many keys cost about as much as the keys: %s', async (_, name) => {
+test.each(shapes)('paging costs the server time linear in the number of keys: %s', async (_, name) => {
   const keys = [...new Set(Array.from({ length: 200_000 }, (__, number) => name(number)))];
   const server = new CountingServer(keys);
   expect(await read(server, [''])).toEqual(keys.toSorted());
-  // A hundred pages, each of which had all that were left counted, would be fifty times as many.
+  // A hundred pages that each counted all remaining keys would visit fifty times the number of
+  // keys.
   expect(server.visited).toBeLessThan(12 * keys.length);
   expect(server.requests).toBeLessThan(1_000);
 });
 
-test('any keys under any prefix are read, each once', async () => {
+test('reads every key under any prefix exactly once', async () => {
   const key = fc.array(fc.constantFrom(0, 1, 47, 97, 98, 254, 255), { minLength: 1, maxLength: 6 });
   const bytes = key.map(codes => String.fromCharCode(...codes));
   const prefix = fc.constantFrom('', 'a', 'ab', '\u00ff', 'a\u00ff');
@@ -130,20 +131,20 @@ test('any keys under any prefix are read, each once', async () => {
 });
 
 test.each([
-  ['of 3.6', async () => ({ version: '3.6.14', by: 1n }), [true, true, true]],
-  ['of 3.7', async () => ({ version: '3.7.1', by: 1n }), [true, false, false, false]],
-  ['of a later line', async () => ({ version: '4.0.0', by: 1n }), [true, false, false, false]],
+  ['runs 3.6', async () => ({ version: '3.6.14', by: 1n }), [true, true, true]],
+  ['runs 3.7', async () => ({ version: '3.7.1', by: 1n }), [true, false, false, false]],
+  ['runs a later version', async () => ({ version: '4.0.0', by: 1n }), [true, false, false, false]],
   [
-    'of which another member tells the version',
+    'is not the one that reported the version',
     async () => ({ version: '3.6.14', by: 2n }),
     [true, false, false, false],
   ],
   [
-    'that does not tell its version',
+    'does not report its version',
     () => Promise.reject(new SyncerError('SOURCE_PERMISSION', 'permission denied')),
     [true, false, false, false],
   ],
-])('keys alone are asked for where leases come with them: a member %s', async (_, tell, asked) => {
+])('uses keys_only only where the response still includes leases: the member %s', async (_, tell, asked) => {
   const keys = Array.from({ length: 300 }, (__, number) => `key-${1_000 + number}`);
   const server = new CountingServer(keys);
   const keysOnly: (boolean | null | undefined)[] = [];
@@ -164,8 +165,8 @@ test.each([
 
 test.each([
   ['a member', 1n, 1_000_000],
-  ['grpc-proxy, which keeps them in its memory', 0n, 64 * 1024],
-])('the pages of %s', async (_, id, most) => {
+  ['grpc-proxy, which caches them in memory', 0n, 64 * 1024],
+])('limits the size of pages from %s', async (_, id, most) => {
   const server = new CountingServer(Array.from({ length: 900 }, (__, i) => `key-${1_000 + i}`));
   const value = Buffer.alloc(10_000);
   const sizes: number[] = [];
@@ -179,7 +180,7 @@ test.each([
     memberList: async () => ({ members: [{ ID: toLong(id) }] }) as unknown as pb.MemberListResponse,
   };
   expect(await read(client, [''], false)).toHaveLength(900);
-  // The first page is of keys whose size is not known.
+  // The first page is requested before the size of the values is known.
   const largest = Math.max(...sizes.slice(1));
   expect(largest).toBeLessThanOrEqual(most * 1.05);
   expect(largest).toBeGreaterThan(most / 2);

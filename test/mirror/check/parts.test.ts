@@ -22,13 +22,13 @@ import type { Difference } from '../../../src/mirror/check/types.ts';
 describe('sampling', () => {
   const keys = Array.from({ length: 20_000 }, (_, i) => bytes(`/registry/pods/${i}`));
 
-  test.each([0.01, 0.1, 0.5])('takes about %f of the keys', share => {
+  test.each([0.01, 0.1, 0.5])('selects about %f of the keys', share => {
     const taken = keys.filter(key => isSampled(key, 1, share)).length;
     expect(taken / keys.length).toBeGreaterThan(share * 0.8);
     expect(taken / keys.length).toBeLessThan(share * 1.2);
   });
 
-  test('the same seed takes the same keys, another one others, and a larger share those as well', () => {
+  test('selects keys by seed, and a larger share includes a smaller one', () => {
     const taken = (seed: number, share: number) =>
       new Set(keys.filter(key => isSampled(key, seed, share)));
     expect(taken(7, 0.05)).toEqual(taken(7, 0.05));
@@ -41,7 +41,7 @@ describe('sampling', () => {
   });
 });
 
-test('the pace lets so many keys through in a second, and a single large page at once', async () => {
+test('pacing limits keys per second but lets a single large page through immediately', async () => {
   let now = 0;
   const pace = new Pace({
     perSecond: 100,
@@ -62,7 +62,7 @@ test('the pace lets so many keys through in a second, and a single large page at
   expect(now).toBe(61_000);
 });
 
-test('the pace leaves a side alone the longer, the slower it answers, and waits out a lag', async () => {
+test('pacing pauses longer after slower responses, and while replication lags', async () => {
   let now = 0;
   let lag = 0;
   const pace = new Pace({
@@ -84,7 +84,7 @@ test('the pace leaves a side alone the longer, the slower it answers, and waits 
   expect(now).toBe(2_830);
 });
 
-test('logins: only what the source takes and the destination does not, or the other way round', async () => {
+test('reports only logins that one side accepts and the other refuses', async () => {
   const logins = ['both', 'source', 'destination', 'neither'].map(user => ({
     user,
     password: 'p',
@@ -122,7 +122,7 @@ describe('scope', () => {
     [['/a/'], '', '/a/x', ['/a/x'], ['x']],
     [[], '/z', '/a', ['/a'], ['/z/a']],
     [['/a/'], '/z/', '/b/', [], []],
-  ])('prefixes %j to %j, only %j', (prefixes, to, only, source, destination) => {
+  ])('prefixes %j renamed to %j, restricted to %j', (prefixes, to, only, source, destination) => {
     expect(scopeOf(filterOf(prefixes, to), bytes(only))).toEqual({ source, destination });
   });
 });
@@ -154,11 +154,11 @@ describe('users and roles', () => {
     [role('reader', [0, 'a', 'b'], [0, 'c', '']), role('writer', [2, '', '\0'])],
   );
 
-  test('equal ones', () => {
+  test('finds no differences between equal states', () => {
     expect(authDifferences(source, source, rules)).toEqual([]);
   });
 
-  test('each kind, and nothing of what only the destination has', () => {
+  test('finds each kind of difference and ignores users and roles that only the destination has', () => {
     const destination = auth(
       [user('ann', 'reader', 'root'), user('eve')],
       [role('reader', [1, 'a', 'b'], [0, 'd', '']), role('root')],
@@ -178,19 +178,19 @@ describe('users and roles', () => {
     ]);
   });
 
-  test('the root role may do everything, whatever a version of etcd lists for it', () => {
+  test('ignores the permissions listed for the root role, which vary by etcd version', () => {
     const [listed, bare] = [role('root', [2, '', '\0']), role('root')];
     expect(authDifferences(auth([], [bare]), auth([], [listed]), rules)).toEqual([]);
   });
 
-  test('of the user that writes there only the root role is carried over', () => {
+  test("compares only the root role for etcd-syncer's own user", () => {
     const wanted = auth([user('ann', 'reader', 'root')], [...source.roles]);
     const there = auth([user('ann')], [...source.roles]);
     const found = authDifferences(wanted, there, { ...rules, ownUser: 'ann' });
     expect(found).toMatchObject([{ kind: 'user-role', source: 'role root' }]);
   });
 
-  test('users that are kept are no difference', () => {
+  test('ignores kept users', () => {
     const destination = auth(
       [user('ann', 'operator'), user('ops', 'operator')],
       [...source.roles, role('operator')],
@@ -199,7 +199,7 @@ describe('users and roles', () => {
     expect(authDifferences(source, destination, { ...rules, keptUsers })).toEqual([]);
   });
 
-  test('of what only the destination has its own users and their roles are not for removal', () => {
+  test("never removes root, etcd-syncer's user, kept users or their roles", () => {
     const destination = auth(
       [
         user('root', 'root'),
@@ -231,11 +231,11 @@ describe('settling', () => {
       patience: { signal: new AbortController().signal },
     });
 
-  test('nothing differs', async () => {
+  test('is certain when nothing differs', async () => {
     expect(await settle([[]], false)).toEqual({ differences: [], isCertain: true });
   });
 
-  test('what was on its way is gone, what is new in a later look does not count', async () => {
+  test('drops differences that were in flight and ignores those that appear later', async () => {
     const { differences, isCertain } = await settle(
       [
         ['1', '2'],
@@ -247,7 +247,7 @@ describe('settling', () => {
     expect([differences, isCertain]).toEqual([[difference('2')], true]);
   });
 
-  test('not seen to arrive: only an empty rest is certain', async () => {
+  test('without confirmation that the entries arrived, is certain only if no difference remains', async () => {
     expect((await settle([['1'], ['1']], false)).isCertain).toBe(false);
     expect(await settle([['1'], ['2']], false)).toEqual({ differences: [], isCertain: true });
   });
@@ -288,7 +288,7 @@ describe('report', () => {
     seconds: 1.25,
   };
 
-  test('for people: bytes are escaped, what is not shown is counted', () => {
+  test('the text report escapes bytes and counts the differences that it omits', () => {
     expect(checkText(report, 20)).toBe(
       [
         'Source revision 7 (entry 9), destination revision 5.',
@@ -304,7 +304,7 @@ describe('report', () => {
     );
   });
 
-  test('for machines', () => {
+  test('the JSON report has the result, positions and differences', () => {
     expect(JSON.parse(checkJson(report, 20))).toMatchObject({
       result: 'different',
       cluster_id: 'fedcba9876543210',
@@ -315,14 +315,14 @@ describe('report', () => {
     });
   });
 
-  test('exit codes', () => {
+  test('exits with 0 if equal, 1 if different and 3 if unknown', () => {
     expect(exitCodeOf(report)).toBe(1);
     expect(exitCodeOf({ ...report, total: 0 })).toBe(0);
     expect(exitCodeOf({ ...report, total: 0, unsettled: 1 })).toBe(3);
     expect(exitCodeOf({ ...report, unsettled: 1 })).toBe(1);
   });
 
-  test('nothing differs, but replication has stopped: that cannot be told from the exit code 0', () => {
+  test('exits with 3 when nothing differs but replication has stopped', () => {
     const stale = { ...report, total: 0, isStale: true };
     expect(exitCodeOf(stale)).toBe(3);
     expect(checkText(stale, 20)).toMatch(
@@ -332,7 +332,7 @@ describe('report', () => {
   });
 });
 
-test('a replicator of the same source to another destination says nothing about this one', async () => {
+test('ignores the progress of an instance that replicates another pair of clusters', async () => {
   const status = {
     source: { cluster_id: 'a' },
     destination: { cluster_id: 'b' },

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { percentilesOf } from '../../../src/mirror/check/percentiles.ts';
 
-test('percentiles by nearest rank', () => {
+test('computes percentiles by nearest rank', () => {
   const hundred = Array.from({ length: 100 }, (_, i) => 100 - i);
   expect(percentilesOf(hundred)).toEqual({ p50: 50, p99: 99, max: 100 });
   expect(percentilesOf([7])).toEqual({ p50: 7, p99: 7, max: 7 });
@@ -10,7 +10,7 @@ test('percentiles by nearest rank', () => {
   expect(percentilesOf([])).toBeUndefined();
 });
 
-test('each is one of the durations, and so many are not above it', () => {
+test('each percentile is one of the durations and covers at least its share of them', () => {
   fc.assert(
     fc.property(fc.array(fc.nat(), { minLength: 1 }), durations => {
       const found = percentilesOf(durations);

@@ -21,37 +21,37 @@ function facts(checkpoints: readonly Checkpoint[], more: Partial<ResyncFacts> = 
 
 const code = (name: string) => expect.objectContaining({ code: name });
 
-describe('resync of a source with its cluster ID', () => {
+describe('resync of a source with the same cluster ID', () => {
   test.each<[string, Partial<Checkpoint>, Partial<ResyncFacts>]>([
-    ['a replica has noted it at the destination', { diverged: 'entry 5 differs' }, {}],
-    ['a replica could note it only on its disk', {}, { noted: 'entry 5 differs' }],
+    ['an instance recorded the divergence at the destination', { diverged: 'entry 5 differs' }, {}],
+    ['an instance could record the divergence only on its disk', {}, { noted: 'entry 5 differs' }],
     ['the source is behind the standby', {}, { sourceRevision: 49 }],
-    ['somebody knows better', {}, { isForced: true }],
-  ])('is done when %s: from nothing, comparing all', (_, change, more) => {
+    ['the operator forces it', {}, { isForced: true }],
+  ])('starts from scratch and compares all keys when %s', (_, change, more) => {
     const { next } = planResync(facts([{ ...OURS, ...change }], more));
     const seeding = { index: 0, term: 0, reached: '', base: 'destination' };
     const from = { clusterId: 1n, index: 0, term: 0, revision: 1, partsDone: 0 };
     expect(next).toEqual({ ...from, history: 1_000, seeding });
   });
 
-  test('keeps what holds whatever the position is, and is later than the one before by any clock', () => {
+  test('keeps the replication settings and advances the history even if the clock is behind', () => {
     const scope = { filter: 'some', skipsAuth: true, keepsForeign: true };
     const before = { ...OURS, ...scope, history: 5_000, diverged: 'again' };
     expect(planResync(facts([before])).next).toMatchObject({ ...scope, history: 5_001 });
   });
 
-  test('is refused while both are of one history, as far as anybody knows', () => {
+  test('is refused without evidence of divergence', () => {
     expect(() => planResync(facts([OURS]))).toThrow(code('RESYNC_NOT_NEEDED'));
     const unknown = facts([OURS], { sourceRevision: undefined });
     expect(() => planResync(unknown)).toThrow(code('RESYNC_NOT_NEEDED'));
   });
 
-  test('is refused after a cut-over, whoever asks', () => {
+  test('is refused after a promotion, even if forced', () => {
     const promoted = facts([{ ...OURS, promoted: PROMOTED }], { isForced: true });
     expect(() => planResync(promoted)).toThrow(code('DEST_PROMOTED'));
   });
 
-  test('asked for twice changes nothing, unless the source was lost again meanwhile', () => {
+  test('changes nothing when repeated, unless the source has diverged again', () => {
     const { next } = planResync(facts([{ ...OURS, diverged: 'entry 5 differs' }]));
     if (next === undefined) throw new Error('nothing was planned');
     const begun = { ...next, writer: 'w' };
@@ -61,31 +61,31 @@ describe('resync of a source with its cluster ID', () => {
   });
 });
 
-describe('resync of a source that is another cluster by now', () => {
+describe('resync of a source with a new cluster ID', () => {
   const former = { ...OURS, clusterId: 2n, filter: 'all', keepsForeign: true };
 
-  test('goes on from what the former one has left', () => {
+  test("continues from the former cluster's checkpoint", () => {
     const { before, next } = planResync(facts([former]));
     expect(before).toEqual(former);
     expect(next).toMatchObject({ clusterId: 1n, index: 0, filter: 'all', keepsForeign: true });
   });
 
-  test('and back, when that was a mistake', () => {
+  test('can switch back to the former cluster', () => {
     const left = { ...OURS, filter: 'all', history: 3_000, successor: 2n };
     expect(planResync(facts([left, former])).next).toMatchObject({ history: 3_001 });
   });
 
   test.each<[string, string, readonly Checkpoint[]]>([
-    ['nothing is there', 'RESYNC_NOT_NEEDED', []],
-    ['it has other prefixes', 'RESYNC_NOT_NEEDED', [{ ...former, filter: 'some' }]],
-    ['it was left before', 'RESYNC_NOT_NEEDED', [{ ...former, successor: 3n }]],
-    ['the destination was cut over to', 'DEST_PROMOTED', [{ ...former, promoted: PROMOTED }]],
-    ['it may be either of two', 'DEST_CHECKPOINT_FOREIGN', [former, { ...former, clusterId: 3n }]],
+    ['there is no checkpoint', 'RESYNC_NOT_NEEDED', []],
+    ['the former checkpoint has other prefixes', 'RESYNC_NOT_NEEDED', [{ ...former, filter: 'some' }]],
+    ['the former checkpoint already has a successor', 'RESYNC_NOT_NEEDED', [{ ...former, successor: 3n }]],
+    ['the destination was promoted', 'DEST_PROMOTED', [{ ...former, promoted: PROMOTED }]],
+    ['two checkpoints match', 'DEST_CHECKPOINT_FOREIGN', [former, { ...former, clusterId: 3n }]],
   ])('is refused when %s: %s', (_, name, found) => {
     expect(() => planResync(facts(found))).toThrow(code(name));
   });
 
-  test('begins with what --on-nonempty says where no checkpoint tells what is there', () => {
+  test('follows --on-nonempty when no checkpoint describes the destination', () => {
     const { before, next } = planResync(facts([], { isForced: true }));
     expect([before, next?.history]).toEqual([undefined, 1_000]);
   });

@@ -10,7 +10,7 @@ import { checkPair } from './run-check.ts';
 
 const all = await availableReleases();
 const current = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
-if (current === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (current === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const old = RUNS_ALL_LINES ? all.filter(({ version }) => version.startsWith('3.4.')) : [];
 const few = await releasesForLongSuites(1);
 const pairs = [
@@ -24,7 +24,7 @@ const pairs = [
     ) === i,
 );
 
-/** What mends a hundred planted differences: five of them are of one role. */
+/** The repair plan for the hundred planted differences, five of which concern the same role. */
 const PLAN = {
   put: 56,
   delete: 20,
@@ -42,15 +42,19 @@ const DONE = {
   leases_revoked: 2,
   kept: 0,
 };
-/** Its 23 checks take 300 s beside the other files of `npm run test:all` on two cores. */
+/** The test's 23 checks take 300 s alongside the rest of `npm run test:all` on two cores. */
 const TIMEOUT_MS = 900_000;
-/** Runs without a difference before any is planted; `npm run drills -- --only check` makes as many. */
+/**
+ * Number of clean runs before differences are planted, the same as in `npm run drills -- --only
+ * check`.
+ */
 const runs = pairs.map(releases => ({ ...releases, runs: 20 }));
 
 longTest.each(runs)(
-  'under load, source $source.version to destination $destination.version: nothing in $runs runs, then each of 100, which are repaired',
+  'finds nothing in $runs runs under load, then finds and repairs 100 planted differences: source $source.version, destination $destination.version',
   async releases => {
-    // So long that no keepalive is due, which would bring back a lease that is taken away.
+    // The TTL floor is so high that no keepalive is due. A keepalive would restore a lease that the
+    // test revokes.
     using token = new OperatorToken();
     await using pair = await Pair.start({
       ...releases,

@@ -6,10 +6,10 @@ const BOUND = 16;
 const FREE = 12;
 /** Seconds; longer than any test, so that nothing expires and no keepalive is due. */
 const TTL = 3_600;
-/** Where the load's keys are not. */
+/** These keys are outside the range that the load writes to. */
 const KEYS = 400;
 
-/** What the source is given: keys, leases with and without keys, users, roles. */
+/** Fills the source with keys, leases with and without keys, users and roles. */
 export async function prepareSource(source: EtcdCluster): Promise<void> {
   const { endpoints } = source;
   await fill({ endpoints, from: 0, to: KEYS }, number => `value ${number}`);
@@ -32,7 +32,9 @@ export async function prepareSource(source: EtcdCluster): Promise<void> {
   }
 }
 
-/** Makes a hundred differences at the destination, of all kinds; "kind subject" of each. */
+/**
+ * Creates a hundred differences of all kinds at the destination. Returns "kind subject" for each.
+ */
 export async function plantDifferences(destination: EtcdCluster): Promise<string[]> {
   const client = new Etcd3({ hosts: destination.endpoints });
   try {
@@ -57,7 +59,7 @@ async function plantKeys(client: Etcd3): Promise<string[]> {
   }
   for (let i = 0; i < BOUND; i += 1) {
     const put = client.put(boundKey(i)).value('bound');
-    // Half to no lease, half to another one that is there.
+    // Half of the keys lose their lease, and half move to another existing lease.
     await (i % 2 === 0 ? put : put.lease(leaseOf((i + 2) % BOUND)));
     planted.push(`binding ${boundKey(i)}`);
   }
@@ -98,7 +100,7 @@ async function plantAuth(destination: EtcdCluster): Promise<string[]> {
     ['permission ranged', 'role', 'grant-permission', 'ranged', 'read', '/d'],
     ['permission ranged', 'role', 'grant-permission', 'ranged', 'read', '/e'],
   ];
-  // Its own: no difference.
+  // A user or role that only the destination has is not a difference.
   await destination.etcdctl(['user', 'add', 'operator:secret']);
   await destination.etcdctl(['role', 'add', 'operator']);
   for (const [, ...args] of commands) await destination.etcdctl(args);

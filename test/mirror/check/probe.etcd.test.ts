@@ -49,7 +49,7 @@ async function probe(...args: string[]): Promise<Ended> {
   return await ended(program);
 }
 
-/** Keys of the probe, and leases. */
+/** Lists the probe's keys and all leases. */
 async function leftAt(cluster: EtcdCluster): Promise<string[]> {
   const keys = await cluster.etcdctl(['get', '', '--from-key', '--keys-only']);
   const leases = await cluster.etcdctl(['lease', 'list']);
@@ -65,7 +65,7 @@ async function expectNothingLeft(): Promise<void> {
 }
 
 describe('probe', () => {
-  test('sends keys through filter and rename, times them all, and leaves nothing behind', async () => {
+  test('sends keys through the filter and rename, times them all, and cleans up', async () => {
     const { code, report, stderr } = await probe('--count=40', '--interval=2ms');
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
     expect(report).toMatchObject({ sent: 40, visible: 40, not_visible: 0, clean: true });
@@ -81,7 +81,7 @@ describe('probe', () => {
     await expectNothingLeft();
   });
 
-  test('ends by the clock, also when it sends as fast as the source takes it', async () => {
+  test('stops after --duration even with no interval between writes', async () => {
     const { code, report } = await probe('--interval=0', '--duration=1s');
     expect(code).toBe(0);
     expect(report.visible).toBe(report.sent);
@@ -97,7 +97,7 @@ describe('probe', () => {
     },
   );
 
-  test('a signal ends it, with what there is, and nothing is left behind', async () => {
+  test('reports partial results and cleans up after a signal', async () => {
     await using program = start('--duration=1h', '--interval=5ms');
     const watch = async () => (await leftAt(pair.source)).length;
     await expect.poll(watch, { timeout: 30_000 }).toBeGreaterThan(5);
@@ -108,7 +108,7 @@ describe('probe', () => {
     await expectNothingLeft();
   });
 
-  test('killed, its keys go with their lease', async () => {
+  test('attaches its keys to a lease, so they expire if it is killed', async () => {
     await using program = start('--duration=1h', '--interval=20ms');
     const keys = async () => (await leftAt(pair.source)).length;
     await expect.poll(keys, { timeout: 30_000 }).toBeGreaterThan(2);
@@ -121,10 +121,10 @@ describe('probe', () => {
     await expectNothingLeft();
   });
 
-  test('what does not arrive is counted, and the exit code says so', async () => {
+  test('counts keys that do not arrive and exits with 1', async () => {
     await pair.syncer.kill('SIGTERM');
     await using program = start('--count=5', '--interval=1ms', '--wait=300ms');
-    // It waits a while for the destination to be clean, which has never had the keys.
+    // The probe also waits for its keys to leave the destination, which never had them.
     const { code, report } = await ended(program);
     expect(code).toBe(1);
     expect(report).toMatchObject({ sent: 5, visible: 0, not_visible: 5 });
@@ -134,7 +134,7 @@ describe('probe', () => {
     await expectNothingLeft();
   });
 
-  test('a source that does not answer is an error with its code', async () => {
+  test('fails with SOURCE_UNREACHABLE if the source does not respond', async () => {
     await using program = new Program([
       'probe',
       '--source-endpoints=127.0.0.1:1',

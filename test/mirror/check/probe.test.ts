@@ -19,7 +19,10 @@ type OnPut = (key: Uint8Array, respond: Respond) => void;
 
 const deliver: OnPut = (key, respond) => respond({ events: [{ kv: { key } }] });
 
-/** Source and destination in one. By default, the watch reports each put at once. */
+/**
+ * A fake member that is both source and destination. By default, its watch reports each put
+ * immediately.
+ */
 async function cluster(onPut = deliver): Promise<string> {
   const watchers: ServerDuplexStream<Buffer, Uint8Array>[] = [];
   const tell = (response: pb.WatchResponse.$Properties): void => {
@@ -77,7 +80,7 @@ function probe(endpoints: string[], signal = new AbortController().signal): Prom
   });
 }
 
-test('the first members of both sides are down: the next ones are taken', async () => {
+test('fails over when the first members of both sides are down', async () => {
   const report = await probe([DEAD, DEAD, await cluster()]);
   expect(report).toMatchObject({ sent: 3, visible: 3, isClean: true });
 });

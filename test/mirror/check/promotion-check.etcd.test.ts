@@ -4,10 +4,10 @@ import { PromotePair } from '../../kit/promote-pair.ts';
 
 const all = await availableReleases();
 const release = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
-test('promote --check: users of the destination are no hindrance, one that is missing is, and for certain', async () => {
+test('promote --check treats a missing user as a definite blocker and ignores extra users', async () => {
   await using promotion = await PromotePair.start({ source: programs, destination: programs });
   const { source, destination, syncer } = promotion.pair;
   syncer.start();

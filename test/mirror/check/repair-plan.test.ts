@@ -9,7 +9,7 @@ function found(kind: DifferenceKind, subject: string): Difference {
   return { kind, subject: bytes(subject), source, destination };
 }
 
-test('each thing once, leases before the keys that need them, roles before users', () => {
+test('repairs each item once, leases before their keys and roles before users', () => {
   const plan = planRepair([
     found('value', 'k'),
     found('binding', 'k'),
@@ -32,7 +32,7 @@ test('each thing once, leases before the keys that need them, roles before users
 
 const limits = (steps: number, bytes = 1_000) => ({ steps, slow: 2, bytes });
 
-test('parts are bounded in number and bytes, and a long key has one of its own', () => {
+test('limits chunks by count and bytes, and gives a long key its own chunk', () => {
   const plan = planRepair(
     ['1', '22', '333', '4444444444', '55'].map(key => found('key-missing', key)),
   );
@@ -42,7 +42,7 @@ test('parts are bounded in number and bytes, and a long key has one of its own',
   expect([...chunksOf([], limits(2))]).toEqual([]);
 });
 
-test('a part has few leases, each takes long, and as many keys as fit beside them', () => {
+test('puts few leases in a chunk, because they are slow, and fills it up with keys', () => {
   const leases = ['1', '2', '3', '4', '5'].map(id => found('lease-ttl', id));
   const keys = ['a', 'b', 'c'].map(key => found('binding', key));
   const plan = planRepair([...leases, ...keys, found('lease-extra', '6')]);
@@ -55,7 +55,7 @@ test('a part has few leases, each takes long, and as many keys as fit beside the
   ]);
 });
 
-test('a part has few users and roles, which take as long', () => {
+test('puts few users and roles in a chunk, because they are slow too', () => {
   const roles = ['r', 's', 't'].map(name => found('role-missing', name));
   const users = ['ann', 'bob'].map(name => found('user-missing', name));
   const plan = planRepair([...users, ...roles, found('lease-extra', '1')]);
@@ -67,8 +67,8 @@ test('a part has few users and roles, which take as long', () => {
   ]);
 });
 
-describe('what the port takes', () => {
-  test('names and nothing else', () => {
+describe('the repair request', () => {
+  test('accepts names and ignores values', () => {
     const keys = [Buffer.from([0, 255, 10]).toString('base64')];
     const body = { cluster_id: 'f00d', keys, leases: ['ffffffffffffffff', '1a'], users: ['YQ=='] };
     expect(parseRepair({ ...body, values: ['never looked at'] })).toEqual({
@@ -81,15 +81,15 @@ describe('what the port takes', () => {
   });
 
   test.each([
-    ['no object', 'text'],
-    ['no cluster', { keys: [] }],
-    ['a list that is none', { cluster_id: 'f', keys: 'a2V5' }],
-    ['no base64', { cluster_id: 'f', keys: ['not base64!'] }],
+    ['a body that is not an object', 'text'],
+    ['a missing cluster ID', { keys: [] }],
+    ['keys that are not a list', { cluster_id: 'f', keys: 'a2V5' }],
+    ['invalid base64', { cluster_id: 'f', keys: ['not base64!'] }],
     ['an empty key', { cluster_id: 'f', keys: [''] }],
-    ['a lease 0', { cluster_id: 'f', leases: ['0'] }],
-    ['a long lease', { cluster_id: 'f', leases: ['11112222333344445'] }],
+    ['lease ID 0', { cluster_id: 'f', leases: ['0'] }],
+    ['an overlong lease ID', { cluster_id: 'f', leases: ['11112222333344445'] }],
     ['numbers', { cluster_id: 'f', leases: [17] }],
-    ['too many', { cluster_id: 'f', keys: Array(MAX_REPAIRS + 1).fill('YQ==') }],
+    ['too many items', { cluster_id: 'f', keys: Array(MAX_REPAIRS + 1).fill('YQ==') }],
   ])('refuses %s', (_, body) => {
     expect(() => parseRepair(body)).toThrow(expect.objectContaining({ code: 'HTTP_REQUEST' }));
   });

@@ -6,7 +6,7 @@ import type { Pair } from '../../kit/pair.ts';
 
 const SAMPLE_MS = 20;
 
-/** What `check --json` prints, as far as tests look at it. */
+/** The fields of the `check --json` output that tests use. */
 export interface Printed {
   readonly result: string;
   readonly pairs: readonly { readonly source_revision: string; destination_revision: string }[];
@@ -35,11 +35,15 @@ export interface CheckRun {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
-  /** Most memory that the process held. */
   readonly peakRssMiB: number;
 }
 
-/** Runs the compiled `check` to its end. @param nodeFlags of Node.js itself @param onStart is given the process */
+/**
+ * Runs the compiled `check` command until it exits.
+ *
+ * @param nodeFlags flags for Node.js itself
+ * @param onStart receives the child process
+ */
 export async function runCheck(
   args: readonly string[],
   nodeFlags: readonly string[] = [],
@@ -66,10 +70,9 @@ export async function runCheck(
   return { code, stdout, stderr, peakRssMiB: peakKib / 1024 };
 }
 
-/** What a check has to know of a pair. */
 type Sides = Pick<Pair, 'source' | 'destination' | 'syncer'>;
 
-/** Compares the clusters of a pair; throws when the report can't be read. */
+/** Compares the clusters of a pair. Throws if the report cannot be parsed. */
 export async function checkPair(
   pair: Sides,
   args: readonly string[] = [],
@@ -91,7 +94,7 @@ export function endpointsOf({ source, destination, syncer }: Sides): string[] {
   ];
 }
 
-/** 0 once the process has ended. */
+/** Returns the peak RSS of a process, or 0 once it has exited. */
 function highWaterKib(pid: number): number {
   try {
     return Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0);

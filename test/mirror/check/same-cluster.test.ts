@@ -11,7 +11,10 @@ import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 const CLUSTER_ID = 0xf00dn;
 const PREFIX = bytes('__etcd_syncer__/');
 
-/** A destination on its way to a snapshot: a check that takes it for one ends there. */
+/**
+ * The checkpoint of a destination that is loading a snapshot. A check that accepts the cluster as a
+ * destination stops there, with CHECK_NO_PAIR.
+ */
 function heldBy(writer: string): Uint8Array {
   const seeding = { index: 9, term: 1, reached: bytes(''), base: 'state' } as const;
   const position = { clusterId: CLUSTER_ID, index: 5, term: 1, revision: 7, partsDone: 0 };
@@ -19,7 +22,7 @@ function heldBy(writer: string): Uint8Array {
   return encodeCheckpoint(checkpoint);
 }
 
-/** A cluster that holds nothing but a checkpoint, or not even that. */
+/** A cluster that is empty except for an optional checkpoint. */
 function clusterWith(value: Uint8Array | undefined): EtcdClient {
   const header = { cluster_id: toLong(CLUSTER_ID) };
   const client = {
@@ -64,10 +67,10 @@ async function check(
 
 test.each([
   ['neither has a checkpoint', undefined, undefined, 'SAME_CLUSTER'],
-  ['both have that of one writer', heldBy('us'), heldBy('us'), 'SAME_CLUSTER'],
-  ['the standby alone has one', undefined, heldBy('us'), 'CHECK_NO_PAIR'],
-  ['the source has the mark of its promotion', heldBy('before'), heldBy('us'), 'CHECK_NO_PAIR'],
-  ['the source was taken by hand', Buffer.from('by hand'), heldBy('us'), 'CHECK_NO_PAIR'],
-])('one cluster ID, and %s', async (_, source, destination, code) => {
+  ["both have the same writer's checkpoint", heldBy('us'), heldBy('us'), 'SAME_CLUSTER'],
+  ['only the standby has a checkpoint', undefined, heldBy('us'), 'CHECK_NO_PAIR'],
+  ['the source has its own promotion record', heldBy('before'), heldBy('us'), 'CHECK_NO_PAIR'],
+  ["the source's checkpoint was overwritten manually", Buffer.from('by hand'), heldBy('us'), 'CHECK_NO_PAIR'],
+])('tells a clone from the same cluster when the cluster IDs match and %s', async (_, source, destination, code) => {
   await expect(check(source, destination)).rejects.toMatchObject({ code });
 });

@@ -33,8 +33,8 @@ function started(options: Pick<ScheduledCheckOptions, 'intervalSeconds' | 'compa
   return { check, errors, metric };
 }
 
-// It would time out if the first one came after a whole interval.
-test('the first check comes soon, as soon as it has caught up', { timeout: 15_000 }, async () => {
+// The test would time out if the first check waited a full interval.
+test('runs the first check as soon as replication has caught up', { timeout: 15_000 }, async () => {
   const runs: number[] = [];
   const { check, metric } = started({
     intervalSeconds: 20,
@@ -43,7 +43,7 @@ test('the first check comes soon, as soon as it has caught up', { timeout: 15_00
       return equal;
     },
   });
-  await until(() => check.last !== undefined, 'one has gone through');
+  await until(() => check.last !== undefined, 'a check to complete');
   expect(runs).toEqual([0]);
   expect([await metric('interval_seconds'), await metric('failures_total')]).toEqual([20, 0]);
   expect(await metric('last_success_timestamp_seconds')).toBeGreaterThan(0);
@@ -51,10 +51,10 @@ test('the first check comes soon, as soon as it has caught up', { timeout: 15_00
   expect(await metric('interval_seconds')).toBe(0);
 });
 
-test('one that can tell only what may be on its way has failed', async () => {
+test('counts a check with only unsettled differences as failed', async () => {
   const unknown: CheckReport = { ...equal, unsettled: 1 };
   const { check, errors, metric } = started({ intervalSeconds: 1, compare: async () => unknown });
-  await until(() => errors.recent.length > 0, 'it was told');
+  await until(() => errors.recent.length > 0, 'the error to be reported');
   await check.stop();
   expect(errors.recent.map(({ code }) => code)).toEqual(['CHECK_NO_PAIR']);
   expect(await metric('failures_total')).toBeGreaterThan(0);

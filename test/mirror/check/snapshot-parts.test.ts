@@ -87,14 +87,14 @@ function pairsOf(destination: Destination, waitMs = 0): AlignedPairs {
 }
 
 describe('aligned pairs', () => {
-  test("the destination counts at the answer's revision, not at the checkpoint's", async () => {
+  test("uses the destination revision of the response, not the checkpoint's", async () => {
     const pairs = pairsOf(new Destination([[7, { revision: 4 }]], 9));
     expect(await pairs.take()).toEqual({ index: 107, sourceRevision: 4, destinationRevision: 9 });
   });
 
   test.each([
     ['none', [], 0, 'CHECK_NO_CHECKPOINT', 'has no key'],
-    ['half an entry', [[2, { revision: 4, partsDone: 1 }]], 0, 'CHECK_NO_PAIR', 'partly'],
+    ['a partly written entry', [[2, { revision: 4, partsDone: 1 }]], 0, 'CHECK_NO_PAIR', 'partly'],
     [
       'seeding',
       [
@@ -107,19 +107,19 @@ describe('aligned pairs', () => {
       'CHECK_NO_PAIR',
       'snapshot',
     ],
-    ['gone at the source', [[2, { revision: 4 }]], 4, 'CHECK_NO_PAIR', 'has compacted revision 4'],
-  ] as const)('%s: no pair, and why', async (_, writes, beyond, code, text) => {
+    ['compacted at the source', [[2, { revision: 4 }]], 4, 'CHECK_NO_PAIR', 'has compacted revision 4'],
+  ] as const)('explains why there is no pair: %s', async (_, writes, beyond, code, text) => {
     const taken = pairsOf(new Destination(writes as Writes, 9)).take(beyond);
     await expect(taken).rejects.toMatchObject({ code, message: expect.stringContaining(text) });
   });
 
-  test('promoted: no pair, and nothing is waited for', async () => {
+  test('fails immediately after a promotion', async () => {
     const pairs = pairsOf(new Destination([[7, { revision: 4, promoted }]], 9), 60_000);
     const message = expect.stringMatching(/promoted.*--snapshot/);
     await expect(pairs.take()).rejects.toMatchObject({ code: 'CHECK_NO_PAIR', message });
   });
 
-  test('what has arrived is told by the checkpoint or by the replicator', async () => {
+  test('takes progress from the checkpoint or from the running instance', async () => {
     const pairs = pairsOf(new Destination([[7, { revision: 4, index: 40 }]], 9));
     expect([await pairs.reaches(40), await pairs.reaches(50), await pairs.reaches(51)]).toEqual([
       true,
@@ -130,20 +130,21 @@ describe('aligned pairs', () => {
 });
 
 describe('replication', () => {
-  // The replicator has confirmed entry 50.
+  // The running instance has confirmed entry 50.
   const pairs = pairsOf(new Destination([[7, { revision: 4, index: 40 }]], 9));
   test.each([
-    ['has stopped, and the source has written more', 40, { index: 51, revision: 5 }, false],
-    ['lags, and moves', 39, { index: 900, revision: 800 }, true],
-    ['has nothing to write: later entries changed no key', 40, { index: 60, revision: 4 }, true],
-    ['has confirmed what the filter leaves out', 40, { index: 50, revision: 9 }, true],
+    ['is stalled if it does not move while the source has new writes', 40, { index: 51, revision: 5 }, false],
+    ['is live if it lags but makes progress', 39, { index: 900, revision: 800 }, true],
+    ['is live if later entries changed no key', 40, { index: 60, revision: 4 }, true],
+    ['is live if it has confirmed entries that the filter skips', 40, { index: 50, revision: 9 }, true],
   ])('%s', async (_, from, stand, goesOn) => {
     expect(await pairs.goesOn(from, stand)).toBe(goesOn);
   });
 });
 
-describe('pairs of a snapshot', () => {
-  // The checkpoint is written at every third revision, and stands for twice that of the source.
+describe('pairs for a snapshot', () => {
+  // The checkpoint is written at every third destination revision and records a source revision
+  // twice as high.
   const writes: Writes = Array.from({ length: 1_000 }, (_, i) => [
     3 * (i + 1),
     { revision: 6 * (i + 1) },
@@ -158,7 +159,7 @@ describe('pairs of a snapshot', () => {
     [600, 600, 302],
     [605, 600, 302],
     [6, 6, 5],
-  ])('snapshot at %i: stood at %i up to %i', async (snapshot, source, until) => {
+  ])('matches a snapshot at %i to source revision %i and destination revision %i', async (snapshot, source, until) => {
     const destination = new Destination(writes, 3_005);
     expect(await take(destination, snapshot)).toMatchObject({
       sourceRevision: source,
@@ -167,7 +168,7 @@ describe('pairs of a snapshot', () => {
     expect(destination.reads).toBeLessThan(20);
   });
 
-  test('half way to what came behind the snapshot: where it stood whole before', async () => {
+  test('falls back to the last consistent position before a partly written entry or snapshot', async () => {
     const seeding = { index: 900, term: 1, reached: '' as ByteString, base: 'state' } as const;
     const crossed = (flaw: Partial<Checkpoint>): Writes => [
       ...writes.slice(0, 100),
@@ -185,7 +186,7 @@ describe('pairs of a snapshot', () => {
     await expect(take(first, 5)).rejects.toMatchObject({ code: 'CHECK_NO_PAIR' });
   });
 
-  test('after a promotion: where it stood before the mark, which is written several times', async () => {
+  test('after a promotion, uses the position before the first write of the promotion record', async () => {
     const index = 3_100;
     const marked: Writes = [
       ...writes,
@@ -205,7 +206,7 @@ describe('pairs of a snapshot', () => {
     await expect(take(compacted, 6_000)).rejects.toMatchObject({ code: 'CHECK_NO_PAIR', message });
   });
 
-  test('before the first checkpoint, or where history is gone', async () => {
+  test('fails before the first checkpoint and where history is compacted', async () => {
     const lacking = { code: 'CHECK_NO_PAIR', message: expect.stringContaining('compacted') };
     await expect(take(new Destination(writes, 3_005), 5)).rejects.toMatchObject(lacking);
     await expect(take(new Destination(writes, 3_005, 303), 605)).rejects.toMatchObject(lacking);
@@ -216,7 +217,7 @@ describe('pairs of a snapshot', () => {
   });
 });
 
-test('what can be told of a key: not what changed or was deleted behind the pair', () => {
+test('treats keys that were changed or deleted after the pair as unknown', () => {
   const state = new MemoryState();
   const put = (name: string, modRevision: number): void => {
     const record = { createRevision: 1, modRevision, version: 1, lease: 0n, value: EMPTY_BYTES };

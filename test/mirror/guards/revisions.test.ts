@@ -1,18 +1,18 @@
 import { describe, expect, test } from 'vitest';
 import { judgeRevisions } from '../../../src/mirror/guards/revisions.ts';
 
-describe('revisions of both sides', () => {
+describe('comparing source and destination revisions', () => {
   test.each([
-    ['a new standby of an old source', 50_000_000, 3, 'low'],
-    ['equal: the next one is given out twice', 7, 7, 'low'],
-    ['a standby that was written to more than the source', 7, 50_000_000, 'overtaken'],
-    ['one that was born high', 50_000_000, 1_000_000_000_000, 'high'],
-    ['its source after a way back, with a new standby', 1_000_050_000_000, 3, 'low'],
+    ['a new standby of an old source is low', 50_000_000, 3, 'low'],
+    ['an equal revision is low, because the next one would be issued twice', 7, 7, 'low'],
+    ['a standby with more writes than the source is ahead only until it is overtaken', 7, 50_000_000, 'overtaken'],
+    ['a standby that was created with a high revision is high', 50_000_000, 1_000_000_000_000, 'high'],
+    ['a new standby of a source that has failed back is low', 1_000_050_000_000, 3, 'low'],
   ])('%s', (_, source, destination, state) => {
     expect(judgeRevisions(source, destination).state).toBe(state);
   });
 
-  test('who is concerned is said only where somebody is', () => {
+  test('names the affected clients only if the revision is too low', () => {
     expect(judgeRevisions(1_000, 3).text).toMatch(
       /^the destination's revision, 3, is not above the source's, 1,000: .*Kubernetes.*Dubbo/,
     );

@@ -21,7 +21,7 @@ function checkpointOf(clusterId: bigint, more: Partial<Checkpoint> = {}): Uint8A
   return encodeCheckpoint({ clusterId, ...position, ...more });
 }
 
-/** A watch over the keys of a source, and what it tells. */
+/** Returns a watch over the given source keys, and the upstream clusters that it reports. */
 function watched(keys: Map<string, Uint8Array>) {
   const upstream: (readonly bigint[])[] = [];
   const rows = [...keys].map(([key, value]) => [bytes(key), { value }] as const);
@@ -45,9 +45,9 @@ function watched(keys: Map<string, Uint8Array>) {
 
 test.each([
   ['the destination', 'sync/b', checkpointOf(DESTINATION), '"sync/b"'],
-  ['the destination, with another prefix', 'other/b', checkpointOf(DESTINATION), '"other/b"'],
-  ['one behind which it is', 'sync/c', checkpointOf(0xcn, { upstream: [DESTINATION] }), '"sync/c"'],
-])('the source gets changes of %s: they come back', (_, key, value, named) => {
+  ['the destination, under another prefix', 'other/b', checkpointOf(DESTINATION), '"other/b"'],
+  ['a cluster downstream of the destination', 'sync/c', checkpointOf(0xcn, { upstream: [DESTINATION] }), '"sync/c"'],
+])('detects a loop when the source receives changes from %s', (_, key, value, named) => {
   const { watch, upstream } = watched(new Map([[key, value]]));
   expect(watch.look()).toMatchObject({
     code: 'PAIR_REVERSED',
@@ -56,7 +56,7 @@ test.each([
   expect(upstream).toEqual([]);
 });
 
-test('what is over, was ended by hand or only ends alike does not come back; who is behind the source is told', () => {
+test('ignores promoted, overwritten and lookalike checkpoints, and reports the upstream clusters', () => {
   const { watch, upstream } = watched(
     new Map([
       ['sync/b', Buffer.from('ended')],

@@ -5,9 +5,9 @@ import { Program } from '../../kit/program.ts';
 import { isWarm, Replicas } from '../../kit/replicas.ts';
 
 const [release] = await availableReleases();
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 
-test('--after-promote: who leads finishes the promotion; the others wait, and one of them goes on when it is gone', async () => {
+test('with --after-promote, a passive instance finishes the promotion if the active one dies', async () => {
   await using replicas = await Replicas.start({
     source: release,
     destination: release,
@@ -24,7 +24,7 @@ test('--after-promote: who leads finishes the promotion; the others wait, and on
   const asked = [`--http-url=${writer.httpAddress}`, `--http-token-file=${replicas.tokenFile}`];
   const program = new Program(['promote', '--leases-in-background', ...asked]);
   expect(await program.exited(), program.stderr).toBe(0);
-  // It has seen that there is nothing to follow any more.
+  // The passive instance has noticed that there is nothing left to follow.
   await standby.until(({ ha }) => ha?.standby?.warm === false);
   expect(await standby.status()).toMatchObject({
     phase: 'standby',
@@ -46,7 +46,7 @@ test('--after-promote: who leads finishes the promotion; the others wait, and on
   ]);
   expect(await rehearsal.exited(), rehearsal.stderr).toBe(3);
   expect(rehearsal.stdout).toContain('nothing has been replicated since then');
-  // Started anew it has nothing left to do.
+  // After a restart there is nothing left to do.
   await standby.kill('SIGTERM');
   standby.start();
   await standby.until(({ phase }) => phase === 'promoted', 60_000);

@@ -9,7 +9,7 @@ import { Challenge, standBackRoute } from '../../../src/mirror/ha/challenge.ts';
 import { HttpServer } from '../../../src/server/http/server.ts';
 import { until } from '../../kit/until.ts';
 
-test('a writer that hears the source and is doubted all the same is asked ever more rarely', async () => {
+test('backs off from challenging an active instance that still reaches the source', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-challenge-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const httpTokenFile = join(dataDir, 'token');
@@ -41,13 +41,16 @@ test('a writer that hears the source and is doubted all the same is asked ever m
     meetSource: async () => met.push(second),
   });
   const url = `http://127.0.0.1:${http.port}`;
-  /** When the source is asked while the writer is doubted, in seconds from now. */
+  /**
+   * Suspects the active instance for `seconds`. Returns when the source was contacted, in seconds
+   * from the start.
+   */
   const doubted = async (seconds: number): Promise<number[]> => {
     const [start, before] = [second, answers];
     met = [];
     for (; second < start + seconds; second += 1) {
       challenge.consider(url);
-      await until(async () => answers - before === met.length, 'the writer answers');
+      await until(async () => answers - before === met.length, 'the active instance to respond');
       await setImmediate();
     }
     return met.map(at => at - start);

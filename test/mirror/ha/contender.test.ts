@@ -28,11 +28,10 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-/** A destination at which another replica leads until `leader` is undefined. */
+/** A destination at which another instance is active until `leader` is set to undefined. */
 class Destination {
   leader: string | undefined;
   looks = 0;
-  /** undefined = none. */
   checkpoint: Uint8Array | undefined;
 
   readonly client = {
@@ -53,9 +52,9 @@ class Destination {
 }
 
 test.each([
-  ['has followed it goes first', LEASE_SECONDS, true],
-  ['lost it long before waits for the others', 60, false],
-])('the writer dies and its lease lasts: a standby that %s', async (_, seconds, isFirst) => {
+  ['was following it campaigns first', LEASE_SECONDS, true],
+  ['lost it long ago waits for the others', 60, false],
+])("after a dead active instance's lease expires, a passive instance that %s", async (_, seconds, isFirst) => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-replica-'));
   const httpTokenFile = join(dataDir, 'token');
   writeFileSync(httpTokenFile, 'correct-horse-battery-staple\n');
@@ -92,7 +91,7 @@ test.each([
     isPromoting: () => false,
   });
   const leading = replica.run(async ({ has }) => await closeStorage(has));
-  await until(() => replica.isWarm, 'it follows the writer');
+  await until(() => replica.isWarm, 'the passive instance to follow the active one');
   await http.close();
   const now = performance.now.bind(performance);
   vi.spyOn(performance, 'now').mockImplementation(() => now() + seconds * 1_000);
@@ -102,7 +101,7 @@ test.each([
   rmSync(dataDir, { recursive: true });
 });
 
-test('nobody leads while the source has another history; whoever is asked to promote does', async () => {
+test('no instance becomes active while the source has diverged, unless it is asked to promote', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-replica-'));
   const metrics = new Metrics();
   const errors = new ErrorLog(logger, metrics);
@@ -130,7 +129,7 @@ test('nobody leads while the source has another history; whoever is asked to pro
     isPromoting: () => isPromoting,
   });
   const leading = replica.run(async ({ has }) => await closeStorage(has));
-  await until(() => replica.status.halted !== undefined, 'it has seen why');
+  await until(() => replica.status.halted !== undefined, 'the instance to halt');
   expect(replica.status).toMatchObject({ role: 'candidate', halted: 'entry 5 differs from ours' });
   expect(errors.recent.map(({ code }) => code)).toEqual(['SOURCE_HISTORY_DIVERGED']);
   isPromoting = true;

@@ -4,9 +4,9 @@ import { availableReleases } from '../../kit/binaries.ts';
 import { isWarm, isWriting, Replicas } from '../../kit/replicas.ts';
 
 const [release] = await availableReleases();
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 
-test('a replica that was made of a copy of the data directory of another stands by, and takes over', async () => {
+test("an instance started from a copy of another's data directory stays passive and can take over", async () => {
   await using replicas = await Replicas.start({ source: release, destination: release });
   const writer = await replicas.startWriter(0);
   const copy = replicas.at(1);

@@ -7,9 +7,9 @@ import { Load, PAUSE_MS } from '../../kit/load.ts';
 import { isWarm, isWriting, Replicas } from '../../kit/replicas.ts';
 
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 
-/** How many keys are bound to a lease; `id` in signed decimal, as etcd3 prints it. */
+/** Counts the keys attached to a lease. `id` is in signed decimal, as etcd3 prints it. */
 async function keysOfLease(cluster: EtcdCluster, id: string): Promise<string> {
   const hex = BigInt.asUintN(64, BigInt(id)).toString(16);
   const printed = await cluster.etcdctl(['lease', 'timetolive', hex, '--keys', '-w', 'json']);
@@ -17,7 +17,10 @@ async function keysOfLease(cluster: EtcdCluster, id: string): Promise<string> {
   return String(keys?.length ?? 0);
 }
 
-/** A program whose state takes long to close once it is told to stop, as while a standby gets a copy of it. */
+/**
+ * Preloaded to make the state slow to close after SIGTERM, as it is while a passive instance is
+ * copying it.
+ */
 const SLOW_TO_CLOSE = `
 import { Store } from '${new URL('../../../dist/storage/state/store.js', import.meta.url)}';
 const { close } = Store.prototype;
@@ -29,12 +32,12 @@ process.once('SIGTERM', () => {
 });
 `;
 
-describe('a writer that leaves', () => {
-  test('does not keep the others waiting until its state is closed', async () => {
+describe('an active instance', () => {
+  test('allows a takeover before it has closed its state', async () => {
     await using replicas = await Replicas.start({ source: release, destination: release });
     const preload = `data:text/javascript,${encodeURIComponent(SLOW_TO_CLOSE)}`;
     vi.stubEnv('NODE_OPTIONS', `--import=${preload}`);
-    // What is changed there is the compiled module.
+    // The preload patches the compiled module, so the joined program cannot be used.
     vi.stubEnv('JOINED_PROGRAM', undefined);
     const starting = replicas.startWriter(0);
     vi.unstubAllEnvs();
@@ -48,7 +51,7 @@ describe('a writer that leaves', () => {
     expect(await ended).toBe(0);
   });
 
-  test('in order hands over its seat, where the replicas share a peer URL', async () => {
+  test('hands over its learner on a graceful stop if the instances share a peer URL', async () => {
     await using replicas = await Replicas.start({
       source: release,
       destination: release,
@@ -66,7 +69,7 @@ describe('a writer that leaves', () => {
     expect(await replicas.seats()).toEqual(before);
     expect(await replicas.settledDifferences()).toEqual([]);
     expect(standby.output).not.toContain('LOG_LOST');
-    // And back again.
+    // Hand it back.
     writer.start();
     await writer.until(isWarm);
     expect(await standby.kill('SIGTERM')).toBe(0);
@@ -75,7 +78,7 @@ describe('a writer that leaves', () => {
     expect(await replicas.settledDifferences()).toEqual([]);
   });
 
-  test('by SIGKILL leaves a seat that nobody else may use, also where the URL is shared', async () => {
+  test('has its learner replaced after SIGKILL, even if the peer URL is shared', async () => {
     await using replicas = await Replicas.start({
       source: release,
       destination: release,
@@ -94,7 +97,7 @@ describe('a writer that leaves', () => {
     expect(await replicas.settledDifferences()).toEqual([]);
   });
 
-  test('for a while, frozen, changes nothing when it is back, and stands by', async () => {
+  test('that was frozen during a takeover writes nothing when it wakes, and becomes passive', async () => {
     await using replicas = await Replicas.start({ source: release, destination: release });
     await using watch = await CheckpointWatch.start(replicas.destination.endpoints);
     const { endpoints } = replicas.source;
@@ -109,8 +112,8 @@ describe('a writer that leaves', () => {
     writer.signal('SIGCONT');
     await writer.until(status => isWarm(status) && status.ha?.writer?.name === 'r1', 60_000);
     await load.stop();
-    // What lay in its sockets goes out when it is back. No guard covers a grant: it leaves a lease without keys,
-    // which ends.
+    // Requests buffered in its sockets are sent when it wakes. A lease grant cannot be fenced, so
+    // it may leave an empty lease, which expires.
     const left = (await replicas.settledDifferences(20_000)).flatMap(
       text => /^lease (-?\d+) is left over$/.exec(text)?.[1] ?? text,
     );
@@ -119,16 +122,16 @@ describe('a writer that leaves', () => {
       expect(await keysOfLease(replicas.destination, id)).toBe('0');
     }
     await watch.complete();
-    // A write of the one that was frozen after the first of the other would be a fault.
+    // A write by the frozen instance after its successor's first write would count as a fault.
     expect(watch.faults()).toEqual([]);
     expect(watch.writers).toBe(2);
-    // Whichever it notices first: another one leads, or its seat has gone.
+    // It may first notice either that another instance is active or that its learner was removed.
     expect(writer.output).toMatch(/DEST_FENCED|SEAT_REMOVED/);
     expect(writer.output).toContain('standing by again');
     expect((await replicas.seats()).map(({ url }) => url)).toEqual([standby.peerUrl]);
   });
 
-  test('is not taken for dead with the destination: it goes on receiving on its seat', async () => {
+  test('keeps its learner and keeps receiving entries while the destination is down', async () => {
     await using replicas = await Replicas.start({ source: release, destination: release });
     const { endpoints } = replicas.source;
     const writer = await replicas.startWriter(0);

@@ -5,10 +5,10 @@ import { isReplicaReached, replicaUrl } from '../../../src/config/own-urls.ts';
 const ELSEWHERE = 'http://10.0.0.9:2390';
 
 test.each([
-  { what: 'what is the default', flags: {} },
+  { what: 'the default address', flags: {} },
   { what: '[::1]', flags: { httpListen: '[::1]:9380' } },
-  { what: 'all addresses', flags: { httpListen: '0.0.0.0:9380' } },
-])('standbys on other hosts do not reach $what', ({ flags }) => {
+  { what: 'the wildcard address', flags: { httpListen: '0.0.0.0:9380' } },
+])('passive instances on other hosts cannot reach $what', ({ flags }) => {
   const config = loadConfig({ initialAdvertisePeerUrls: ELSEWHERE, ...flags }, {});
   expect(isReplicaReached(config)).toBe(false);
 });
@@ -20,16 +20,16 @@ test.each([
     url: 'http://10.0.0.9:9380',
   },
   {
-    what: 'whatever is named',
+    what: 'any explicit --replica-url',
     flags: { initialAdvertisePeerUrls: ELSEWHERE, replicaUrl: 'http://127.0.0.1:9381' },
     url: 'http://127.0.0.1:9381',
   },
   {
-    what: 'the default on one host',
+    what: 'the default address on the same host',
     flags: { listenPeerUrls: 'http://127.0.0.1:2390' },
     url: 'http://127.0.0.1:9380',
   },
-])('they reach $what', ({ flags, url }) => {
+])('passive instances can reach $what', ({ flags, url }) => {
   const config = loadConfig(flags, {});
   expect(replicaUrl(config)).toBe(url);
   expect(isReplicaReached(config)).toBe(true);

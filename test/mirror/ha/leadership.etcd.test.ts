@@ -15,13 +15,15 @@ import { until } from '../../kit/until.ts';
 import { CHECKPOINT_PREFIX } from '../writer/rig.ts';
 
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 
 const logger = createLogger({ level: 'error', format: 'json' });
 const LONG_TTL = 60;
-/** Of a lease, with some time for a slow machine. */
+/** Lease TTL in seconds, with a margin for slow machines. */
 const SHORT_TTL = 2;
-/** So long that keepalives show in what is left of it, in whole seconds. */
+/**
+ * Long enough for a keepalive to show in the remaining TTL, which etcd reports in whole seconds.
+ */
 const LOST_TTL = 6;
 
 let destination: EtcdCluster;
@@ -55,7 +57,7 @@ function replica(name: string) {
 
 async function lead(key: ReturnType<typeof newKey>, name: string, ttlSeconds: number) {
   const mandate = await campaign(client, key, replica(name), ttlSeconds);
-  if (mandate === undefined) throw new Error(`${name} does not lead`);
+  if (mandate === undefined) throw new Error(`${name} lost the campaign`);
   const options = { client, key, replica: replica(name), ttlSeconds, logger };
   return { leadership: new Leadership(options, mandate), mandate };
 }
@@ -74,7 +76,7 @@ function codeOf(attempt: () => void): string {
 }
 
 describe('leadership', () => {
-  test('is won by one of several, and the others leave no lease behind', async () => {
+  test('is won by exactly one candidate, and the others leave no lease behind', async () => {
     const key = newKey();
     const before = await leaseIds();
     const names = ['a', 'b', 'c', 'd'];
@@ -88,30 +90,30 @@ describe('leadership', () => {
     expect((await leaseIds()).size).toBe(before.size + 1);
   });
 
-  test('is kept for longer than its lease, and ends at once when it is given up', async () => {
+  test('outlives the lease TTL and ends immediately on resignation', async () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', SHORT_TTL);
     leadership.start(() => undefined);
     const end = mandate.grantedAtMs + 2 * SHORT_TTL * 1_000;
-    await until(() => performance.now() > end, 'two lifetimes of the lease');
+    await until(() => performance.now() > end, 'twice the lease TTL to pass');
     expect((await readLeader(client, key))?.createRevision).toBe(mandate.createRevision);
     await leadership.resign();
     expect(await readLeader(client, key)).toBeUndefined();
     expect(leadership.isHeld).toBe(false);
   });
 
-  test('that lapsed is taken again, with another fence', async () => {
+  test('is reacquired with a new fence after it lapses', async () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', LONG_TTL);
     await client.leaseRevoke(mandate.leaseId);
     leadership.start(() => undefined);
-    await until(async () => (await readLeader(client, key)) !== undefined, 'the key');
-    await until(() => leadership.fence.createRevision > mandate.createRevision, 'the fence');
+    await until(async () => (await readLeader(client, key)) !== undefined, 'the leader key');
+    await until(() => leadership.fence.createRevision > mandate.createRevision, 'a new fence');
     expect(leadership.isHeld).toBe(true);
     await leadership.resign();
   });
 
-  test('that was taken again without hearing of it is not lost to ourselves', async () => {
+  test('is not lost to its own campaign whose response never arrived', async () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', LONG_TTL);
     await client.leaseRevoke(mandate.leaseId);
@@ -119,12 +121,12 @@ describe('leadership', () => {
     const lost: unknown[] = [];
     leadership.start(successor => lost.push(successor));
     const since = unheard?.createRevision ?? 0;
-    await until(() => lost.length > 0 || leadership.fence.createRevision > since, 'the fence');
+    await until(() => lost.length > 0 || leadership.fence.createRevision > since, 'a new fence');
     expect([lost, leadership.isHeld]).toEqual([[], true]);
     await leadership.resign();
   });
 
-  test('that lapsed is lost when another led meanwhile, which has gone already', async () => {
+  test('is lost if another instance led in the meantime, even one that has since resigned', async () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', LONG_TTL);
     await client.leaseRevoke(mandate.leaseId);
@@ -133,20 +135,20 @@ describe('leadership', () => {
     const successor = await new Promise(resolve => leadership.start(resolve));
     expect(successor).toMatchObject({ name: 'b' });
     expect(codeOf(() => leadership.check())).toBe('DEST_FENCED');
-    // Nor is it taken by a request that left before the other came.
+    // A campaign request sent before the other instance led must not win either.
     const last = replica('a');
     expect(await campaign(client, key, replica('a'), LONG_TTL, last)).toBeUndefined();
     expect(await readLeader(client, key)).toBeUndefined();
   });
 
-  test('whose answers are lost is not kept by requests that arrive all the same', async () => {
+  test('is not prolonged by keepalives whose responses are lost', async () => {
     const key = newKey();
     const [url = ''] = destination.endpoints;
     await using link = await FaultLink.start(url);
     const access = { tls: undefined, user: undefined, password: undefined, deadlineMs: 500 };
     const linked = new EtcdClient({ endpoints: [link.url], ...access });
     const mandate = await campaign(linked, key, replica('a'), LOST_TTL);
-    if (mandate === undefined) throw new Error('a does not lead');
+    if (mandate === undefined) throw new Error('a lost the campaign');
     const options = { client: linked, key, replica: replica('a'), ttlSeconds: LOST_TTL, logger };
     const leadership = new Leadership(options, mandate);
     leadership.start(() => undefined);
@@ -158,16 +160,16 @@ describe('leadership', () => {
       left.push(toNumber(TTL));
       return (await readLeader(client, key)) === undefined;
     }, 'the lease to expire');
-    // One keepalive may have been on its way when it lapsed.
+    // One keepalive may have been in flight when leadership lapsed.
     const later = left.slice(2);
     expect(later).toEqual(later.toSorted((a, b) => b - a));
     link.set({});
-    await until(() => leadership.isHeld, 'it to be taken again');
+    await until(() => leadership.isHeld, 'leadership to be reacquired');
     await leadership.resign();
     linked.close();
   });
 
-  test('is lost to another, after which nothing that changes something leaves the client', async () => {
+  test('blocks all mutating requests once it is lost to another instance', async () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', LONG_TTL);
     const gated = open(leadership);
@@ -188,7 +190,7 @@ describe('leadership', () => {
       await expect(attempt()).rejects.toMatchObject({ code: 'DEST_FENCED' });
     }
     expect(await leaseIds()).toEqual(before);
-    // Reading harms nobody.
+    // Reads are still allowed.
     await gated.leases();
     gated.close();
     await leadership.resign();
@@ -196,7 +198,7 @@ describe('leadership', () => {
     await other.leadership.resign();
   });
 
-  test('a transaction that arrives when the lease has gone changes nothing', async () => {
+  test('fences a transaction that arrives after the lease is gone', async () => {
     const key = newKey();
     const { leadership, mandate } = await lead(key, 'a', LONG_TTL);
     const checkpointKey = utf8ToByteString('__etcd_syncer__/fence');
@@ -216,7 +218,7 @@ describe('leadership', () => {
     expect((await send(0)).succeeded).toBe(true);
     await client.leaseRevoke(mandate.leaseId);
     expect((await send(1)).succeeded).toBe(false);
-    // Nor when another replica leads, which has claimed nothing yet.
+    // It also fails when another instance leads but has not claimed the checkpoint yet.
     const other = await lead(key, 'b', LONG_TTL);
     expect((await send(1)).succeeded).toBe(false);
     await other.leadership.resign();

@@ -4,7 +4,7 @@ import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { Leadership } from '../../../src/mirror/ha/leadership.ts';
 
-test('leadership is given up once, however often a replica resigns', async () => {
+test('revokes the lease only once, however often an instance resigns', async () => {
   const leaseRevoke = vi.fn(async () => undefined);
   const leadership = new Leadership(
     {

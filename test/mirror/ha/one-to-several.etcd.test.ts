@@ -3,10 +3,10 @@ import { availableReleases } from '../../kit/binaries.ts';
 import { isWarm, isWriting, Replicas } from '../../kit/replicas.ts';
 
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
-test('from one process to several and back; another host is told who has the place', async () => {
+test('keeps the learner when --ha is turned on and off, and names it to another host that conflicts', async () => {
   await using replicas = await Replicas.start({ source: programs, destination: programs });
   const [first, second] = [replicas.at(0), replicas.at(1)];
   first.start(['--ha=false']);

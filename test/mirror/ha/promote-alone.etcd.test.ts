@@ -7,10 +7,10 @@ import { Replicas } from '../../kit/replicas.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 
 const [release] = await availableReleases();
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const both = { source: release, destination: release };
 
-/** `promote` with the data directory of a replica that has ended. */
+/** Runs `promote` on the data directory of an instance that has exited. */
 function promote(replicas: Replicas, syncer: Syncer, args: readonly string[]): Program {
   return new Program([
     'promote',
@@ -27,7 +27,7 @@ function promote(replicas: Replicas, syncer: Syncer, args: readonly string[]): P
   ]);
 }
 
-test('the writer was killed: whoever promotes with its data directory is not sent to it', async () => {
+test("promotes from a killed active instance's data directory without being redirected to it", async () => {
   await using replicas = await Replicas.start({ ...both, syncerArgs: ['--ha-lease-ttl=60s'] });
   const writer = await replicas.startWriter();
   await writer.kill('SIGKILL');
@@ -36,7 +36,7 @@ test('the writer was killed: whoever promotes with its data directory is not sen
   expect(status).toMatchObject({ step: 'done', complete: true });
 });
 
-test('the destination is away at first: the source is asked all the same when it is back', async () => {
+test('still catches up with the source when the destination is down at first', async () => {
   await using replicas = await Replicas.start(both);
   const { source, destination } = replicas;
   const writer = await replicas.startWriter();
@@ -44,7 +44,7 @@ test('the destination is away at first: the source is asked all the same when it
   await source.etcdctl(['put', 'late', 'v']);
   await destination.members[0]?.stop();
   const program = promote(replicas, writer, ['--accept-loss']);
-  // Longer than a promotion looks for a seat.
+  // Longer than a promotion waits to connect to the source.
   await sleep(8_000);
   destination.members[0]?.start();
   const status = reportOf(program, await program.exited());

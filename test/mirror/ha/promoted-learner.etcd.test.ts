@@ -4,11 +4,11 @@ import { promoteStopped } from '../../kit/promoted-seat.ts';
 import { isWarm, Replicas } from '../../kit/replicas.ts';
 
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const both = { source: release, destination: release };
 
-describe('a source without a leader, since its quorum counts on the seat that somebody promoted', () => {
-  test('is rid of it when the replica is back', async () => {
+describe('a source that lost quorum because the learner was made a voter', () => {
+  test('recovers when the instance restarts and removes that member', async () => {
     await using replicas = await Replicas.start(both);
     const { source } = replicas;
     const writer = await replicas.startWriter(0);
@@ -20,7 +20,7 @@ describe('a source without a leader, since its quorum counts on the seat that so
     expect(await source.etcdctl(['member', 'list'])).not.toContain(writer.peerUrl);
   });
 
-  test('is rid of it also when another replica leads by then, which makes way', async () => {
+  test('also recovers if another instance has taken over, which exits first', async () => {
     await using replicas = await Replicas.start(both);
     const { source } = replicas;
     const writer = await replicas.startWriter(0);

@@ -7,14 +7,14 @@ import { isWarm, isWriting } from '../../kit/replicas.ts';
 import { until } from '../../kit/until.ts';
 
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
 const PATIENCE_MS = 120_000;
 const NOT_HERE_EITHER = 'the source is not reached from here either';
 
 longTest(
-  'a writer that does not hear the source leaves writing to a standby that reaches it, and to no other',
+  'an active instance that lost the source steps down only for an instance that reaches it',
   async () => {
     await using rig = await FaultRig.start({
       source: programs,
@@ -24,16 +24,16 @@ longTest(
       random: seededRandom(1),
     });
     const { writer, standby } = rig;
-    // Away from both: whoever writes goes on.
+    // Neither instance reaches the source, so the active one stays active.
     await standby.between('source', { holds: 'both' });
     await writer.between('source', { holds: 'both' });
     await until(
       () => standby.syncer.output.includes(NOT_HERE_EITHER),
-      'a standby that does not reach the source',
+      'the passive instance to report that it cannot reach the source',
       PATIENCE_MS,
     );
     expect(isWriting(await writer.syncer.status())).toBe(true);
-    // There again for the standby alone.
+    // Now only the passive instance reaches the source.
     standby.heal();
     await rig.source.cluster.etcdctl(['put', 'meanwhile', 'x']);
     await standby.syncer.until(isWriting, PATIENCE_MS);

@@ -6,15 +6,18 @@ import { isWarm, isWriting, Replicas } from '../../kit/replicas.ts';
 
 const releases = await availableReleases();
 
-/** One line whose leaders go back to where our log ends, and one whose leaders never do. */
+/**
+ * One minor version whose leaders back up to the end of the learner's log, and one whose leaders
+ * never do.
+ */
 const lines = (RUNS_ALL_LINES ? ['3.5.30', '3.7.1'] : ['3.7.1']).flatMap(version => {
   const release = releases.find(found => found.version === version);
   return release === undefined ? [] : [[version, release] as const];
 });
-if (lines.length === 0) throw new Error('no etcd could be had: see `npm run etcd`');
+if (lines.length === 0) throw new Error('no etcd release is available: see `npm run etcd`');
 
-describe.each(lines)('several replicas: %s', (_, release) => {
-  test('a killed writer is followed by a warm standby, on a seat of its own and without a snapshot', async () => {
+describe.each(lines)('takeover on etcd %s', (_, release) => {
+  test('a warm passive instance replaces a killed one, with its own learner and without a snapshot', async () => {
     await using replicas = await Replicas.start({ source: release, destination: release });
     const { endpoints } = replicas.source;
     const writer = await replicas.startWriter(0);
@@ -33,16 +36,16 @@ describe.each(lines)('several replicas: %s', (_, release) => {
     expect((await replicas.seats()).map(({ url }) => url)).toEqual([standby.peerUrl]);
     expect(standby.output).toContain('"warm":true');
     expect(standby.output).not.toContain('loading a snapshot');
-    // 100 keys, those that settle, and nothing again that was there.
+    // The 100 changed keys and a few marker keys. Nothing that was already there is written again.
     expect((await standby.status()).destination.operations).toBeLessThan(110);
-    // The one that was killed comes back, and stands by.
+    // The killed instance restarts as a passive one.
     writer.start();
     await writer.until(status => isWarm(status) && status.ha?.writer?.name === 'r1');
     expect((await replicas.seats()).map(({ url }) => url)).toEqual([standby.peerUrl]);
   });
 
-  test('a standby that comes when the log is gone takes a copy of the state', async () => {
-    // A small log has small segments: what is confirmed goes.
+  test('a passive instance copies the state if the log it needs has been discarded', async () => {
+    // A small log has small segments, so confirmed entries are soon discarded.
     await using replicas = await Replicas.start({
       source: release,
       destination: release,
@@ -63,7 +66,7 @@ describe.each(lines)('several replicas: %s', (_, release) => {
     expect(standby.output).not.toContain('loading a snapshot');
   });
 
-  test('a standby that never wrote takes over when it is started again, though the source is dead', async () => {
+  test('an instance that was never active takes over after a restart although the source is down', async () => {
     await using replicas = await Replicas.start({ source: release, destination: release });
     const writer = await replicas.startWriter(0);
     const standby = replicas.at(1);

@@ -18,7 +18,7 @@ const args = ['--ha', `--http-token-file=${token}`];
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 test.skipIf(isMissing)(
-  'replicas of a ZooKeeper ensemble: who takes over has its nodes and sessions, and asks for no snapshot',
+  'with a ZooKeeper source, the instance that takes over has all nodes and sessions without a new snapshot',
   async () => {
     await using pair = await RegistryPair.start({ size: 3, tickTime: 500, args });
     await using watch = await CheckpointWatch.start(pair.destination.endpoints);
@@ -50,7 +50,7 @@ test.skipIf(isMissing)(
 );
 
 test.skipIf(isMissing)(
-  'the ensemble is gone together with the writer: whoever takes over keeps all sessions alive',
+  'the instance that takes over keeps all sessions alive while the ensemble is down',
   async () => {
     await using pair = await RegistryPair.start({ tickTime: 500, args });
     await using standby = await Syncer.create([...pair.args, '--replica-name=other']);

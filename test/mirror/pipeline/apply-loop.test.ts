@@ -88,12 +88,12 @@ function loop(
   return made;
 }
 
-test('what was revoked up to the checkpoint is revoked at the destination before the state moves past it', async () => {
+test('repeats lease revocations up to the checkpoint before the state moves past them', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
   const revokedThere: bigint[][] = [];
-  // A destination that goes away just then: the process is killed while it waits.
+  // The destination becomes unreachable at this point, and the process is killed while it waits.
   const dying = loop(state, {
     revokeLeftOver: async ids => {
       revokedThere.push([...ids]);
@@ -122,18 +122,18 @@ test('what was revoked up to the checkpoint is revoked at the destination before
   await again.close();
 });
 
-test('where the destination is further than the log, the state moves to the end of the log, and nothing is written', async () => {
+test('advances the state to the end of the log without writing when the destination is ahead', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
-  // A writer without any call: each would fail.
+  // The writer has no methods, so any call would fail.
   await loop(state, {}).moveState(3, CHECKPOINT);
   expect([...state.confirmedReader.leases()].map(([id]) => id)).toEqual([6n]);
   expect(state.confirmed.index).toBe(3);
   await state.close();
 });
 
-test('how a replica that is gone has settled an entry is asked again, not guessed', async () => {
+test('asks the reference member again about an ambiguous entry that another instance resolved', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
@@ -146,12 +146,12 @@ test('how a replica that is gone has settled an entry is asked again, not guesse
   const settled = await SettledReadings.open(new DataDir(dir).settledReadings);
   const settler = new Settler({ reference, settled, logger });
   await loop(state, {}, [ambiguousPut(key, 1)], { profile, settler }).moveState(1, CHECKPOINT);
-  // The member has refused it.
+  // The reference member rejected the put.
   expect(state.getKey(key)).toBeUndefined();
   await state.close();
 });
 
-test('a state that is older than the checkpoint, and a log that no longer reaches back to it', async () => {
+test('fails if the state is behind the checkpoint and the log no longer covers the gap', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
@@ -162,11 +162,11 @@ test('a state that is older than the checkpoint, and a log that no longer reache
   await state.close();
 });
 
-test('what the checkpoint says is there is not sent again, and nothing behind it is left out', async () => {
+test('skips entries up to the checkpoint and sends all later ones', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
-  // InternalRaftRequest with put (4): each its own key.
+  // InternalRaftRequest with put (4), each to a different key.
   const entries = [1, 2, 3, 4].map(index => ({
     type: 0,
     term: 1,
@@ -190,14 +190,14 @@ test('what the checkpoint says is there is not sent again, and nothing behind it
   await resumed.run({ ...CHECKPOINT, index: 2, revision: 3 });
   expect(sent.map(({ position }) => position.index)).toEqual([3, 4]);
   expect(sent.map(({ effects }) => effects)).toMatchObject([[{ key: 'c' }], [{ key: 'd' }]]);
-  // Two were sent: no more can be named.
+  // Only two writes were sent, so no more than two keys can be listed.
   expect([1, 9].map(count => resumed.writtenKeys(count))).toEqual([['d'], ['d', 'c']]);
   expect(state.confirmed.index).toBe(2);
   expect(state.revision).toBe(5);
   await state.close();
 });
 
-test('entries that come in quick succession are left to gather, a lone one and a backlog are not', async () => {
+test('pauses to batch entries that arrive in quick succession, but not for a single entry or a backlog', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
@@ -215,7 +215,8 @@ test('entries that come in quick succession are left to gather, a lone one and a
       reconcileLeases: async () => undefined,
       room: async () => undefined,
       submit: ({ position: { index } }) => {
-        // The first four come as a backlog in pieces of two, then a lone one, then three, then all the others.
+        // The first four arrive as a backlog, read two at a time. Then come one, three, and all the
+        // rest.
         if (index === 4) setImmediate(() => gathering.committed(5));
         if (index === 5) setImmediate(() => gathering.committed(8));
         if (index === 8) setImmediate(() => gathering.committed(60));
@@ -242,7 +243,7 @@ test('entries that come in quick succession are left to gather, a lone one and a
   await state.close();
 });
 
-test('the writer is asked for room in the midst of what was read, for entries that lead to much', async () => {
+test('checks for backpressure within a batch when entries are expensive', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
@@ -263,7 +264,7 @@ test('the writer is asked for room in the midst of what was read, for entries th
     ENTRIES,
     {
       profile: () => {
-        // As long as an entry takes that copies very many users.
+        // Takes as long as an entry that copies a large number of users.
         const start = performance.now();
         while (performance.now() - start < 5);
         return sourceProfile(['3.5.30'], 1, 2);
@@ -275,7 +276,7 @@ test('the writer is asked for room in the midst of what was read, for entries th
   await state.close();
 });
 
-test('a log that skips an entry ends it before anything behind the gap is applied', async () => {
+test('fails on a gap in the log before applying anything after it', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
@@ -285,7 +286,7 @@ test('a log that skips an entry ends it before anything behind the gap is applie
   await state.close();
 });
 
-test('a destination that may have lost keys is compared with the state at its checkpoint, and later entries are sent', async () => {
+test('compares a destination that may have lost keys at its checkpoint, then sends later entries', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
@@ -325,7 +326,7 @@ test('a destination that may have lost keys is compared with the state at its ch
   await state.close();
 });
 
-test('a destination that has to be compared waits for the state of where the source stands, and keeps its leases until then', async () => {
+test('defers the comparison until the state has caught up with the source, and keeps leases until then', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
@@ -366,7 +367,7 @@ test('a destination that has to be compared waits for the state of where the sou
   const running = comparing.run(checkpoint);
   const turn = () => new Promise(resolve => setTimeout(resolve, 20));
   await turn();
-  // Entries come in pieces; where the source stands is known in between.
+  // Entries arrive in batches, and the source's position becomes known between two of them.
   comparing.committed(2);
   await turn();
   expect(compared).toEqual([]);
@@ -381,7 +382,7 @@ test('a destination that has to be compared waits for the state of where the sou
   await state.close();
 });
 
-test('leases are kept alive before a snapshot is waited for, which may take longer than they last', async () => {
+test('keeps leases alive before it waits for a snapshot, which may outlast them', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
   dirs.push(dir);
   const state = await State.open(dir, CLUSTER);
@@ -413,7 +414,7 @@ test.each<[string, Partial<Checkpoint>]>([
   ['ID', { known: { index: 2, id: 77n } }],
   ['term', { term: 9 }],
 ])(
-  'a log that has another entry than the destination has, by its %s, is not gone on with',
+  "stops if an entry in the log differs from the destination's by its %s",
   async (_, other) => {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-apply-loop-'));
     dirs.push(dir);

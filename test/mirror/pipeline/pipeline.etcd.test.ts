@@ -18,7 +18,7 @@ import { NOOP_CLUSTER, NoopSource } from '../source/noop-source.ts';
 const programs = await binariesFor('3.5');
 const logger = createLogger({ level: 'silent', format: 'json' });
 
-/** Runs a pipeline with a new data directory while `work` lasts; rejects with what has ended it. */
+/** Runs a pipeline on a new data directory until `work` is done. Rejects if the pipeline fails. */
 async function replicate(
   { endpoints }: EtcdCluster,
   work: (source: NoopSource, pipeline: Pipeline) => Promise<void>,
@@ -50,12 +50,12 @@ async function replicate(
   expect(source.isStopped).toBe(true);
 }
 
-test('steps that a source gives again are not written again', async () => {
+test('does not rewrite entries that the source delivers again', async () => {
   await using destination = await EtcdCluster.start({ programs });
   for (const puts of [['a=1'], ['a=1', 'b=2']]) {
     await replicate(destination, async (source, pipeline) => {
       source.commit(...puts);
-      await until(() => pipeline.phase === 'replicating', 'all steps');
+      await until(() => pipeline.phase === 'replicating', 'all entries');
     });
   }
   expect(await destination.etcdctl(['get', 'a', 'c'])).toBe('a\n1\nb\n2\n');
@@ -74,23 +74,23 @@ test('a new ZooKeeper epoch does not count as four billion confirmed entries', a
   });
 });
 
-test('a frozen pipeline takes no further step', async () => {
+test('a frozen pipeline applies no further entries', async () => {
   await using destination = await EtcdCluster.start({ programs });
   await replicate(destination, async (source, pipeline) => {
     source.commit('a=1');
-    await until(() => pipeline.confirmed === 1, 'the first step');
+    await until(() => pipeline.confirmed === 1, 'the first entry');
     await pipeline.freeze();
     source.commit('a=2');
   });
   expect(await destination.etcdctl(['get', 'a'])).toBe('a\n1\n');
 });
 
-test('a source that fails ends it with its error, and takes no key along', async () => {
+test("stops with the source's error and deletes no keys", async () => {
   await using destination = await EtcdCluster.start({ programs });
   const failure = new SyncerError('SOURCE_PERMISSION', 'no right');
   const running = replicate(destination, async (source, pipeline) => {
     source.commit('a=1');
-    await until(() => pipeline.confirmed === 1, 'the first step');
+    await until(() => pipeline.confirmed === 1, 'the first entry');
     source.fail(failure);
   });
   await expect(running).rejects.toBe(failure);

@@ -21,8 +21,8 @@ const auth = {
 };
 
 /**
- * Installs a snapshot where the state stands at entry 2 and the destination at `checkpoint`; what is asked of the
- * writer.
+ * Installs a snapshot with the state at entry 2 and the destination at `checkpoint`. Returns the
+ * calls to the writer's `seed`.
  */
 async function installed(checkpoint: Partial<Checkpoint>) {
   using folder = new Folder();
@@ -65,31 +65,31 @@ async function installed(checkpoint: Partial<Checkpoint>) {
   return asked;
 }
 
-test('a state that stands at the checkpoint tells what the destination holds', async () => {
+test('uses a state at the checkpoint as the base of the comparison', async () => {
   expect(await installed({ index: 2 })).toEqual([{ before: true, users: [USER] }]);
 });
 
-test('one that stands before it does not, but still tells what is ours', async () => {
+test('uses a state behind the checkpoint only to tell which data was replicated', async () => {
   expect(await installed({ index: 4 })).toEqual([{ before: false, users: [USER] }]);
 });
 
-test('nor does one that went ahead silently while the destination was on its way to a snapshot', async () => {
+test('does not use a state as the base if it advanced while the destination was loading a snapshot', async () => {
   const seeding = { index: 9, term: 1, reached: '' as ByteString, base: 'state' as const };
   expect(await installed({ index: 1, seeding })).toEqual([{ before: false, users: [USER] }]);
   expect(await installed({ index: 2, seeding })).toEqual([{ before: true, users: [USER] }]);
 });
 
-test('nor does one whose next entry is partly at the destination', async () => {
+test('does not use a state as the base if its next entry is partly written', async () => {
   for (const part of [{ partsDone: 1 }, { isChangingAuth: true } as const]) {
     expect(await installed({ index: 2, ...part })).toEqual([{ before: false, users: [USER] }]);
   }
 });
 
-test('a destination that is there already by way of the log is left alone', async () => {
+test('leaves a destination alone if the log has already brought it past the snapshot', async () => {
   expect(await installed({ index: 1_000_000_000 })).toEqual([]);
 });
 
-test('what was loaded before a load broke off does not take up room', async () => {
+test('frees the disk space of an interrupted load', async () => {
   using folder = new Folder();
   const file = folder.write(gunzipSync(readFileSync(SAVED_BY_ETCD)));
   await using snapshot = await SnapshotFile.open(file);
@@ -104,7 +104,7 @@ test('what was loaded before a load broke off does not take up room', async () =
     onInstalled: () => undefined,
   });
   const pending = { file, position: { index, term }, membership: undefined, rows: 0 };
-  const compare = async () => expect.unreachable('it is not loaded');
+  const compare = async () => expect.unreachable('the snapshot must not finish loading');
   for (const work of [() => install.bring(pending), () => install.preview(pending, compare)]) {
     await expect(work()).rejects.toThrow('the disk is full');
     expect(readdirSync(folder.path('state'))).toEqual(['0']);

@@ -23,12 +23,12 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-it('the first confirmation goes on at once', async () => {
+it('commits the first confirmation immediately', async () => {
   await new StateCommits(state).confirm(7, 5);
   expect(commits).toEqual([[7, 5]]);
 });
 
-it('those that follow share a commit, 50 ms after the one before, with the furthest of each', async () => {
+it('merges later confirmations into one commit 50 ms after the last, with the highest indexes', async () => {
   const stateCommits = new StateCommits(state);
   await stateCommits.confirm(7, 5);
   const both = Promise.all([stateCommits.confirm(8, 9), stateCommits.confirm(12, 0)]);
@@ -45,7 +45,7 @@ it('those that follow share a commit, 50 ms after the one before, with the furth
   expect(commits).toHaveLength(3);
 });
 
-it('idle waits for what is on its way', async () => {
+it('idle() waits for pending commits', async () => {
   const stateCommits = new StateCommits(state);
   await stateCommits.idle();
   await stateCommits.confirm(1, 1);
@@ -56,7 +56,7 @@ it('idle waits for what is on its way', async () => {
   expect(commits.at(-1)).toEqual([2, 2]);
 });
 
-it('a failure reaches everybody who waits for it, and ends idle', async () => {
+it('a failure rejects every waiting confirmation, and idle() still resolves', async () => {
   const stateCommits = new StateCommits(state);
   await stateCommits.confirm(1, 1);
   failure = new Error('the disk is full');

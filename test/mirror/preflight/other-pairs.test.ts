@@ -23,7 +23,7 @@ function checkpointOf(clusterId: bigint, more: Partial<Checkpoint> = {}): Checkp
   return { clusterId, index: 9, term: 1, revision: 9, writer: 'w', partsDone: 0, ...more };
 }
 
-/** A cluster with these checkpoints, and what replicas keep beside them. */
+/** A cluster with these checkpoints and the learner record that HA instances store next to each. */
 function clusterOf(id: bigint, checkpoints: readonly Checkpoint[]): Pick<EtcdClient, 'range'> {
   const kvs = checkpoints.flatMap(checkpoint => {
     const key = `sync/${checkpoint.clusterId.toString(16)}`;
@@ -40,41 +40,41 @@ function clusterOf(id: bigint, checkpoints: readonly Checkpoint[]): Pick<EtcdCli
 }
 
 test.each([
-  ['nobody else', [], [checkpointOf(SOURCE)], { state: 'ok' }],
+  ['none', [], [checkpointOf(SOURCE)], { state: 'ok' }],
   [
     'another source',
     [],
     [checkpointOf(SOURCE), checkpointOf(0xcn)],
     { code: 'DEST_SHARED', state: 'warning', text: expect.stringContaining('cluster c') },
   ],
-  ['one that was cut over', [], [checkpointOf(0xcn, { promoted })], { state: 'ok' }],
-  ['the way back', [checkpointOf(DESTINATION)], [], { code: 'PAIR_REVERSED', state: 'error' }],
+  ['one that was promoted', [], [checkpointOf(0xcn, { promoted })], { state: 'ok' }],
+  ['the reverse direction', [checkpointOf(DESTINATION)], [], { code: 'PAIR_REVERSED', state: 'error' }],
   [
-    'the way back after a cut-over',
+    'the reverse direction after a promotion',
     [checkpointOf(DESTINATION)],
     [checkpointOf(SOURCE, { promoted })],
     { state: 'ok' },
   ],
-  ['a way back that is over', [checkpointOf(DESTINATION, { promoted })], [], { state: 'ok' }],
+  ['a reverse direction that was promoted', [checkpointOf(DESTINATION, { promoted })], [], { state: 'ok' }],
   [
-    'a way back through a third cluster',
+    'a loop through a third cluster',
     [checkpointOf(0xcn, { upstream: [0xdn, DESTINATION] })],
     [],
     { code: 'PAIR_REVERSED', state: 'error', text: expect.stringContaining('through cluster c') },
   ],
   [
-    'a chain whose first cluster is another one',
+    'a chain that starts at another cluster',
     [checkpointOf(0xcn, { upstream: [0xdn] })],
     [],
     { state: 'ok' },
   ],
-] as const)('who else replicates there: %s', async (_, atSource, atDestination, finding) => {
+] as const)('checks for other pairs: %s', async (_, atSource, atDestination, finding) => {
   const source = clusterOf(SOURCE, atSource);
   const destination = clusterOf(DESTINATION, atDestination);
   expect(await lookAtOtherPairs(config, source, destination, SOURCE)).toMatchObject([finding]);
 });
 
-test('what was put there by hand, or by a later release, is no etcd-syncer', async () => {
+test('ignores a checkpoint key that was written manually or by a later release', async () => {
   const key = Buffer.from('sync/b');
   const range = async () => ({
     header: { cluster_id: toLong(DESTINATION) },
@@ -84,7 +84,7 @@ test('what was put there by hand, or by a later release, is no etcd-syncer', asy
   expect(await lookAtOtherPairs(config, both, both, SOURCE)).toMatchObject([{ state: 'ok' }]);
 });
 
-test('a chain that ends at a clone of its first cluster may be declared', async () => {
+test('with --dest-is-clone, accepts a chain that ends at a clone of its first cluster', async () => {
   const source = clusterOf(SOURCE, [checkpointOf(DESTINATION)]);
   const destination = clusterOf(DESTINATION, []);
   const found = await lookAtOtherPairs(
@@ -97,7 +97,7 @@ test('a chain that ends at a clone of its first cluster may be declared', async 
 });
 
 test.each(['SOURCE_PERMISSION', 'SOURCE_UNAUTHORISED'] as const)(
-  'a user that may not read at the source is no fault, and is told: %s',
+  'reports unknown, not an error, if the user may not read the source: %s',
   async code => {
     const refused = async () => {
       throw new SyncerError(code, 'refused');

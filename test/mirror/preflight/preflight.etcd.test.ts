@@ -20,7 +20,9 @@ import { FakeDestination } from '../writer/fake-destination.ts';
 
 const releases = await releasesForLongSuites(2);
 
-/** Runs the command with a pair's clusters and ports; its findings by their checks. */
+/**
+ * Runs `preflight` with a pair's clusters and ports. `states` maps each check to its code or state.
+ */
 async function preflight({ source, destination, syncer }: Pair, ...args: string[]) {
   const given = new Set(args.map(flagName));
   const defaults = [
@@ -42,7 +44,7 @@ async function preflight({ source, destination, syncer }: Pair, ...args: string[
   return { code, findings, states };
 }
 
-/** Runs another command to its end, with the same clusters and ports. */
+/** Runs another command with the same clusters and ports, and expects it to succeed. */
 async function done({ source, destination, syncer }: Pair, ...args: string[]): Promise<void> {
   await using program = new Program([
     ...args,
@@ -65,7 +67,7 @@ async function revisionOf(cluster: EtcdCluster): Promise<unknown> {
   return member?.Status.header.revision;
 }
 
-test('certificates for a peer port that speaks no TLS are no protection, which is said', () => {
+test('warns about peer certificates when the peer port does not use TLS', () => {
   const states = (flags: GivenFlags) =>
     lookAtPeerPort(loadConfig(flags, {})).map(({ code }) => code);
   const files = { peerTrustedCaFile: '/tls/ca.pem' };
@@ -74,7 +76,7 @@ test('certificates for a peer port that speaks no TLS are no protection, which i
   expect(states({ listenPeerUrls: 'http://a:1' })).toEqual([]);
 });
 
-test('that nobody may ask for a cut-over is said long before one', () => {
+test('warns in advance if admin requests are disabled, since a promotion needs them', () => {
   const codes = (flags: GivenFlags) =>
     lookAtOperators(loadConfig(flags, {})).map(({ code }) => code);
   expect(codes({})).toEqual(['HTTP_FORBIDDEN']);
@@ -82,7 +84,7 @@ test('that nobody may ask for a cut-over is said long before one', () => {
   expect(codes({ httpClientCaFile: '/ca.pem' })).toEqual([]);
 });
 
-test('a mistyped variable is named without its value; what Kubernetes sets for a Service is not', () => {
+test('names a mistyped variable without its value, and ignores Kubernetes Service variables', () => {
   const environment = {
     ETCD_SYNCER_DEST_PASWORD: 'secret',
     ETCD_SYNCER_DEST_PASSWORD: 'secret',
@@ -104,12 +106,12 @@ test('a mistyped variable is named without its value; what Kubernetes sets for a
   ]);
 });
 
-test('a source that 3.6 would not start from beside our seat is told to take a later 3.5 first', () => {
+test('asks for a later 3.5 patch first if 3.6 would not start with the learner present', () => {
   expect(patchFirst(['3.5.30', '3.5.25'])?.code).toBe('SOURCE_PATCH_FIRST');
   expect(patchFirst(['3.4.23', '3.5.26', '3.6.14', '3.7.1'])).toBeUndefined();
 });
 
-test('a start that prunes what an earlier one has merged is told that keys of others go', async () => {
+test('warns that pruning after a merge deletes foreign keys', async () => {
   const merged = { clusterId: 1n, index: 1, term: 1, revision: 1, writer: 'w', partsDone: 0 };
   const destination = new FakeDestination();
   destination.version = 1;
@@ -121,7 +123,7 @@ test('a start that prunes what an earlier one has merged is told that keys of ot
 });
 
 describe('preflight', () => {
-  test('all that a start needs is there, and nothing is changed; then beside the running one', async () => {
+  test('passes without changing anything, before, during and after replication', async () => {
     await using pair = await Pair.start(both);
     await pair.destination.etcdctl(['del', 'nothing']);
     const before = [await revisionOf(pair.source), await revisionOf(pair.destination)];
@@ -179,7 +181,7 @@ describe('preflight', () => {
     expect(waiting.states['destination contents']).toBe('ok');
   });
 
-  test('a destination whose client port serves gRPC alone is looked at, too', async () => {
+  test('checks a destination whose client port serves only gRPC', async () => {
     const http = `http://127.0.0.1:${await freePort()}`;
     const destinationFlags = [`--listen-client-http-urls=${http}`];
     await using pair = await Pair.start({ ...both, destinationFlags });
@@ -190,7 +192,7 @@ describe('preflight', () => {
     expect(code).toBe(0);
   });
 
-  test('what a start would fail on has the code that it would fail with', async () => {
+  test('reports the same error codes that a start would fail with', async () => {
     await using pair = await Pair.start({
       ...both,
       destinationFlags: ['--max-txn-ops=100', '--max-request-bytes=1048576'],
@@ -234,7 +236,7 @@ describe('preflight', () => {
     });
   });
 
-  test('rights: a user without the role root is told what will not work', async () => {
+  test('tells a user without the root role what will not work', async () => {
     await using pair = await Pair.start(both);
     const { source, destination } = pair;
     const asRoot = [
@@ -261,7 +263,7 @@ describe('preflight', () => {
     const refused = await preflight(pair, '--source-user=root:wrong');
     expect(refused.states.source).toBe('SOURCE_UNAUTHORISED');
     const anonymous = await preflight(pair, '--dest-user=root:root-password');
-    // This release lists its members to users only, which `run` would stop at, too.
+    // This release lists members only to authenticated users, so `run` would fail here too.
     expect(anonymous.states.source).toBe('SOURCE_UNAUTHORISED');
     const as = async (login: string) =>
       (await preflight(pair, `--dest-user=${login}`)).states['destination rights'];
@@ -280,8 +282,8 @@ describe('preflight', () => {
   });
 });
 
-describe('limits of a server', () => {
-  test.each(releases)('$version tells them', async programs => {
+describe('probing request limits', () => {
+  test.each(releases)('finds the limits of etcd $version', async programs => {
     await using plain = await EtcdCluster.start({ programs });
     await using other = await EtcdCluster.start({
       programs,

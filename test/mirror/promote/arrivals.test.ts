@@ -3,18 +3,18 @@ import { Arrivals } from '../../../src/mirror/promote/readiness.ts';
 
 const replication = { committed: 5, isSnapshotComing: false, isDrained: true };
 
-test('what does not come for ten seconds does not come', () => {
+test('gives up on missing entries after ten seconds without progress', () => {
   const arrivals = new Arrivals(replication, 0);
   expect(arrivals.haveStopped(replication, 9, 9_999)).toBe(false);
   expect(arrivals.haveStopped(replication, 9, 10_000)).toBe(true);
 });
 
 test.each([
-  { what: 'the destination lacks some that are here', change: { isDrained: false } },
-  { what: 'a snapshot is on its way', change: { isSnapshotComing: true } },
-  { what: 'others come', change: { committed: 6 } },
-  { what: 'all is here', change: { committed: 9 } },
-])('it is waited for while $what', ({ change }) => {
+  { what: 'received entries are still being written', change: { isDrained: false } },
+  { what: 'a snapshot is in flight', change: { isSnapshotComing: true } },
+  { what: 'other entries arrive', change: { committed: 6 } },
+  { what: 'all entries have arrived', change: { committed: 9 } },
+])('restarts the timeout when $what', ({ change }) => {
   const arrivals = new Arrivals(replication, 0);
   expect(arrivals.haveStopped({ ...replication, ...change }, 9, 10_000)).toBe(false);
   expect(arrivals.haveStopped(replication, 9, 19_999)).toBe(false);

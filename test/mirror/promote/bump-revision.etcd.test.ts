@@ -6,11 +6,11 @@ import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 
 const [release] = await availableReleases();
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 
 const MIB = 1024 * 1024;
 
-test('a revision that is raised by far does not fill the destination', async () => {
+test('a large revision bump does not exhaust the quota of the destination', async () => {
   const flags = [`--quota-backend-bytes=${40 * MIB}`];
   await using cluster = await EtcdCluster.start({ programs: release, flags });
   const client = new EtcdClient({
@@ -19,7 +19,7 @@ test('a revision that is raised by far does not fill the destination', async () 
     user: undefined,
     password: undefined,
   });
-  // As much as a hundred times as many revisions of a usual name.
+  // With this key, each revision takes as much space as a hundred would with a key of usual length.
   const checkpointKey = 'k'.repeat(10_000) as ByteString;
   await client.put({ key: Buffer.from(checkpointKey), value: Buffer.from('v') });
   let progress: readonly number[] = [];

@@ -6,7 +6,7 @@ import { PromotePair } from '../../kit/promote-pair.ts';
 
 const release = await binariesFor('3.5');
 
-test('a source that dies before it was read to its end takes no key of the destination along', async () => {
+test('deletes no destination keys if the source dies before it was read completely', async () => {
   await using slow = await FaultLink.start();
   await using setup = await PromotePair.start({
     source: release,

@@ -9,7 +9,7 @@ import { hasKey, keysOf, putAll } from '../../sources/watch/servers.ts';
 const release = await binariesFor('3.5');
 const LOGIN = ['--source-user=root:secret', '--auth=skip'];
 
-/** A pair with auth on at the source, which has replicated one key after its backup. */
+/** Starts a pair with auth enabled at the source, backs up the source, then replicates one key. */
 async function startPair(kind: 'raft' | 'watch', more: readonly string[] = []) {
   const isWatched = kind === 'watch';
   const setup = await PromotePair.start({ source: release, destination: release, isWatched });
@@ -39,7 +39,7 @@ test.concurrent.each([
   ['raft', 'running', []],
   ['raft', 'stopped', []],
 ] as const)(
-  '--accept-loss leaves a %s source that refuses our login: %s %j',
+  '--accept-loss promotes although the %s source refuses the login: %s %j',
   async (kind, state, more) => {
     await using setup = await startPair(kind, more);
     const { source, syncer } = setup.pair;
@@ -54,7 +54,7 @@ test.concurrent.each([
   ['watch', 'a restored cluster', undefined],
   ['raft', 'another cluster', 'new'],
   ['raft', 'a restored cluster', undefined],
-] as const)('--accept-loss leaves a %s source that is now %s', async (kind, _, token) => {
+] as const)('--accept-loss promotes although the %s source is now %s', async (kind, _, token) => {
   await using setup = await startPair(kind);
   const { source, syncer } = setup.pair;
   await syncer.kill('SIGTERM');
@@ -63,7 +63,7 @@ test.concurrent.each([
   await setup.promoteAcceptingLoss();
 });
 
-test.concurrent('a watch source is promoted although the other direction was already started', async () => {
+test.concurrent('promotes with a watch source although the reverse direction has already started', async () => {
   await using setup = await startPair('watch');
   const { source, destination, syncer } = setup.pair;
   const { source: from, destination: to } = await syncer.status();
@@ -85,6 +85,6 @@ test.concurrent('a watch source records its write rate, from which a later promo
   await until(async () => {
     await putAll(source, 'key');
     return ((await sourceLevel.rate()) ?? 0) > 0;
-  }, 'the rate');
+  }, 'the write rate to be recorded');
   expect(await sourceHeard.sinceMs()).toBeDefined();
 });

@@ -6,8 +6,8 @@ const OPEN_MS = 1_000_000;
 const GRANTED = 600;
 
 /**
- * What etcd answers of a lease that was refreshed last at `refreshedMs`: whole seconds, cut, at some moment of the
- * call.
+ * Models etcd's answer for a lease last refreshed at `refreshedMs`: the remaining TTL at some point
+ * during the call, truncated to whole seconds.
  */
 function seen(refreshedMs: number, askedMs: number, tookMs: number, at: number) {
   const lookedMs = askedMs + tookMs * at;
@@ -19,8 +19,8 @@ const ttl = fc.integer({ min: 1, max: 599 });
 const tookMs = fc.integer({ min: 0, max: 5_000 });
 const share = fc.double({ min: 0, max: 1, noNaN: true });
 
-describe('a lease whose time is over', () => {
-  test('that somebody refreshed since clients came is never taken for abandoned', () => {
+describe('a lease whose source TTL has elapsed', () => {
+  test('is never considered abandoned if a client refreshed it after the promotion', () => {
     fc.assert(
       fc.property(ttl, share, tookMs, share, (sourceTtl, when, took, at) => {
         const askedMs = OPEN_MS + sourceTtl * 1_000;
@@ -32,7 +32,7 @@ describe('a lease whose time is over', () => {
     );
   });
 
-  test('that only we kept alive is never taken for alive', () => {
+  test('is never considered alive if only etcd-syncer refreshed it', () => {
     fc.assert(
       fc.property(
         ttl,
@@ -51,10 +51,10 @@ describe('a lease whose time is over', () => {
   });
 
   test.each([
-    ['ended by itself', { remaining: -1, granted: 0 }],
-    ['is about to be revoked', { remaining: 0, granted: GRANTED }],
-    ['was made anew by a client, with its own TTL', { remaining: 5, granted: 10 }],
-  ])('that %s is left alone', (_, lease) => {
+    ['it has expired', { remaining: -1, granted: 0 }],
+    ['it is about to be revoked', { remaining: 0, granted: GRANTED }],
+    ['a client granted it again with its own TTL', { remaining: 5, granted: 10 }],
+  ])('is left alone if %s', (_, lease) => {
     expect(judgeLease({ atMs: OPEN_MS + 11_000, tookMs: 1, ...lease }, 10, OPEN_MS)).toBe('gone');
   });
 });

@@ -21,7 +21,7 @@ function put(key: string, lease: bigint): Change {
   return { kind: 'put', key: bytes(key), previousLease: 0n, record };
 }
 
-test('leases that ran out come back with their keys, and what is newer at the destination stays', async () => {
+test('restores expired leases with their keys, but keeps newer keys at the destination', async () => {
   const state = new MemoryState();
   state.advance([
     { kind: 'lease-grant', id: LEASE, ttl: 60 },

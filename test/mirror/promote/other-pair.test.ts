@@ -9,7 +9,9 @@ import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { statusOf } from '../../../src/server/status/status-of.ts';
 import { DEAD, fakeMember } from '../check/fake-member.ts';
 
-/** Replicates into cluster b; tells what it was asked to do. */
+/**
+ * Fakes an instance that replicates into cluster b, and records the POST requests that it receives.
+ */
 async function runningSyncer(): Promise<{ readonly url: string; readonly posts: string[] }> {
   const posts: string[] = [];
   const status = statusOf('replicating', 7, [], undefined);
@@ -43,14 +45,14 @@ async function promote(url: string, destination: string): Promise<unknown> {
   return JSON.parse(String(written.mock.lastCall?.[0]));
 }
 
-test('one that replicates into another cluster than the command names is not asked to promote', async () => {
+test('does not promote through an instance that replicates into a different cluster', async () => {
   const { url, posts } = await runningSyncer();
   const refusal = { code: 'CONFIG_INVALID', message: expect.stringContaining('b:2379') };
   await expect(promote(url, await memberOf(0xdn))).rejects.toMatchObject(refusal);
   expect(posts).toEqual([]);
 });
 
-test('the same cluster by another name, one that cannot be asked, and none, do not stand in the way', async () => {
+test('proceeds if the named destination is the same cluster, is unreachable or is not given', async () => {
   for (const destination of [`${DEAD},${await memberOf(0xbn)}`, DEAD, '']) {
     const { url, posts } = await runningSyncer();
     expect(await promote(url, destination)).toMatchObject({ url, step: 'done' });

@@ -12,7 +12,7 @@ import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 
 const [release] = await availableReleases();
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 
 const CHECKPOINT = 'of-ours/checkpoint';
 const signal = new AbortController().signal;
@@ -34,7 +34,7 @@ afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
 });
 
-/** @param changed methods of the client that behave in another way */
+/** @param overrides client methods to replace */
 function lifetimes(
   changed: Partial<EtcdClient> = {},
   ownsKeys?: (keys: readonly string[]) => boolean,
@@ -60,13 +60,13 @@ async function seen(id: bigint): Promise<{ ttl: number; keys: number }> {
   return { ttl: toNumber(grantedTTL), keys: keys?.length ?? 0 };
 }
 
-test('a lease has its own TTL again, under its ID and with all its keys', async () => {
+test("restores a lease's source TTL, keeping its ID and all its keys", async () => {
   await leaseWith(11n, 3);
   await leaseWith(12n, 0);
-  // More than lie flat in a transaction.
+  // More keys than fit in a transaction without nesting.
   await leaseWith(-13n, 300);
   const own = lifetimes();
-  // One without keys comes first.
+  // The lease without keys goes first.
   const raised = [12n, 11n, -13n].map(id => [id, 30] as const);
   await own.give(raised, Number.POSITIVE_INFINITY);
   expect(await seen(11n)).toEqual({ ttl: 30, keys: 3 });
@@ -81,7 +81,7 @@ test('a lease has its own TTL again, under its ID and with all its keys', async 
 });
 
 test.each(['leaseRevoke', 'leaseGrant'])(
-  'a crash before %s: another process binds the keys again',
+  'reattaches the keys in a new process after a crash before %s',
   async step => {
     const id = step === 'leaseRevoke' ? 21n : 22n;
     await leaseWith(id, 2);
@@ -92,13 +92,14 @@ test.each(['leaseRevoke', 'leaseGrant'])(
     const next = lifetimes();
     await next.finish();
     expect((await seen(id)).keys).toBe(2);
-    // The one that had not been revoked yet lives as long as before, and is made anew now.
+    // A lease that was not revoked before the crash still has its raised TTL, so it is recreated
+    // now.
     if (!next.own.has(id)) await next.give([[id, 30]], Number.POSITIVE_INFINITY);
     expect(await seen(id)).toEqual({ ttl: 30, keys: 2 });
   },
 );
 
-test('a lease stays as it is when it carries a foreign key, also one that is bound after its keys were listed', async () => {
+test('leaves a lease alone if it has a foreign key, even one attached after its keys were listed', async () => {
   const bindForeign = (id: bigint) =>
     client.put({ key: Buffer.from(`foreign/${id}`), value: Buffer.from('x'), lease: id });
   for (const id of [51n, 52n, 53n]) await leaseWith(id, 1);
@@ -121,7 +122,7 @@ test('a lease stays as it is when it carries a foreign key, also one that is bou
   await own.clear();
 });
 
-test('a request that arrives late changes nothing any more', async () => {
+test('a delayed request has no effect', async () => {
   await leaseWith(31n, 2);
   const requests: Uint8Array[] = [];
   const own = lifetimes({
@@ -133,14 +134,15 @@ test('a request that arrives late changes nothing any more', async () => {
   await own.give([[31n, 30]], Number.POSITIVE_INFINITY);
   for (const request of requests) await client.txn(request);
   expect(await seen(31n)).toEqual({ ttl: 30, keys: 2 });
-  // Clients are let in, which changes the checkpoint, and the notes go.
+  // Opening the destination to clients changes the checkpoint, and the recovery records are then
+  // deleted.
   await client.put({ key: Buffer.from(CHECKPOINT), value: Buffer.from('{"open":1}') });
   await own.clear();
   for (const request of requests) await client.txn(request);
   expect(await seen(31n)).toEqual({ ttl: 30, keys: 2 });
 });
 
-test('keys are written once more where their revision is not above the limit, and stay as they are', async () => {
+test('rewrites keys whose revision is not above the limit, keeping their values and leases', async () => {
   await leaseWith(41n, 200);
   const { header } = await client.range({ key: Buffer.from('key/41/199') });
   const limit = toNumber(header?.revision);
@@ -151,7 +153,8 @@ test('keys are written once more where their revision is not above the limit, an
     destPrefix: undefined,
     checkpointPrefix: utf8ToByteString('of-ours/'),
   });
-  // Two that the source has not written since: who knows their revisions knows their values.
+  // The source revisions of two keys. One is old and unchanged, so a client that knows its revision
+  // also knows its value.
   const known = new Map([
     ['key/41/3', 1],
     ['key/41/4', limit + 1],
@@ -180,7 +183,7 @@ test('keys are written once more where their revision is not above the limit, an
   expect(toNumber(fresh?.version)).toBe(1);
   expect(await seen(41n)).toEqual({ ttl: 600, keys: 200 });
   expect(await cluster.etcdctl(['get', 'key/41/7', '--print-value-only'])).toBe('value 7\n');
-  // Large values are not all kept twice: 64 MiB at the most.
+  // Compacts after at most 64 MiB, so that large values are not all stored twice.
   const large = { ...options, sourceRevisionOf: () => undefined, bytesOf: () => 1024 * 1024 };
   compactions = 0;
   await refreshRevisions(Number.MAX_SAFE_INTEGER, large, done => written.push(done), compact);

@@ -44,7 +44,7 @@ function promotionsOf(
   return Object.assign(promoter, { queue });
 }
 
-test('a promotion that has neither a seat nor data names the directory that it looked into', async () => {
+test('names the data directory when a promotion has neither a learner nor data', async () => {
   const promotions = promotionsOf();
   promotions.beginAtStart(request);
   const { signal } = new AbortController();
@@ -55,7 +55,7 @@ test('a promotion that has neither a seat nor data names the directory that it l
   });
 });
 
-test('`promote` that works by itself does not ask to be stopped, nor call a dry run a promotion', async () => {
+test('a standalone `promote` neither asks to be stopped nor logs a dry run as a promotion', async () => {
   const lines: string[] = [];
   const destination = { write: (line: string) => lines.push(line) };
   const log = createLogger({ level: 'info', format: 'json', destination });
@@ -65,7 +65,7 @@ test('`promote` that works by itself does not ask to be stopped, nor call a dry 
   expect(lines).toEqual([]);
 });
 
-test('a process that only promotes wants data before it looks for a seat: that may be of one that runs', () => {
+test('a standalone `promote` requires data before it uses a learner, which may belong to a running instance', () => {
   const promotions = promotionsOf();
   promotions.refuseEmptyDataDir();
   promotions.beginAtStart({ ...request, dryRun: false });
@@ -74,7 +74,7 @@ test('a process that only promotes wants data before it looks for a seat: that m
   );
 });
 
-test('a promotion that waits here when another replica takes over is refused, and not done when we lead again', async () => {
+test('refuses a waiting promotion on a takeover, and does not run it when active again', async () => {
   const promotions = promotionsOf();
   promotions.queue.begin({ ...request, dryRun: false });
   promotions.onDeposed();
@@ -88,7 +88,7 @@ test('a promotion that waits here when another replica takes over is refused, an
   expect(promotions.beginWithoutSeat(away, 1n)).toBeUndefined();
 });
 
-test('called off while the search for a seat ends for it: the search begins anew', async () => {
+test('resumes connecting to the source if the promotion that interrupted it is cancelled', async () => {
   const promotions = promotionsOf();
   const asked = { ...request, dryRun: false };
   const { signal } = new AbortController();
@@ -104,7 +104,7 @@ test('called off while the search for a seat ends for it: the search begins anew
   expect(promotions.shouldSeekSeatAgain(await ended)).toBe(true);
 });
 
-test('a promotion that was asked for before the seat was had, and refused: another seat can be taken later', async () => {
+test('can connect to the source again after a promotion requested before the first connection is refused', async () => {
   const promotions = promotionsOf();
   promotions.queue.begin({ ...request, dryRun: false });
   const { signal } = new AbortController();
@@ -116,7 +116,7 @@ test('a promotion that was asked for before the seat was had, and refused: anoth
   expect(await promotions.limitSeatSearch(signal, async search => search.aborted)).toBe(false);
 });
 
-test('what a promotion has left to do cannot be called off: the destination is marked', async () => {
+test('cannot cancel the remaining work once the promotion record is written', async () => {
   const promotions = promotionsOf({ afterPromote: true });
   const error = new SyncerError('DEST_PROMOTED', 'marked');
   expect(promotions.beginWithoutSeat(error, 1n)).toBeDefined();
@@ -124,17 +124,17 @@ test('what a promotion has left to do cannot be called off: the destination is m
   expect(status?.step).not.toBe('refused');
 });
 
-test('a destination that takes no writes yet is not called a silent source: nobody is to accept a loss', () => {
+test('does not blame the source or suggest accepting loss while the destination accepts no writes', () => {
   const ended = new AbortController();
   const promotions = promotionsOf({}, { isWriting: false, ending: ended.signal });
   const begin = () => promotions.queue.begin({ ...request, dryRun: false, acceptLoss: false });
   expect(begin).toThrow(expect.objectContaining({ code: 'DEST_UNREACHABLE' }));
-  // A seat is looked for again.
+  // The pipeline ends, and the instance is connecting to the source again.
   ended.abort();
   expect(begin).toThrow(expect.objectContaining({ code: 'PROMOTE_SOURCE_SILENT' }));
 });
 
-test('a dry run that fails does not end a replication that another promotion has frozen', async () => {
+test('a failed dry run does not stop a pipeline that another promotion has frozen', async () => {
   const ended: unknown[] = [];
   const replication = {
     isWriting: true,
@@ -151,20 +151,20 @@ test('a dry run that fails does not end a replication that another promotion has
   expect(ended).toEqual([]);
 });
 
-test('a log that is lost costs the seat and no promotion: it waits for the next seat', () => {
+test('a lost log does not start an offline promotion, which waits for the next learner', () => {
   const promotions = promotionsOf();
   promotions.beginAtStart({ ...request, dryRun: false });
   expect(promotions.beginWithoutSeat(new SyncerError('LOG_LOST', 'lost'), 1n)).toBeUndefined();
   expect(promotions.beginWithoutSeat(new SyncerError('SEAT_REMOVED', 'gone'), 1n)).toBeDefined();
 });
 
-test('without the source it can be called off while the destination takes no writes', async () => {
+test('an offline promotion can be cancelled while the destination accepts no writes', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-promotions-'));
   const promotions = promotionsOf({ dataDir });
   const asked = { ...request, dryRun: false };
   promotions.queue.begin(asked);
   const promotion = promotions.beginWithoutSeat(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
-  if (promotion === undefined) throw new Error('nothing has begun');
+  if (promotion === undefined) throw new Error('the promotion did not start');
   const destination = new FakeDestination();
   let attempts = 0;
   destination.txn = async () => {
@@ -180,13 +180,13 @@ test('without the source it can be called off while the destination takes no wri
   rmSync(dataDir, { recursive: true });
 });
 
-test('started over a promotion of long ago: it says that nothing is replicated, and who promotes again hears it, too', async () => {
+test('reports an earlier promotion at startup and to a repeated request', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-promotions-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const errors = new ErrorLog(logger, new Metrics());
   const promotions = promotionsOf({ dataDir, afterPromote: true }, undefined, errors);
   const promotion = promotions.beginWithoutSeat(new SyncerError('DEST_PROMOTED', 'marked'), 1n);
-  if (promotion === undefined) throw new Error('nothing has begun');
+  if (promotion === undefined) throw new Error('the promotion did not start');
   const promoted = {
     atMs: 0,
     isComplete: true,
@@ -211,12 +211,12 @@ test('started over a promotion of long ago: it says that nothing is replicated, 
   expect(status).toMatchObject({ step: 'done', complete: true, promoted_before: true });
 });
 
-test('without the source the members of the destination are asked in turn: the first may be down', async () => {
+test('an offline promotion tries the next destination member if the first is down', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-promotions-'));
   const promotions = promotionsOf({ dataDir, destEndpoints: ['a:2379', 'b:2379'] });
   promotions.beginAtStart(request);
   const promotion = promotions.beginWithoutSeat(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
-  if (promotion === undefined) throw new Error('nothing has begun');
+  if (promotion === undefined) throw new Error('the promotion did not start');
   const asked: string[] = [];
   const range = async (): Promise<never> => {
     asked.push('asked');

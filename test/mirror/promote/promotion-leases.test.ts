@@ -6,7 +6,7 @@ import { loadConfig } from '../../../src/config/load.ts';
 import { CutOverLeases } from '../../../src/mirror/promote/promotion-leases.ts';
 import type { CutOverPipeline } from '../../../src/mirror/promote/promotion-pipeline.ts';
 
-test('leases that a killed promotion has made anew count as having their own lifetimes', async () => {
+test('recognizes leases whose source TTL an interrupted promotion already restored', async () => {
   const config = loadConfig({}, {});
   const atSource = new Map([
     [1n, { ttl: 60 }],

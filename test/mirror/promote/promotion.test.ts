@@ -39,10 +39,10 @@ function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {})
   });
 }
 
-/** Of a destination without a key. */
+/** A client of an empty destination. */
 const nothing = { range: async () => ({ kvs: [] }) };
 
-/** Of a destination whose revisions are all above those of the source. */
+/** A client of a destination whose revisions are all above the source's. */
 function highClient(checkpoint: Checkpoint): object {
   const kvs = [{ value: encodeCheckpoint(checkpoint), create_revision: 5_000 }];
   return {
@@ -56,7 +56,7 @@ function highClient(checkpoint: Checkpoint): object {
   };
 }
 
-test('--bump-revision comes too late when clients are in: it is said that the revision is as low as it was', async () => {
+test('only warns about a low revision if --bump-revision is given after clients were admitted', async () => {
   const promotion = promotionOf({ bumpMargin: 0 });
   const client = { range: async () => ({ header: { revision: 70 } }) };
   const replication = {
@@ -84,7 +84,7 @@ test('--bump-revision comes too late when clients are in: it is said that the re
   expect(notes).not.toContain('--bump-revision');
 });
 
-test('a source that dies before anything of it has come: an empty destination is not promoted, whatever is accepted', async () => {
+test('never promotes an empty destination if the source died before sending anything', async () => {
   const checkpoint = { clusterId: 1n, index: 0, term: 0, revision: 0, writer: '', partsDone: 0 };
   const replication = {
     received: 0,
@@ -116,7 +116,7 @@ test('a source that dies before anything of it has come: an empty destination is
   expect(notes).toContain('nothing tells when all that it had was here');
 });
 
-/** A replication that lacks nothing. */
+/** A pipeline that has fully caught up. */
 function replicationOf(ways: {
   readonly freeze: () => Promise<void>;
   readonly promote: () => Promise<void>;
@@ -146,7 +146,7 @@ function replicationOf(ways: {
   return replication as unknown as CutOverPipeline;
 }
 
-test('users that a late request may have changed are looked at once more before the mark', async () => {
+test('rechecks users that a delayed request may have changed before writing the promotion record', async () => {
   const done: string[] = [];
   const replication = replicationOf({
     freeze: async () => undefined,
@@ -181,7 +181,7 @@ test('users that a late request may have changed are looked at once more before 
   expect(done).toEqual(['alice', 'mark']);
 });
 
-test('stopped while the mark is on its way: nobody says that replication goes on', async () => {
+test('does not claim that replication continues if stopped while writing the promotion record', async () => {
   const replication = replicationOf({
     freeze: async () => undefined,
     promote: () => Promise.reject(new Error('stopped')),
@@ -194,7 +194,7 @@ test('stopped while the mark is on its way: nobody says that replication goes on
   expect(promotionText(promotion.status)).not.toContain('replication goes on');
 });
 
-test('called off while its last entries are waited for: it ends', async () => {
+test('can be cancelled while it waits for the last entries', async () => {
   const promotion = promotionOf({});
   const freeze = (): Promise<void> => {
     promotion.callOff();
@@ -207,13 +207,13 @@ test('called off while its last entries are waited for: it ends', async () => {
   expect(promotion.status.step).toBe('refused');
 });
 
-test('called off before the source has answered: the report says that, beside what was in the way', () => {
+test('reports both the cancellation and the blockers if cancelled before the source responds', () => {
   const promotion = promotionOf({});
   promotion.callOff();
   expect(promotionText(promotion.status)).toMatch(/PROMOTE_SOURCE_SILENT.*PROMOTE_CALLED_OFF/s);
 });
 
-test('once the mark is on its way it cannot be called off', async () => {
+test('cannot be cancelled once the promotion record is being written', async () => {
   const promotion = promotionOf({});
   let isCalledOff: boolean | undefined;
   const promote = async (): Promise<void> => {
@@ -225,7 +225,7 @@ test('once the mark is on its way it cannot be called off', async () => {
   expect(isCalledOff).toBe(false);
 });
 
-test('a source that dies with what it said to be committed: that is not lost before loss is accepted', async () => {
+test('requires --accept-loss if the source dies before sending entries that it reported as committed', async () => {
   const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 9, writer: '', partsDone: 0 };
   const answers = [5, 6];
   const confirmedReader = { revision: 9, leases: () => new Map() };
@@ -252,7 +252,7 @@ test('a source that dies with what it said to be committed: that is not lost bef
   });
 });
 
-test('leases that nobody has kept alive since a crash are renewed before the revision is raised', async () => {
+test('after a crash, renews leases before it raises the revision', async () => {
   const events: string[] = [];
   const held = new Set<bigint>();
   const leases = {
@@ -265,7 +265,7 @@ test('leases that nobody has kept alive since a crash are renewed before the rev
   const client = {
     compact: async () => ({}),
     range: async ({ range_end, count_only }: { range_end?: Uint8Array; count_only?: boolean }) => {
-      // No key is without its lease, and where the destination stands is asked, too.
+      // No key is missing its lease. The count request reads the destination's current revision.
       if (range_end !== undefined || count_only === true) return { kvs: [] };
       events.push('raise');
       throw new SyncerError('DEST_PERMISSION', 'refused');
@@ -303,14 +303,14 @@ test('leases that nobody has kept alive since a crash are renewed before the rev
   expect(events).toEqual(['renew 7', 'raise']);
 });
 
-test('leases that ran out while nobody kept them alive come back before clients are let in', async () => {
+test('restores leases that expired during the downtime before it admits clients', async () => {
   const events: string[] = [];
   const held = new Set<bigint>();
   const leases = {
     has: (id: bigint) => held.has(id),
     isUnseen: () => true,
     adopt: (id: bigint) => held.add(id),
-    // Of two, one answers.
+    // Only one of the two leases still exists.
     renew: async () => void held.delete(8n),
     grant: async (grants: ReadonlyMap<bigint, number>) => {
       events.push(`grant ${[...grants]}`);
@@ -349,7 +349,7 @@ test('leases that ran out while nobody kept them alive come back before clients 
   expect(events).toEqual(['grant 8,60']);
 });
 
-test('leases are kept alive while the source is waited for to give up the seat', async () => {
+test('keeps leases alive while it waits for the source to remove the learner', async () => {
   const events: string[] = [];
   const replication = {
     received: 5,
@@ -402,7 +402,7 @@ test('leases are kept alive while the source is waited for to give up the seat',
   expect(events).toEqual(['seat', 'renewed', 'paused']);
 });
 
-test('--lease-grace that the destination does not give is told of, whatever the floor is by now', async () => {
+test('warns about leases that expire within --lease-grace, whatever the current TTL floor', async () => {
   const replication = replicationOf({
     freeze: async () => undefined,
     promote: async () => undefined,
@@ -426,6 +426,6 @@ test('--lease-grace that the destination does not give is told of, whatever the 
     return promotion.status.warnings.map(({ text }) => text).join();
   };
   expect(await notesOf(0)).toContain('2 leases end before --lease-grace is over');
-  // Those that are made anew are kept alive for that time.
+  // Recreated leases are kept alive for the grace period.
   expect(await notesOf(30)).toContain('1 leases end before --lease-grace is over');
 });

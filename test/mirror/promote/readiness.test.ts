@@ -7,7 +7,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test('a source that comes back and commits what was on its way has written, also when that was here before', async () => {
+test('counts entries that a returning source commits as late writes, even if they were received earlier', async () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   const { signal } = new AbortController();
   let isSourceThere = false;

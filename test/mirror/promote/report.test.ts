@@ -26,10 +26,10 @@ const DONE: PromotionStatus = {
 const BEFORE =
   /^The destination was promoted before, at 2026-01-02T.*: nothing has been replicated since then/;
 
-test('a promotion that was done when it was asked for: it is not said that nothing is lost', () => {
+test('does not claim that nothing is lost if the destination was already promoted', () => {
   expect(promotionText(answerOf(DONE, {}, false))).toContain('nothing is lost');
   const found = [
-    // By another process, and by the one that was asked, perhaps months ago.
+    // Promoted by another process, or by this one, possibly months ago.
     answerOf({ ...DONE, promoted_before: true }, {}, false),
     answerOf(DONE, DONE, false),
   ];
@@ -43,18 +43,18 @@ test('a promotion that was done when it was asked for: it is not said that nothi
   expect(promotionText(lossy)).toMatch(/since then\. Writes .* may be missing/);
 });
 
-test('a dry run finds nothing to cut over to where that was done before', () => {
+test('a dry run is not ready if the destination was already promoted', () => {
   const status = answerOf(DONE, DONE, true);
   expect(status).toMatchObject({ ready: false, hindrances: [{ code: 'DEST_PROMOTED' }] });
   expect(promotionText(status)).toMatch(BEFORE);
 });
 
-test('refused: replication goes on only where somebody else was asked to promote', () => {
+test('after a refusal, says that replication continues only if a running instance was asked', () => {
   const { promoted_at, complete, promoted_before, ...rest } = DONE;
   const refused: PromotionStatus = { ...rest, step: 'refused', ready: false };
   const asked = promotionText(refused, 'http://c:9380');
   expect(asked).toContain('Not promoted; replication goes on.');
-  // So that nobody takes it for another pair's.
+  // The report identifies the pair, so that it is not mistaken for another's.
   expect(asked).toMatch(/asked +http:\/\/c:9380\n +source +cluster a, .*\n +destination +b:2379\n/);
   const alone = promotionText(refused);
   expect(alone).toContain('Nothing replicates now');

@@ -3,16 +3,16 @@ import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { settleLeases } from '../../../src/mirror/promote/settle-leases.ts';
 
-test('a new leader of the destination before the first lease is due: nobody is said to have refreshed it', async () => {
+test('does not mistake a leader change at the destination for a refreshed lease', async () => {
   let term = 0n;
-  // Each look meets another leader, which has begun all TTLs anew.
+  // Each poll sees a new leader, which has reset all TTLs.
   const leaseTimeToLive = async () => {
     term += 1n;
     const [header, ttl] = [{ raft_term: toLong(term) }, toLong(600n)];
     return { header, ID: toLong(7n), TTL: ttl, grantedTTL: ttl, keys: [] };
   };
   const counts = await settleLeases({
-    client: { leaseTimeToLive, leaseRevoke: () => Promise.reject(new Error('it may live')) },
+    client: { leaseTimeToLive, leaseRevoke: () => Promise.reject(new Error('revoked a lease that may be alive')) },
     leases: [[7n, { ttl: 1 }]],
     own: new Map(),
     floorSeconds: 600,
@@ -26,7 +26,7 @@ test('a new leader of the destination before the first lease is due: nobody is s
   expect(counts).toMatchObject({ watched: 1, alive: 0, unknown: 1 });
 });
 
-test('a lease that an earlier, higher floor has raised ends at its time; one with a long TTL of its own is not waited for', async () => {
+test('revokes a lease raised by an earlier, higher floor on time, and does not wait for one with a long TTL', async () => {
   const day = 86_400;
   const granted = new Map([
     [1n, 600],
@@ -36,7 +36,7 @@ test('a lease that an earlier, higher floor has raised ends at its time; one wit
   const openMs = performance.now() - 70_000;
   const counts = await settleLeases({
     client: {
-      // Nobody has refreshed them since a moment before clients were let in.
+      // Last refreshed shortly before clients were admitted.
       leaseTimeToLive: async id => {
         const ttl = granted.get(id) ?? 0;
         return {
@@ -68,7 +68,7 @@ test('a lease that an earlier, higher floor has raised ends at its time; one wit
   expect(counts).toMatchObject({ watched: 1, revoked: 1 });
 });
 
-test('a lease that no client has refreshed is not revoked when it carries a foreign key, or its keys cannot be listed', async () => {
+test('does not revoke an abandoned lease if it has a foreign key or its keys cannot be listed', async () => {
   const keys = new Map([
     [1n, ['a/k']],
     [2n, ['a/k', 'b/k']],

@@ -42,7 +42,7 @@ const fine: Standing = {
   leasesCutShort: 0,
 };
 
-/** That takes so many seconds for revisions and for keys. */
+/** Work that takes the given number of seconds for revisions and for keys. */
 function work(revisionSeconds: number, keySeconds: number): RevisionWork {
   const rates = { revisions: 10_000, keys: 1_000 };
   return {
@@ -66,39 +66,39 @@ function notes(standing: Partial<Standing>, asked: Partial<PromotionRequest> = {
 
 describe('the verdict', () => {
   test.each<[string, Partial<Standing>, Partial<PromotionRequest>, string[]]>([
-    ['all is well', {}, {}, []],
-    ['a dead source', { isSourceAnswering: false }, {}, ['PROMOTE_SOURCE_SILENT']],
-    ['a dead source, loss accepted', { isSourceAnswering: false }, { acceptLoss: true }, []],
-    ['entries that do not come', { sourceCommitted: 101 }, {}, ['PROMOTE_BEHIND']],
-    ['entries that do not come, loss accepted', { sourceCommitted: 101 }, { acceptLoss: true }, []],
+    ['is ready when everything is in order', {}, {}, []],
+    ['blocks on a dead source', { isSourceAnswering: false }, {}, ['PROMOTE_SOURCE_SILENT']],
+    ['allows a dead source with --accept-loss', { isSourceAnswering: false }, { acceptLoss: true }, []],
+    ['blocks on missing entries', { sourceCommitted: 101 }, {}, ['PROMOTE_BEHIND']],
+    ['allows missing entries with --accept-loss', { sourceCommitted: 101 }, { acceptLoss: true }, []],
     [
-      'entries that came by another replica',
+      'counts entries that another instance replicated',
       { sourceCommitted: 101, committed: 90, confirmed: 101 },
       {},
       [],
     ],
-    ['no right to compact', { mayCompact: false }, {}, []],
+    ['does not need permission to compact by default', { mayCompact: false }, {}, []],
     [
-      'no right to compact, which raising the revision needs',
+      'needs permission to compact for a requested revision bump',
       { mayCompact: false },
       { bumpMargin: 0 },
       ['DEST_PERMISSION'],
     ],
-    ['a written source', { lateWrites: 1 }, {}, ['PROMOTE_SOURCE_WRITTEN']],
-    ['a written source, loss accepted', { lateWrites: 1 }, { acceptLoss: true }, []],
+    ['blocks on a source that still receives writes', { lateWrites: 1 }, {}, ['PROMOTE_SOURCE_WRITTEN']],
+    ['allows writes to the source with --accept-loss', { lateWrites: 1 }, { acceptLoss: true }, []],
     [
-      'half a snapshot, loss accepted',
+      'blocks on a partly loaded snapshot even with --accept-loss',
       { isWhole: false },
       { acceptLoss: true },
       ['PROMOTE_INCONSISTENT'],
     ],
     ['differences', { differences: 2 }, { acceptLoss: true }, ['PROMOTE_DIFFERENT']],
     ['none', { differences: 0 }, {}, []],
-    ['a bump within the limit', { work: work(60, 9) }, { bumpMargin: 0 }, []],
-    ['a bump beyond it', { work: work(60.1, 0) }, { bumpMargin: 0 }, ['PROMOTE_BUMP_TOO_FAR']],
-    ['a bump beyond it that nobody asked for', { work: work(3_600, 0) }, {}, []],
+    ['allows a bump within the limit', { work: work(60, 9) }, { bumpMargin: 0 }, []],
+    ['blocks on a bump beyond the limit', { work: work(60.1, 0) }, { bumpMargin: 0 }, ['PROMOTE_BUMP_TOO_FAR']],
+    ['ignores the limit if no bump was requested', { work: work(3_600, 0) }, {}, []],
     [
-      'everything at once',
+      'lists all blockers together',
       { isSourceAnswering: false, lateWrites: 1, isWhole: false },
       {},
       ['PROMOTE_INCONSISTENT', 'PROMOTE_SOURCE_SILENT', 'PROMOTE_SOURCE_WRITTEN'],
@@ -111,7 +111,7 @@ describe('the verdict', () => {
     [1, ['a'], '(1 write, to "a")'],
     [4_000, ['a\n', 'b'.repeat(300)], `(4,000 writes, the last to "a\\x0a", "${'b'.repeat(80)}")`],
     [2, [], '(2 writes)'],
-  ])('%i writes to %j are named: whose clients still run?', (lateWrites, lateKeys, words) => {
+  ])('reports %i late writes and names the keys %j, to help find the client', (lateWrites, lateKeys, words) => {
     const [found] = judge(
       { ...fine, lateWrites, lateKeys: lateKeys.map(utf8ToByteString) },
       request,
@@ -119,14 +119,14 @@ describe('the verdict', () => {
     expect(found?.text).toContain(words);
   });
 
-  test('entries that were committed and never came may have made a revision each', () => {
+  test('assumes one revision for each committed entry that never arrived', () => {
     const dead = { ...fine, isSourceAnswering: false, received: 107, sourceCommitted: 500_100 };
     expect(highestRevision(dead)).toBe(500_050);
     // The third transaction of ZooKeeper's next leader.
     expect(highestRevision({ ...dead, sourceCommitted: 2 ** 32 + 3 })).toBe(60);
   });
 
-  test('entries that are not known committed may have made a revision each, and are named', () => {
+  test('assumes one revision for each entry not known to be committed, and names them', () => {
     const dead = { ...fine, isSourceAnswering: false, sinceLevelMs: 4_000, received: 107 };
     expect([unapplied(dead), highestRevision(dead)]).toEqual([7, 57]);
     const text = notes(dead, { acceptLoss: true });
@@ -134,7 +134,7 @@ describe('the verdict', () => {
     expect(text).toContain('4 s ago');
   });
 
-  test('a source with another history lives, and none of what it has written since is here', () => {
+  test('blocks on a diverged source and warns that its later writes are missing', () => {
     const other = { isSourceAnswering: false, diverged: 'entry 5 differs from ours' };
     expect(codes(other)).toEqual(['SOURCE_HISTORY_DIVERGED']);
     expect(codes(other, { acceptLoss: true })).toEqual([]);
@@ -143,18 +143,18 @@ describe('the verdict', () => {
     expect(text).toContain('at its revision 50');
   });
 
-  test('what came after the end is not applied either', () => {
+  test('counts entries received after replication ended as unapplied', () => {
     const live = { ...fine, received: 110, committed: 110, endedAt: 104 };
     expect([unapplied(live), highestRevision(live)]).toEqual([6, 56]);
     expect(notes(live, { acceptLoss: true })).toContain('entries 105 to 110');
   });
 
-  test('writes that came before the seat was given up are told', () => {
+  test('reports writes that arrived before the learner was removed', () => {
     expect(notes({ missed: 0 })).toBe('');
     expect(notes({ missed: 3 })).toContain('3 more writes');
   });
 
-  test('a revision that is not above that of the source is raised where that is quick; if not, it is said for whom and what to do', () => {
+  test('raises a low revision if that is quick, and otherwise says who is affected and what to do', () => {
     const low = { destinationRevision: 50, work: work(3, 1) };
     expect(notes({ destinationRevision: 51 })).toBe('');
     expect(notes(low, { bumpLimit: 4 })).toMatch(
@@ -164,24 +164,24 @@ describe('the verdict', () => {
     expect(left).toMatch(/^DEST_REVISION_LOW .* 50, is not above the source's, 50: .*Kubernetes/);
     expect(left).toContain('--bump-limit=8');
     expect(left).toContain('restart all clients that keep revisions');
-    // So few that nobody has to wait for them, whatever was measured.
+    // So little work is always done, whatever rates were measured.
     const few = { ...work(0.1, 1), rates: { revisions: 1, keys: 1 } };
     expect(notes({ ...low, work: few })).toContain('are written before clients come');
-    // Nobody wants it, and nothing was looked at.
+    // The bump is disabled, so nothing was measured.
     expect(notes({ destinationRevision: 50 }, { bumpLimit: 0 })).toContain('--bump-limit=0');
     const ended = { ...low, endedAt: 100 };
     expect(notes({ ...ended, isRaised: false })).toContain('What to do: restart all clients');
     expect(notes({ ...ended, isRaised: true, destinationRevision: 900 })).toBe('');
   });
 
-  test('a destination that is high, with keys of before: they are written once more, or named', () => {
+  test('rewrites or reports old keys at a destination whose revision is already high', () => {
     const lifted = { destinationRevision: 1e12, work: work(0, 6) };
     expect(notes(lifted, { bumpLimit: 7 })).toMatch(/ 0 revisions .* 6,000 keys once more/);
     expect(notes(lifted, { bumpLimit: 2 })).toMatch(/^DEST_REVISION_LOW up to 6,000 keys/);
     expect(notes({ ...lifted, work: work(0, 0) })).toBe('');
   });
 
-  test('how long leases take is told once it was measured, and how many fit into the limit', () => {
+  test('estimates the time for leases once rates are measured, and how many fit in the limit', () => {
     const raised = { leasesRaised: 30_000 };
     expect(notes(raised)).toMatch(/30,000 leases .* as many as can be done in 30 s/);
     const rates = { revisions: 9_000, keys: 90_000 };
@@ -189,7 +189,7 @@ describe('the verdict', () => {
     expect(notes({ ...raised, rates }, { leaseLimit: 5 })).toMatch(/some 15,000 of them within/);
   });
 
-  test('without the right to compact a little is raised all the same, and what root has to do is said', () => {
+  test('without permission to compact, still makes a small bump and says what root must do', () => {
     const low = { destinationRevision: 50, mayCompact: false };
     const few = work(0.1, 1);
     expect(notes({ ...low, work: few })).toMatch(
@@ -201,7 +201,7 @@ describe('the verdict', () => {
     );
   });
 
-  test('what a dead source gave out last, and never sent, is left out', () => {
+  test('skips the revisions that a dead source may have issued but never sent', () => {
     expect(revisionTarget(fine, request)).toBe(50);
     const dead = { ...fine, isSourceAnswering: false };
     expect(revisionTarget(dead, request)).toBe(1_050);
@@ -217,7 +217,7 @@ describe('the verdict', () => {
     expect(revisionTarget(dead, { ...request, bumpMargin: 1_000_000 })).toBe(1_000_050);
   });
 
-  test('what is held of users and roles is listed with its code', () => {
+  test('lists held auth changes with their codes', () => {
     const held = [{ code: 'AUTH_HELD' as const, what: 'auth enable: no user' }];
     expect(notes({ held })).toBe('AUTH_HELD auth enable: no user');
   });

@@ -10,13 +10,13 @@ import { ZooKeeperRegistry } from '../../sources/zookeeper/kit/registry.ts';
 import { EtcdRegistry, type Registry } from './registries.ts';
 
 /*
- * What every kind of source promises, whatever it is made of. A new kind adds a line to KINDS, and a Registry by which its own
- * clients write.
+ * The contract that every kind of source must meet. A new kind adds a row to KINDS and a Registry
+ * that writes to it as its own clients would.
  */
 
 const release = await binariesFor('3.5');
 
-/** How each is started, and what this machine lacks for it. */
+/** How to start each kind, and why it cannot run on this machine, if so. */
 const KINDS: Readonly<
   Record<string, readonly [() => Promise<Registry>, missing?: string | undefined]>
 > = {
@@ -29,7 +29,7 @@ const KINDS: Readonly<
   ],
 };
 
-/** A source, the program that follows it, and its destination. */
+/** A source, an etcd-syncer process that follows it, and the destination. */
 class Followed implements AsyncDisposable {
   readonly registry: Registry;
   readonly syncer: Syncer;
@@ -54,16 +54,16 @@ class Followed implements AsyncDisposable {
     await until(async () => {
       await registry.prepare(syncer);
       return true;
-    }, 'a source that lets us follow');
+    }, 'the source to be prepared for replication');
     return followed;
   }
 
-  /** What the destination holds, but for our own keys. */
+  /** Returns the destination's keys, without etcd-syncer's own. */
   async keys(): Promise<Record<string, string>> {
     return await this.client.getAll().prefix('/').strings();
   }
 
-  /** Runs `promote --accept-loss` with the options of `run`, while that is not running. */
+  /** Runs `promote --accept-loss` with the options of `run`, which must not be running. */
   async promote(): Promise<{ code: number | null; output: string }> {
     const { dataDir, peerUrl, httpAddress } = this.syncer;
     await using program = new Program([
@@ -88,7 +88,7 @@ class Followed implements AsyncDisposable {
     await until(async () => {
       expect(await this.keys()).toEqual(keys);
       return true;
-    }, 'the destination to hold what the source does');
+    }, 'the destination to match the source');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -100,16 +100,16 @@ class Followed implements AsyncDisposable {
 }
 
 for (const [kind, [open, missing]] of Object.entries(KINDS)) {
-  describe.skipIf(missing !== undefined)(`a source of the kind ${kind}`, () =>
+  describe.skipIf(missing !== undefined)(`a ${kind} source`, () =>
     contract(open, kind),
   );
 }
 
-// These mostly wait, so they run side by side.
+// These tests mostly wait, so they run concurrently.
 for (const [kind, [open, missing]] of Object.entries(KINDS)) {
   test
     .skipIf(missing !== undefined)
-    .concurrent(`a source of the kind ${kind} never stalls silently`, async () => {
+    .concurrent(`a ${kind} source never stalls silently`, async () => {
       await using followed = await Followed.start(open);
       const { registry, syncer } = followed;
       await registry.set('/key', '1');
@@ -136,7 +136,7 @@ for (const [kind, [open, missing]] of Object.entries(KINDS)) {
 }
 
 function contract(open: () => Promise<Registry>, kind: string): void {
-  test('is there whole, with what was written before and what went while we were away', async () => {
+  test('is replicated completely, including earlier writes and changes during downtime', async () => {
     await using followed = await Followed.start(open);
     const { registry, syncer } = followed;
     await registry.set('/before', '1');
@@ -152,7 +152,7 @@ function contract(open: () => Promise<Registry>, kind: string): void {
     await followed.holds({ '/before': '3', '/after': '2' });
   });
 
-  test('is never seen in a state that it was not in', async () => {
+  test('never appears at the destination in a state that it was not in', async () => {
     await using followed = await Followed.start(open);
     const { registry, syncer, client } = followed;
     await registry.set('/first', '0');
@@ -166,14 +166,15 @@ function contract(open: () => Promise<Registry>, kind: string): void {
       for (const { kv } of events) {
         seen[kv.key.toString() as keyof typeof seen] = Number(kv.value.toString());
       }
-      // One message has whole revisions.
+      // A watch response always contains whole revisions.
       const ahead = seen['/first'] - seen['/second'];
       if (ahead !== 0 && ahead !== 1) torn.push(JSON.stringify(seen));
     });
     for (let i = 1; i <= 200; i += 1) {
       await registry.set('/first', String(i));
       await registry.set('/second', String(i));
-      // A client of ZooKeeper reads a past moment only of nodes that come to rest within eight round trips.
+      // A ZooKeeper client can read a consistent state only if the nodes stop changing within eight
+      // round trips.
       if (kind === 'zookeeper, as a client' && i % 3 === 0) {
         await until(() => seen['/second'] === i, 'the writes so far');
       }
@@ -183,7 +184,7 @@ function contract(open: () => Promise<Registry>, kind: string): void {
     expect(torn).toEqual([]);
   });
 
-  test('has keys that live as long as their owners', async () => {
+  test('replicates keys that live as long as their owners', async () => {
     await using followed = await Followed.start(open);
     const { registry, syncer } = followed;
     const [stays, leaves] = [
@@ -199,7 +200,7 @@ function contract(open: () => Promise<Registry>, kind: string): void {
     await followed.holds({});
   });
 
-  test('loses nothing by its silence, and is followed when it is back', async () => {
+  test('loses no keys while it is down, and is followed again when it returns', async () => {
     await using followed = await Followed.start(open);
     const { registry, syncer } = followed;
     await registry.set('/kept', '1');
@@ -208,7 +209,7 @@ function contract(open: () => Promise<Registry>, kind: string): void {
     await registry.stop();
     await syncer.until(({ source }) => source.silent_seconds > 1);
     await syncer.kill('SIGTERM');
-    // Who begins without the source has not heard of any key.
+    // A process that starts while the source is down has seen no keys, and must not delete any.
     syncer.start();
     await syncer.until(({ last_errors }) => last_errors.length > 0);
     expect(await followed.keys()).toEqual({ '/kept': '1' });
@@ -217,7 +218,7 @@ function contract(open: () => Promise<Registry>, kind: string): void {
     await followed.holds({ '/kept': '1', '/new': '2' });
   });
 
-  test('is not followed into another history', async () => {
+  test('stops replication if its history diverges', async () => {
     await using followed = await Followed.start(open);
     const { registry, syncer } = followed;
     await registry.set('/before', '1');
@@ -234,7 +235,7 @@ function contract(open: () => Promise<Registry>, kind: string): void {
     expect(await syncer.exited()).toBe(3);
     expect(syncer.output).toContain('SOURCE_HISTORY_DIVERGED');
     expect(await followed.keys()).toEqual({ '/before': '1', '/lost': '19' });
-    // The standby may be the better of the two.
+    // The standby may hold the better copy, so it can still be promoted.
     const { code, output } = await followed.promote();
     expect(code, output).toBe(0);
     expect(await followed.keys()).toEqual({ '/before': '1', '/lost': '19' });

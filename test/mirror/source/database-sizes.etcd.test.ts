@@ -11,7 +11,7 @@ const logger = createLogger({ level: 'silent', format: 'json' });
 const QUOTA_BYTES = 50_000_000;
 
 test.each(releases)(
-  '$version tells size and quota, to who has no login as well',
+  'reads the size and quota of etcd $version, even without a login',
   async programs => {
     await using source = await EtcdCluster.start({
       programs,
@@ -46,12 +46,12 @@ test.each(releases)(
   },
 );
 
-test('what is no etcd tells no size', () => {
+test('finds no size in a response without etcd size metrics', () => {
   expect(sizeIn(new MemberMetrics('<html>'))).toBeUndefined();
   expect(sizeIn(new MemberMetrics('etcd_server_id{server_id="a"} 1\n'))).toBeUndefined();
 });
 
-test('who does not answer is missing, and what is no URL of HTTP is not asked', async () => {
+test('omits members that do not respond and skips URLs that are not HTTP', async () => {
   const sizes = await DatabaseSizes.open({ config: loadConfig({}, {}), environment: {}, logger });
   try {
     const clientUrls = ['http://127.0.0.1:1', 'unix:///nowhere', 'nonsense'];

@@ -13,7 +13,10 @@ import { EMPTY_STATUS } from '../../../src/server/status/status-of.ts';
 
 export const NOOP_CLUSTER = 0x900bn;
 
-/** The least that the port asks for: a source without a server, whose steps are `key=value` as a test gives them. */
+/**
+ * A minimal SourceStream without a server. Its entries are `key=value` strings supplied by the
+ * test.
+ */
 export class NoopSource implements SourceStream {
   readonly identity = { kind: 'watch', clusterId: NOOP_CLUSTER } as const;
   readonly contact = { silentMs: 0 };

@@ -3,7 +3,7 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { AskedStand } from '../../../src/mirror/source/polled-progress.ts';
 import { CatchUp } from '../../../src/server/status/catch-up.ts';
 
-/** What we hold, what the leader is taken to have said, and whether that counts as caught up. */
+/** Connects the local commit index, the leader's polled commit index and the catch-up tracker. */
 function following() {
   const here = { commit: 0 };
   const onDone = vi.fn();
@@ -21,7 +21,7 @@ function following() {
   return { leaderCommit, catchUp, come, onDone };
 }
 
-test('entries that are on their way at each question are not missing', () => {
+test('does not count entries that are in flight at each poll as missing', () => {
   const { leaderCommit, catchUp, come } = following();
   for (let asked = 0; asked < 10; asked += 1) {
     leaderCommit.answered(1_000 * (asked + 1), performance.now());
@@ -31,7 +31,7 @@ test('entries that are on their way at each question are not missing', () => {
   }
 });
 
-test('entries that do not come: not caught up until they are here, and level only before', () => {
+test('is not caught up while entries are missing, and remembers when it last was', () => {
   const { leaderCommit, catchUp, come, onDone } = following();
   leaderCommit.answered(10, performance.now() - 3_600_000);
   come(10);
@@ -39,7 +39,7 @@ test('entries that do not come: not caught up until they are here, and level onl
   for (const index of [5_000, 9_000, 9_000]) leaderCommit.answered(index, performance.now());
   expect([leaderCommit.isMissing, catchUp.isDone]).toEqual([true, false]);
   expect(leaderCommit.sinceLevelMs).toBeGreaterThanOrEqual(3_600_000);
-  // A snapshot that is older than the last answer.
+  // A snapshot older than the leader's last response.
   come(8_000);
   expect(catchUp.isDone).toBe(false);
   come(9_000);

@@ -4,32 +4,35 @@ import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 
-/** Who keeps a key alive, as a provider does its registration. */
+/** A client that keeps a key alive, as a service provider does with its registration. */
 export interface Owner {
-  /** Ends in order: the key goes at once. */
+  /** Leaves gracefully, which deletes the key immediately. */
   leave(): Promise<void>;
 }
 
-/** A source of any kind as its own clients see it: what a new kind brings to be put through the contract. */
+/**
+ * A source as its own clients see it. Each kind of source implements this to run the contract
+ * tests.
+ */
 export interface Registry extends AsyncDisposable {
-  /** Of `run`, beside those of the destination. */
+  /** The source's flags for `run`. */
   readonly flags: readonly string[];
-  /** What an operator does before `run`. */
+  /** Does what an operator must do before `run`. */
   prepare(syncer: Syncer): Promise<void>;
   set(key: string, value: string): Promise<void>;
   remove(key: string): Promise<void>;
   /** Registers a key that lives as long as its owner. */
   own(key: string, value: string): Promise<Owner>;
-  /** All its servers are killed. */
+  /** Kills all servers. */
   stop(): Promise<void>;
   start(): Promise<void>;
-  /** Copies what the servers hold; they have stopped. */
+  /** Copies the servers' data. They must be stopped. */
   backUp(): void;
-  /** Puts the copy in its place. */
+  /** Replaces the servers' data with the backup. */
   restore(): void;
 }
 
-/** An etcd, whichever way it is followed. */
+/** An etcd cluster, used as a raft or watch source. */
 export class EtcdRegistry implements Registry {
   readonly flags: readonly string[];
   readonly #cluster: EtcdCluster;

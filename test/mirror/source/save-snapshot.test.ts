@@ -9,7 +9,7 @@ import { field } from '../../storage/snapshot/records.ts';
 
 const MIB = 1024 * 1024;
 
-/** A member that answers with these parts, and then with what `last` says. */
+/** A member that streams these parts and then behaves as `last` specifies. */
 function memberWith(parts: readonly Buffer[], last: 'end' | 'silence' | 'failure') {
   let isCancelled = false;
   const answers = async function* answers() {
@@ -33,7 +33,7 @@ function memberWith(parts: readonly Buffer[], last: 'end' | 'silence' | 'failure
 const part = (text: string, left: number): Buffer =>
   Buffer.concat([field(2, left), field(3, text)]);
 
-/** Used pages of a database with a quota of 100 MiB, one figure for each look. */
+/** Reports the bytes in use of a database with a 100 MiB quota, one value for each poll. */
 function sizesOf(...used: number[]) {
   const read = async (): Promise<readonly DatabaseSize[]> => {
     const usedBytes = (used.length > 1 ? used.shift() : used[0]) ?? 0;
@@ -43,8 +43,8 @@ function sizesOf(...used: number[]) {
   return { read };
 }
 
-describe('a snapshot that we ask the source for', () => {
-  test('is saved as it comes, and how much is left is told', async () => {
+describe('a snapshot requested from the source', () => {
+  test('is saved as it arrives, with progress reports', async () => {
     using folder = new Folder();
     const { client } = memberWith([part('data', 6), part('base', 2), part('!!', 0)], 'end');
     const told: number[][] = [];
@@ -63,7 +63,7 @@ describe('a snapshot that we ask the source for', () => {
     ]);
   });
 
-  test('is let go before the database of the member is full', async () => {
+  test("is cancelled before the member's database is full", async () => {
     using folder = new Folder();
     const { client, wasCancelled } = memberWith([part('data', 6)], 'silence');
     const saving = saveSnapshot({
@@ -77,7 +77,7 @@ describe('a snapshot that we ask the source for', () => {
     expect(wasCancelled()).toBe(true);
   });
 
-  test('says why it broke off, or that it was stopped', async () => {
+  test('fails with the cause when the stream breaks or is stopped', async () => {
     using folder = new Folder();
     const stop = new AbortController();
     const options = {

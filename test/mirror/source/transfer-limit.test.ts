@@ -13,15 +13,18 @@ interface Source {
   readonly quota?: number | undefined;
   /** MB in use when the transfer begins. */
   readonly used: number;
-  /** MB of the file. */
+  /** File size in MB. */
   readonly file?: number;
-  /** MB a second that overwrites take. */
+  /** Growth caused by overwrites, in MB per second. */
   readonly growth: number;
-  /** MB a second. */
+  /** Transfer speed in MB per second. */
   readonly link: number;
 }
 
-/** A transfer as it would be sampled each second: when it was broken off, and what the database took by then. */
+/**
+ * Simulates a transfer that is sampled every second. If it is aborted, returns when, why, and the
+ * bytes in use by then.
+ */
 function transfer({ quota, used, file = used, growth, link }: Source) {
   const samples: TransferSample[] = [];
   for (let second = 0; second * link < file; second += 1) {
@@ -41,13 +44,13 @@ function transfer({ quota, used, file = used, growth, link }: Source) {
   return undefined;
 }
 
-test('a transfer that can not be done before the quota is reached ends within seconds', () => {
+test('aborts within seconds a transfer that cannot finish before the quota is reached', () => {
   const hopeless = transfer({ quota: 200, used: 84, growth: 4, link: 1 });
   expect(hopeless?.second).toBe(5);
   expect(hopeless?.reason).toMatch(/takes 99\.2 MiB of 190\.7 MiB, and 3\.8 MiB more each second/);
 });
 
-test('one that there is room for is let be, whatever it takes', () => {
+test('allows a transfer of any duration if there is enough room', () => {
   expect(transfer({ quota: 2_000, used: 84, growth: 4, link: 1 })).toBeUndefined();
   expect(transfer({ quota: 200, used: 150, growth: 0, link: 0.1 })).toBeUndefined();
   expect(transfer({ quota: Number.POSITIVE_INFINITY, used: 84, growth: 40, link: 1 })).toBe(
@@ -55,24 +58,24 @@ test('one that there is room for is let be, whatever it takes', () => {
   );
 });
 
-test('a file that has grown before has free pages, which count as room', () => {
+test('counts the free pages of a previously grown file as room', () => {
   expect(transfer({ quota: 200, used: 50, file: 185, growth: 0.5, link: 1 })).toBeUndefined();
 });
 
-test('a file that grows though pages are free counts by its size', () => {
+test('uses the file size if the file grows despite free pages', () => {
   const size = (bytes: number) => ({ usedBytes: bytes / 2, bytes, quotaBytes: 200 * MB });
   const sample = (atMs: number, bytes: number) => ({ atMs, receivedBytes: 1, size: size(bytes) });
   expect(judgeTransfer([sample(0, 180 * MB), sample(1_000, 186 * MB)], 1_000)).toBeDefined();
   expect(judgeTransfer([sample(0, 180 * MB), sample(1_000, 180 * MB)], 1_000)).toBeUndefined();
 });
 
-test("without a quota etcd's default is assumed, and more of a database that is larger", () => {
+test("assumes etcd's default quota if none is known, or more if the database exceeds it", () => {
   expect(transfer({ used: 1_900, growth: 20, link: 20 })).toBeDefined();
   expect(transfer({ used: 1_000, growth: 2, link: 20 })).toBeUndefined();
   expect(transfer({ used: 5_000, growth: 0.1, link: 20 })).toBeUndefined();
 });
 
-test('a member that stops to answer is taken to go on as before', () => {
+test('extrapolates the growth of a member that stops responding', () => {
   const size = (used: number) => ({
     usedBytes: used * MB,
     bytes: used * MB,
@@ -87,7 +90,7 @@ test('a member that stops to answer is taken to go on as before', () => {
   expect(judgeTransfer(samples, 45_000)).toBeDefined();
 });
 
-test('of a database that nobody sees the writes tell how much it has grown', () => {
+test('estimates growth from the number of writes if the size cannot be read', () => {
   const after = (writes: number) =>
     judgeTransfer([unseenSample(0, 0, 0), unseenSample(600_000, 1, writes)], 600_000);
   expect(after(10_000)).toBeUndefined();
@@ -98,7 +101,7 @@ test('no steady load brings the database to its quota', () => {
   const sources = fc.record({
     quota: fc.integer({ min: 100, max: 8_000 }),
     share: fc.integer({ min: 1, max: 80 }),
-    // What is left of the quota lasts for ten seconds or more.
+    // The remaining quota lasts at least ten seconds.
     lastsSeconds: fc.integer({ min: 10, max: 10_000 }),
     link: fc.integer({ min: 1, max: 100 }),
   });

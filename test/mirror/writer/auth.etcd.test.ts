@@ -19,7 +19,7 @@ import { authChange, Rig } from './rig.ts';
 
 const releases = await releasesForLongSuites(3);
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 
 /** bcrypt of "secret" at the lowest cost. */
 const HASH = '$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW';
@@ -28,7 +28,7 @@ function user(name: string, password: User['password'] = Buffer.from(HASH)): Use
   return { name: bytes(name), password, roles: [], noPassword: false };
 }
 
-/** Users, a role and its right, and auth switched on: as a source's log holds them. */
+/** Creates users, a role and its permission, then enables auth, in the order of a source's log. */
 const SETUP: readonly AuthMutation[] = [
   { kind: 'user-add', user: user('root') },
   { kind: 'role-add', name: bytes('root') },
@@ -67,7 +67,7 @@ async function canRead(
 }
 
 describe.each(releases)('users and roles on etcd $version', programs => {
-  test('auth comes on with the hashes of the source, and the writer stays root', async () => {
+  test("enables auth with the source's password hashes, and the writer keeps root access", async () => {
     await using cluster = await EtcdCluster.start({ programs });
     await using rig = new Rig({ endpoints: cluster.endpoints, user: 'root', password: 'ours' });
     await rig.start();
@@ -90,7 +90,7 @@ describe.each(releases)('users and roles on etcd $version', programs => {
       { level: 'warn' },
     ]);
 
-    // Everything again, as after a crash before the checkpoint: nothing changes.
+    // Replaying everything, as after a crash before the checkpoint, changes nothing.
     await writeAll(rig, SETUP);
     expect(await canRead(cluster, 'root', 'ours', '/a/x')).toBe('yes');
     await writeAll(rig, [{ kind: 'disable' }]);
@@ -100,7 +100,7 @@ describe.each(releases)('users and roles on etcd $version', programs => {
 });
 
 describe('credentials', () => {
-  test('without a user, auth is not switched on and that is said', async () => {
+  test('holds `auth enable` and logs an error if the writer has no user', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints });
     await rig.start();
@@ -119,7 +119,7 @@ describe('credentials', () => {
     expect(await cluster.etcdctl(['get', 'a', '--print-value-only'])).toBe('1\n');
   });
 
-  test('auth comes on for a writer whose certificate has the name of no user', async () => {
+  test("enables auth when the writer's certificate names no user", async () => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
     const ca = certs.write('ca.crt', authority.pem);
@@ -153,7 +153,7 @@ describe('credentials', () => {
     expect(await cluster.etcdctl([...read, '--user=root:ours'])).toBe('1\n');
   });
 
-  test('a user without the root role does not switch auth on', async () => {
+  test("does not enable auth if the writer's user lacks the root role", async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await cluster.etcdctl(['user', 'add', 'syncer:ours']);
     await using rig = new Rig({ endpoints: cluster.endpoints, user: 'syncer', password: 'ours' });
@@ -163,7 +163,7 @@ describe('credentials', () => {
     expect(rig.auth.held.map(({ code }) => code)).toEqual(['AUTH_HELD']);
   });
 
-  test('what was held is tried again at the end: done when it can be, and a password set by hand stays', async () => {
+  test('retries held changes at promotion, applying those it can and keeping a manually set password', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await cluster.etcdctl(['user', 'add', 'syncer:ours']);
     await using rig = new Rig({ endpoints: cluster.endpoints, user: 'syncer', password: 'ours' });
@@ -206,7 +206,7 @@ describe('credentials', () => {
     expect(await client.userRoles(bytes('alice'))).toEqual(['reader']);
   });
 
-  test('a wrong password ends it; a token that the server forgot is renewed', async () => {
+  test('fails on a wrong password and renews an expired token', async () => {
     await using cluster = await EtcdCluster.start({
       programs: release,
       flags: ['--auth-token-ttl=1'],
@@ -225,11 +225,11 @@ describe('credentials', () => {
     await sleep(4_000);
     await rig.write([rig.put('a', '2')]);
     expect(await canRead(cluster, 'root', 'right', 'a')).toBe('yes');
-    // The call itself renewed it: nothing had to be tried again.
+    // The token was renewed within the call, so the writer did not have to retry.
     expect(rig.writer.stats.retries).toBe(0);
   });
 
-  test('a user without a known hash gets a password that nobody knows', async () => {
+  test('gives a user whose hash is unknown an unusable password', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints, user: 'root', password: 'ours' });
     await rig.start();
@@ -238,7 +238,7 @@ describe('credentials', () => {
       { kind: 'user-add', user: user('bob', 'unknown') },
       { kind: 'user-add', user: user('carol', new Uint8Array(0)) },
     ]);
-    // Nobody can log in as carol at the source either.
+    // carol cannot log in at the source either, so nothing is held for her.
     expect(rig.auth.held.filter(({ code }) => code === 'AUTH_PASSWORD_UNKNOWN')).toMatchObject([
       { what: 'password of user bob', subject: 'bob' },
     ]);
@@ -246,7 +246,7 @@ describe('credentials', () => {
     expect(rig.auth.held.map(({ subject }) => subject)).not.toContain('bob');
   });
 
-  test('a name that is no UTF-8 is held, and all else goes on', async () => {
+  test('holds changes to names that are not valid UTF-8 and applies the rest', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints, user: 'root', password: 'ours' });
     await rig.start();
@@ -266,7 +266,7 @@ describe('credentials', () => {
     );
   });
 
-  test('a user and a role that go while all are read are left out', async () => {
+  test('skips a user and a role that are deleted while auth is being read', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints });
     await rig.start();
@@ -281,7 +281,7 @@ describe('credentials', () => {
     expect([[...there.users.keys()], [...there.roles.keys()]]).toEqual([['root'], ['root']]);
   });
 
-  test('users that are to be kept stay as they are', async () => {
+  test('leaves kept users unchanged', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await cluster.etcdctl(['user', 'add', 'alice:here']);
     await cluster.etcdctl(['role', 'add', 'local']);
@@ -307,7 +307,7 @@ describe('credentials', () => {
     expect(rig.auth.held.map(({ subject }) => subject)).toEqual(['root']);
   });
 
-  test('a user and a role that were there before the source added them have no rights of their own', async () => {
+  test('resets a user and a role that existed before the source added them', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await cluster.etcdctl(['role', 'add', 'reader']);
     await cluster.etcdctl(['role', 'grant-permission', 'reader', 'readwrite', '/secret']);
@@ -341,7 +341,7 @@ describe('credentials', () => {
     expect(await canRead(cluster, 'alice', 'secret', '/a/x')).toBe('yes');
   });
 
-  test('killed between a change and its checkpoint: it says that part of an entry is there', async () => {
+  test('after a crash between an auth change and its checkpoint, shows the entry as partly written', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     const change = { kind: 'role-add', name: bytes('r') } as const;
     {
@@ -363,7 +363,7 @@ describe('credentials', () => {
     expect(next.writer.checkpoint).toMatchObject({ index: 1, partsDone: 0 });
   });
 
-  test('a request that was given up and is done after later ones: what it took back is made again', async () => {
+  test('repairs the effect of a timed-out request that is applied after later ones', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints, lateAuthMs: 2_000 });
     await rig.start();
@@ -397,14 +397,15 @@ describe('credentials', () => {
     };
     await until(
       async () => (await client.userRoles(bytes('alice')))?.length === 0,
-      'it is taken again',
+      'the role to be revoked again',
     );
-    // Nothing tells whether a late request changed the password.
+    // The password is set again, because there is no way to tell whether a delayed request changed
+    // it.
     expect(methods).toEqual(['UserChangePassword', 'UserRevokeRole']);
     await rig.write([rig.put('k', 'v')]);
   });
 
-  test('a role with several permissions on one key has the list of the source, twice applied', async () => {
+  test("reproduces the source's list of several permissions on one key, even when applied twice", async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints });
     await rig.start();
@@ -414,7 +415,7 @@ describe('credentials', () => {
       [0, 'b'],
       [1, 'c'],
       [2, 'd'],
-      // Not the first on its key: etcd adds it a second time.
+      // This range is not the first on its key, so etcd adds a duplicate.
       [0, 'c'],
     ] as const) {
       const permission = { permType, key: bytes('a'), rangeEnd: bytes(end) };
@@ -422,7 +423,7 @@ describe('credentials', () => {
     }
     const changes: Change[][] = [];
     const [reading] = sourceProfile(['3.5.30'], 3, 2).readings;
-    if (reading === undefined) throw new Error('no reading');
+    if (reading === undefined) throw new Error('the 3.5.30 profile has no readings');
     for (const request of requests) {
       const made = applyAuth(request, auth, reading.semantics);
       for (const change of made) if (change.kind === 'auth') auth = change.auth;
@@ -439,7 +440,7 @@ describe('credentials', () => {
     }
     expect(await readBack()).toEqual(wanted);
     expect(rig.auth.held).toEqual([]);
-    // Somebody else's change is found, and undone.
+    // A change by another client is detected and undone.
     await cluster.etcdctl(['role', 'revoke-permission', 'r', 'a', 'd']);
     await rig.write(changes.at(-1) ?? []);
     expect(grantTheSame(await readBack(), wanted ?? [])).toBe(true);

@@ -10,7 +10,10 @@ import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
 
 const LOCAL = { clusterId: 1n, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };
-/** The same for every batch, as when rows are sent whose end is not known: only its version tells them apart. */
+/**
+ * The same for every batch, as when snapshot rows are streamed. Only the version of the checkpoint
+ * key tells the batches apart.
+ */
 const CHECKPOINT = { clusterId: 1n, index: 0, term: 0, revision: 1, writer: 'w', partsDone: 0 };
 
 const signal = new AbortController().signal;
@@ -33,7 +36,7 @@ async function claimed(client: FakeDestination): Promise<GuardedCommits> {
   };
   const commits = new GuardedCommits(parts, {
     signal,
-    onLeaseMissing: () => Promise.reject(new Error('no leases here')),
+    onLeaseMissing: () => Promise.reject(new Error('this test has no leases')),
     onCommitted: () => undefined,
     sleep: async () => undefined,
   });
@@ -41,8 +44,8 @@ async function claimed(client: FakeDestination): Promise<GuardedCommits> {
   return commits;
 }
 
-describe('batches ahead', () => {
-  test('each is done once and in order, whatever is lost, late or overtaken', async () => {
+describe('pipelined batches', () => {
+  test('are applied once and in order despite lost, delayed and reordered requests', async () => {
     const input = [fc.array(fate, { maxLength: 30 }), fc.array(fc.boolean())] as const;
     await fc.assert(
       fc.asyncProperty(...input, async (fates, settleAfter) => {
@@ -66,7 +69,7 @@ describe('batches ahead', () => {
     );
   });
 
-  test('several are under way at once', async () => {
+  test('are in flight concurrently', async () => {
     const destination = new FakeDestination();
     const commits = await claimed(destination);
     const ahead = new BatchesAhead(commits, signal);
@@ -74,7 +77,7 @@ describe('batches ahead', () => {
     for (let i = 0; i < 20; i += 1) {
       await ahead.send({ checkpoint: CHECKPOINT, ops: put(String(i)) });
       most = Math.max(most, commits.underWay);
-      // The first one travels alone, so that an answer's time is known; those behind it take their time.
+      // The first is sent alone to measure the response time. The later ones are answered slowly.
       destination.fates = i === 0 ? [] : ['overtaken'];
       if (i === 0) await ahead.settle();
     }
@@ -82,7 +85,7 @@ describe('batches ahead', () => {
     expect(most).toBeGreaterThan(1);
   });
 
-  test('one that fails for good fails whoever sends or settles behind it', async () => {
+  test('fail all later send and settle calls after a permanent error', async () => {
     const destination = new FakeDestination();
     const commits = await claimed(destination);
     const ahead = new BatchesAhead(commits, signal);

@@ -56,7 +56,7 @@ const checkpoint: fc.Arbitrary<Checkpoint> = fc
       ) as unknown as Checkpoint,
   );
 
-test('any checkpoint comes back, on its way to a snapshot, promoted or not, whatever bytes its key has', () => {
+test('round-trips any checkpoint, including snapshot progress with binary keys and promotion records', () => {
   fc.assert(
     fc.property(checkpoint, value => {
       expect(decodeCheckpoint(encodeCheckpoint(value))).toEqual(value);
@@ -65,13 +65,13 @@ test('any checkpoint comes back, on its way to a snapshot, promoted or not, what
 });
 
 test.each([
-  ['no object', 7],
-  ['no base', { index: 1, term: 1, reached: '' }],
-  ['another base', { index: 1, term: 1, reached: '', base: 'elsewhere' }],
-  ['a key that is a number', { index: 1, term: 1, reached: 3, base: 'state' }],
-  ['a negative index', { index: -1, term: 1, reached: '', base: 'state' }],
-  ['a term that is no whole number', { index: 1, term: 1.5, reached: '', base: 'state' }],
-])('a seeding that is %s: DEST_CHECKPOINT_FORMAT', (_, mark) => {
+  ['is not an object', 7],
+  ['has no base', { index: 1, term: 1, reached: '' }],
+  ['has an unknown base', { index: 1, term: 1, reached: '', base: 'elsewhere' }],
+  ['has a number as its key', { index: 1, term: 1, reached: 3, base: 'state' }],
+  ['has a negative index', { index: -1, term: 1, reached: '', base: 'state' }],
+  ['has a fractional term', { index: 1, term: 1.5, reached: '', base: 'state' }],
+])('rejects a seeding record that %s', (_, mark) => {
   const whole = { clusterId: 1n, index: 1, term: 1, revision: 1, writer: 'w', partsDone: 0 };
   const json = JSON.parse(Buffer.from(encodeCheckpoint(whole)).toString()) as object;
   const forged = Buffer.from(JSON.stringify({ ...json, seeding: mark }));
@@ -93,7 +93,7 @@ function jsonOf(value: Checkpoint): Record<string, unknown> {
   return JSON.parse(Buffer.from(encodeCheckpoint(value)).toString()) as Record<string, unknown>;
 }
 
-test('a checkpoint that older programs must not go on from is of a format that they refuse', () => {
+test('raises the format number when older releases must not continue from the checkpoint', () => {
   expect(jsonOf(WHOLE).format).toBe(1);
   expect(jsonOf({ ...WHOLE, promoted: PROMOTED }).format).toBe(2);
   expect(jsonOf({ ...WHOLE, promoted: PROMOTED, history: 5 }).format).toBe(2);
@@ -102,7 +102,7 @@ test('a checkpoint that older programs must not go on from is of a format that t
   expect(jsonOf({ ...WHOLE, successor: 2n }).format).toBe(3);
 });
 
-test('a checkpoint of a release that knew of one history is that of the first', () => {
+test('reads a format 1 checkpoint, which has no history, as belonging to the first history', () => {
   const text =
     '{"format":1,"cluster_id":"1b390a520b749bd6","index":18,"term":2,"revision":10,"writer":"5a9c60b1d2f7e384","parts_done":0,"filter":"6d43b1ba1af4ad9c","keeps_foreign":true}';
   expect(decodeCheckpoint(Buffer.from(text))).toEqual({
@@ -118,11 +118,11 @@ test('a checkpoint of a release that knew of one history is that of the first', 
 });
 
 test.each([
-  ['that is missing', undefined],
-  ['that does not say whether all is there', { complete: undefined }],
-  ['with a time that is none', { at_ms: 'now' }],
-  ['that opened before time began', { open_ms: -1 }],
-])('a promotion %s: DEST_CHECKPOINT_FORMAT', (_, change) => {
+  ['is missing', undefined],
+  ['has no complete field', { complete: undefined }],
+  ['has an invalid time', { at_ms: 'now' }],
+  ['has a negative opening time', { open_ms: -1 }],
+])('rejects a promotion record that %s', (_, change) => {
   const json = jsonOf({ ...WHOLE, promoted: PROMOTED });
   const mark = change === undefined ? undefined : { ...(json.promoted as object), ...change };
   const forged = Buffer.from(JSON.stringify({ ...json, promoted: mark }));
@@ -140,7 +140,7 @@ test.each([
   { source: 'raft', parts_done: null },
   { known: { index: -1 }, promoted: 7 },
   { filter: 7, diverged: 7, skips_auth: 'yes', successor: 7, seat: 'x', upstream: 'a' },
-])('a checkpoint with %j is read as one without', fields => {
+])('ignores %j in a checkpoint', fields => {
   expect(decodeWith(fields)).toEqual(WHOLE);
 });
 
@@ -149,6 +149,6 @@ test.each([
   [{ source: 'consul' }, 'is of a source of another kind: "consul"'],
   [{ known: { id: 'a' } }, 'has no usable known.index'],
   [{ history: null }, 'has no usable history'],
-])('a checkpoint with %j is refused', (fields, problem) => {
+])('rejects a checkpoint with %j', (fields, problem) => {
   expect(() => decodeWith(fields)).toThrow(`the checkpoint ${problem}`);
 });

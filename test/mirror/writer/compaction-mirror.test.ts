@@ -3,7 +3,7 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { CompactionMirror } from '../../../src/mirror/writer/compaction-mirror.ts';
 
-/** A mirror, and the revisions that the destination was asked to be compacted at. */
+/** Returns a mirror, the revisions at which it compacted the destination, and its log lines. */
 function mirrored(): { mirror: CompactionMirror; asked: number[]; logged: string[] } {
   const asked: number[] = [];
   const logged: string[] = [];
@@ -18,7 +18,7 @@ function mirrored(): { mirror: CompactionMirror; asked: number[]; logged: string
   return { mirror: new CompactionMirror(client, logger), asked, logged };
 }
 
-test('a revision of long ago is found, whatever has been written since', () => {
+test('maps an old revision closely, however much has been written since', () => {
   const { mirror, asked } = mirrored();
   for (let i = 1; i <= 100_000; i += 1) mirror.confirmed(i, i);
   mirror.compact(20_000);
@@ -26,11 +26,11 @@ test('a revision of long ago is found, whatever has been written since', () => {
   expect(asked[0]).toBeGreaterThan(19_900);
 });
 
-test('a source that is compacted half of the way back each time is followed closely for ever', () => {
+test('stays accurate when the source repeatedly compacts half of its recent history', () => {
   const { mirror, asked } = mirrored();
   const span = 500_000;
   for (let i = 1; i <= 10 * span; i += 1) {
-    // The destination has revisions of its own, and batches bring several of the source's.
+    // The destination has its own revisions, and each batch covers several of the source's.
     if (i % 3 === 0) mirror.confirmed(i, 7 + i / 3);
     if (i % span === 0) mirror.compact(i - span / 2);
   }
@@ -42,7 +42,7 @@ test('a source that is compacted half of the way back each time is followed clos
   }
 });
 
-test('compacted at a revision of before the start: where the destination stood then, which is said once', () => {
+test("maps revisions from before startup to the destination's revision at startup, and logs that once", () => {
   const { mirror, asked, logged } = mirrored();
   mirror.confirmed(500, 90);
   mirror.confirmed(501, 91);

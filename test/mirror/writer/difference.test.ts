@@ -29,7 +29,7 @@ const held = fc
         ]),
       ) as Keys,
   );
-/** Lengths of pages, over and over; 0 = an empty page. */
+/** Page sizes, repeated in a cycle. 0 gives an empty page. */
 const splits = fc.array(fc.nat(3), { minLength: 1, maxLength: 4 }).filter(s => s.some(n => n > 0));
 
 async function* paged(keys: Keys, lengths: readonly number[], after = NONE) {
@@ -51,14 +51,14 @@ function apply(keys: Keys, ops: readonly (readonly [ByteString, KeyOp])[]): void
   }
 }
 
-/** As text, so that a difference is readable. */
+/** Formats the keys as text, so that a failed assertion is readable. */
 function textOf(keys: Keys): string[] {
   return [...keys]
     .map(([key, { value, lease }]) => `${JSON.stringify(key)}=${Buffer.from(value)} ${lease}`)
     .sort();
 }
 
-test('the operations lead from what is held to what is wanted, whatever the pages, and from each point reached', async () => {
+test('the operations produce the wanted keys for any page sizes, also when resumed at any point', async () => {
   await fc.assert(
     fc.asyncProperty(
       held,
@@ -85,7 +85,7 @@ test('the operations lead from what is held to what is wanted, whatever the page
           last = piece.reached;
           apply(now, piece.ops);
           compared += piece.compared;
-          // A restart here: both sides begin behind the key.
+          // Simulates a restart, after which both sides resume after the last key reached.
           const resumed: Keys = new Map(now);
           const rest = difference(
             paged(now, right, piece.reached),
@@ -106,7 +106,7 @@ test('the operations lead from what is held to what is wanted, whatever the page
   );
 });
 
-test('pages that come twice are refused before a key that is wanted is deleted', async () => {
+test('rejects repeated pages before deleting a wanted key', async () => {
   const twice = async function* twice(...keys: string[]): AsyncGenerator<KeyPage> {
     const page = keys.map(
       key => [key as ByteString, { value: Buffer.from('v'), lease: 0n }] as const,
@@ -138,12 +138,12 @@ const bytes = (...texts: string[]): ByteString[] => texts as ByteString[];
 const FILTERS: readonly (readonly [string, KeyFilter])[] = [
   ['all', filterOf({})],
   ['one prefix', filterOf({ prefixes: bytes('/b') })],
-  ['several, not in order', filterOf({ prefixes: bytes('/c/', '/a/', '\xff') })],
+  ['several unsorted prefixes', filterOf({ prefixes: bytes('/c/', '/a/', '\xff') })],
   ['excluded', filterOf({ excludePrefixes: bytes('/b', '/a/1') })],
   ['renamed', filterOf({ prefixes: bytes('/b/'), destPrefix: bytes('/zz/')[0] })],
-  ['renamed to a lower one', filterOf({ prefixes: bytes('/b/'), destPrefix: bytes('!')[0] })],
-  ['prefix taken away', filterOf({ prefixes: bytes('/b/'), destPrefix: NONE })],
-  ['prefix put before all', filterOf({ destPrefix: bytes('x/')[0] })],
+  ['renamed to a lower prefix', filterOf({ prefixes: bytes('/b/'), destPrefix: bytes('!')[0] })],
+  ['prefix removed', filterOf({ prefixes: bytes('/b/'), destPrefix: NONE })],
+  ['prefix added to all keys', filterOf({ destPrefix: bytes('x/')[0] })],
   [
     'prefix that ends in 0xff',
     filterOf({ prefixes: bytes('\xff'), destPrefix: bytes('k\xff')[0] }),
@@ -186,7 +186,7 @@ function stateOf(names: readonly string[]): MemoryState {
         createRevision: 2,
         modRevision: 2,
         version: 1,
-        // Lease 8 is long gone.
+        // Lease 8 no longer exists.
         lease: name.length % 2 === 0 ? 7n : 8n,
         value: Buffer.from(name, 'latin1'),
       },
@@ -195,7 +195,7 @@ function stateOf(names: readonly string[]): MemoryState {
   return state;
 }
 
-/** A server's Range over a map, by bytes. */
+/** A fake server that answers Range requests from `keys` in byte order. */
 function serverOf(keys: readonly ByteString[]) {
   return {
     range: async (request: {
@@ -218,7 +218,7 @@ function serverOf(keys: readonly ByteString[]) {
   };
 }
 
-test.each(FILTERS)('pages of the state and of the destination: %s', async (_, filter) => {
+test.each(FILTERS)('pages through the state and the destination: %s', async (_, filter) => {
   await fc.assert(
     fc.asyncProperty(sourceKeys, fc.constantFrom(NONE, ...NAMES), async (names, afterName) => {
       const after = afterName === NONE ? NONE : (filter.map(afterName as ByteString) ?? NONE);
@@ -245,14 +245,14 @@ test.each(FILTERS)('pages of the state and of the destination: %s', async (_, fi
       });
       for await (const page of pages) found.push(...page.map(([key]) => key));
       expect(found).toEqual(targets);
-      // Every key of ours is found where it lands.
+      // Every replicated key is found under its destination name.
       for (const key of expected) expect(found).toContain(key);
     }),
     { numRuns: 200 },
   );
 });
 
-test('pages are bounded, and nothing is lost between them', async () => {
+test('limits the page size and loses no keys between pages', async () => {
   const names = Array.from({ length: 5_003 }, (_, i) => `/b/${String(i).padStart(5, '0')}`);
   const filter = filterOf({ prefixes: bytes('/b/'), destPrefix: bytes('z/')[0] });
   const wanted = names.map(name => name.replace('/b/', 'z/'));
@@ -276,7 +276,7 @@ test('pages are bounded, and nothing is lost between them', async () => {
   expect(there).toEqual(wanted);
 });
 
-test('large values behind small ones: what is too much for one answer is asked for in smaller ones', async () => {
+test('shrinks the pages when large values follow small ones and a request times out', async () => {
   const names = Array.from({ length: 4_000 }, (_, i) => `k${i + 1_000}` as ByteString);
   const server = serverOf(names);
   const client = {

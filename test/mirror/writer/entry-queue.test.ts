@@ -7,7 +7,7 @@ import type { EntryEffects } from '../../../src/mirror/writer/types.ts';
 
 const USERS = 5_000;
 
-test('changes of users count with all the users that each brings along', async () => {
+test('weighs an auth change by all the users in the state that it carries', async () => {
   const users = Array.from({ length: USERS }, (_, i): [User['name'], User] => {
     const name = bytes(`user-${i}`);
     return [name, { name, password: 'unknown', roles: [], noPassword: false }];
@@ -40,7 +40,7 @@ test('changes of users count with all the users that each brings along', async (
   await queue.room(signal);
 });
 
-test('nobody waits for room in a queue that was stopped before', async () => {
+test('room() rejects instead of waiting once the queue has stopped', async () => {
   const queue = new EntryQueue();
   for (let index = 1; index <= 5_000; index += 1) {
     queue.push({ position: { index, term: 1 }, revision: 1, effects: [] });

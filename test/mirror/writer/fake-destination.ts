@@ -8,9 +8,14 @@ import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 export const CHECKPOINT_KEY = bytes('cp');
 
 /**
- * What becomes of a transaction: answered; refused on the way; done but its answer lost; done later than the next
- * request, its answer lost; done and answered after those that were sent with it; done, and tried once more by a proxy,
- * which passes on the second answer; held back until `release`.
+ * What happens to a transaction:
+ * - answered: applied and answered normally
+ * - refused: never reaches the destination
+ * - unanswered: applied, but the response is lost
+ * - late: fails for the caller, but is applied when the next request arrives
+ * - overtaken: applied and answered after those that were sent with it
+ * - repeated: applied, then retried by a proxy, which returns the second response
+ * - held: fails for the caller, and is applied on `release`
  */
 export type Fate =
   | 'answered'
@@ -21,21 +26,24 @@ export type Fate =
   | 'repeated'
   | 'held';
 
-/** A destination that does a guarded transaction as etcd does, and loses what it is told to lose. */
+/**
+ * A destination that applies guarded transactions as etcd does, and injects the faults listed in
+ * `fates`.
+ */
 export class FakeDestination {
   version = 0;
   clusterId = 99n;
   members: readonly bigint[] = [];
   checkpoint: Uint8Array = new Uint8Array(0);
   #revision = 1;
-  /** Values put, in the order in which transactions did it. */
+  /** The values put, in the order in which they were applied. */
   readonly done: string[] = [];
   fates: Fate[] = [];
   #late: Uint8Array | undefined;
   #held: Uint8Array[] = [];
   readonly #waiting: (() => void)[] = [];
 
-  /** Does what was held back. */
+  /** Applies the held transactions. */
   release(): void {
     for (const request of this.#held.splice(0)) this.#apply(request);
   }
@@ -58,7 +66,7 @@ export class FakeDestination {
     return new pb.TxnResponse({ succeeded, header: { revision: Long.fromNumber(this.#revision) } });
   }
 
-  /** Resolves when another one was done, or when there is none. */
+  /** Resolves when another transaction has been applied, or after a short wait if none comes. */
   #nextIsDone(): Promise<void> {
     return new Promise(resolve => {
       this.#waiting.push(resolve);
@@ -95,7 +103,7 @@ export class FakeDestination {
         else isGuarded &&= Buffer.compare(value, this.checkpoint) === 0;
       } else {
         const op = fields(txn.nested());
-        // The checkpoint is all that is ever deleted here.
+        // These tests never delete anything but the checkpoint.
         isDeleted = op.has(3);
         if (isDeleted) continue;
         const put = fields(new Reader(op.get(2) as Uint8Array));

@@ -35,7 +35,7 @@ function usualOptions(): CommitOptions {
   return {
     signal: new AbortController().signal,
     onLeaseMissing: async () => {
-      throw new Error('no leases here');
+      throw new Error('this test has no leases');
     },
     onCommitted: () => undefined,
     sleep: async () => undefined,
@@ -69,7 +69,7 @@ const fate = fc.constantFrom<Fate>(
 );
 
 describe('guarded commits', () => {
-  test('each is done once and in order, whatever is lost or late', async () => {
+  test('are applied once and in order despite lost and delayed requests', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fate, { maxLength: 40 }), async fates => {
         const destination = new FakeDestination();
@@ -83,7 +83,7 @@ describe('guarded commits', () => {
     );
   });
 
-  test('sent ahead of the answers before it, each is done once and in order all the same', async () => {
+  test('are applied once and in order when pipelined', async () => {
     const together = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 8, maxLength: 8 });
     await fc.assert(
       fc.asyncProperty(fc.array(fate, { maxLength: 40 }), together, async (fates, sizes) => {
@@ -102,12 +102,13 @@ describe('guarded commits', () => {
             indexes.map(index => commits.commitAhead(at(index, 'w'), put(String(index)))),
           );
           expect(commits.isRepeating).toBe(false);
-          // Once one is refused all behind it are.
+          // Once one is refused, so are all later ones.
           const refused = results.indexOf('refused');
           expect(results.slice(refused < 0 ? size : refused)).not.toContain('there');
           expect(refused).not.toBe(0);
           confirm(refused < 0 ? indexes : indexes.slice(0, refused));
-          // One that is not sent ahead goes on from there, with what was refused put together anew.
+          // A commit that is not pipelined continues from there, with the refused changes batched
+          // again.
           const last = next + size;
           await commits.commit(at(last, 'w'), put(range(confirmed.length + 1, last).join()));
           confirm(range(confirmed.length + 1, last));
@@ -119,7 +120,7 @@ describe('guarded commits', () => {
     );
   });
 
-  test('after the one that ends replication nothing is written, by nobody', async () => {
+  test('are refused for every writer after the promotion record', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fate, { maxLength: 5 }), async fates => {
         const destination = new FakeDestination();
@@ -140,7 +141,7 @@ describe('guarded commits', () => {
     );
   });
 
-  test('every request has the fence of who leads, and none goes out while that is not known', async () => {
+  test('always carry the leader fence and are not sent while leadership is unknown', async () => {
     const destination = new FakeDestination();
     const requests: Uint8Array[] = [];
     const txn = destination.txn.bind(destination);
@@ -163,14 +164,14 @@ describe('guarded commits', () => {
     await commits.commit(at(1, 'w'), put('1'));
     unknown = 2;
     const sent = [2, 3, 4].map(i => commits.commitAhead(at(i, 'w'), put(String(i))));
-    // The last one went out, on top of what was not there.
+    // The last one was sent, but its predecessors had not been applied yet.
     expect(await Promise.all(sent)).toEqual(['there', 'there', 'refused']);
     expect(destination.done).toEqual(['1', '2', '3']);
     const fence = Buffer.from([0x1a, 6, ...Buffer.from('leader'), 0x28, 77]);
     for (const request of requests) expect(Buffer.from(request).includes(fence)).toBe(true);
   });
 
-  test('what was sent ahead does nothing after the claim of another writer, which has the version of its predecessor', async () => {
+  test("that were pipelined have no effect after another writer's claim, although the version matches", async () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
     await first.claim(LOCAL, async () => ({}));
@@ -188,7 +189,7 @@ describe('guarded commits', () => {
     expect(destination.done).toEqual(['second']);
   });
 
-  test('after the claim of another writer nothing is written, the same position included', async () => {
+  test("are fenced after another writer's claim, even at the same position", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fate, { maxLength: 5 }), fc.boolean(), async (fates, moves) => {
         const destination = new FakeDestination();
@@ -209,12 +210,12 @@ describe('guarded commits', () => {
   });
 
   test.each([
-    ['the source, which lists our seat', { seat: 7n }, false],
-    ['the source, where we have no seat', {}, false],
-    ["a standby with the source's cluster ID, which lists no seat of ours", { seat: 8n }, true],
-    ['a proxy, which lists itself without an ID', { seat: 8n, members: [0n] }, false],
-    ['whatever has its cluster ID when the source is gone', { isGone: true }, true],
-  ])('%s: SAME_CLUSTER before the first write, or taken', async (_, given, isTaken) => {
+    ['it lists the learner, so it is the source', { seat: 7n }, false],
+    ['there is no learner to tell it from the source', {}, false],
+    ['it does not list the learner, so it is a clone', { seat: 8n }, true],
+    ['it is a proxy that lists itself without an ID', { seat: 8n, members: [0n] }, false],
+    ['the source is gone', { isGone: true }, true],
+  ])("decide before the first write whether a destination with the source's cluster ID is usable: %s", async (_, given, isTaken) => {
     const { members = [6n, 7n], ...known } = given as { members?: readonly bigint[] };
     const destination = new FakeDestination();
     destination.clusterId = LOCAL.clusterId;
@@ -226,11 +227,11 @@ describe('guarded commits', () => {
   });
 
   test.each([
-    ['there before', 1, 0],
-    ['begun at the same moment', 2, 0],
-    ['begun later', 3, 1],
+    ['earlier', 1, 0],
+    ['at the same time', 2, 0],
+    ['later', 3, 1],
   ])(
-    'a way back that was %s: no checkpoint is left unless it is the first',
+    'leave a checkpoint only if this direction came first: the reverse direction started %s',
     async (_, seenAt, left) => {
       const destination = new FakeDestination();
       let looks = 0;
@@ -246,7 +247,7 @@ describe('guarded commits', () => {
     },
   );
 
-  test('which clusters are behind the source stands in every checkpoint, and in the next one at once', async () => {
+  test('keep the upstream clusters in every checkpoint, and make a change due immediately', async () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
     await first.claim(LOCAL, async () => ({}));
@@ -264,7 +265,7 @@ describe('guarded commits', () => {
     expect(upstream()).toBeUndefined();
   });
 
-  test('the seat by which all came stands in every checkpoint, until another one is named, or none', async () => {
+  test('keep the learner ID in every checkpoint until it is replaced or cleared', async () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
     await first.claim(LOCAL, async () => ({}));
@@ -283,7 +284,7 @@ describe('guarded commits', () => {
     expect(seat()).toBeUndefined();
   });
 
-  test('a destination that is put back meanwhile has an older checkpoint or none, and no other writer', async () => {
+  test('report an older or lost checkpoint, not fencing, when the destination is restored', async () => {
     const destination = new FakeDestination();
     const commits = commitsOf(destination, 'w');
     await commits.claim(LOCAL, async () => ({}));
@@ -299,7 +300,7 @@ describe('guarded commits', () => {
     expect(destination.done).toEqual(['1', '2']);
   });
 
-  test('a destination that another writer has seeded anew is not ours to be emptied', async () => {
+  test('report fencing, not a restore, when another writer has seeded the destination again', async () => {
     const destination = new FakeDestination();
     const commits = commitsOf(destination, 'w');
     await commits.claim(LOCAL, async () => ({}));
@@ -311,7 +312,7 @@ describe('guarded commits', () => {
     });
   });
 
-  test('of a destination that is put back to before our start it is said that it may be that', async () => {
+  test('mention a possible restore when the checkpoint is from before this writer started', async () => {
     const destination = new FakeDestination();
     const before = commitsOf(destination, 'before');
     await before.claim(LOCAL, async () => ({}));
@@ -327,7 +328,7 @@ describe('guarded commits', () => {
     });
   });
 
-  test('what the destination refuses for good is not tried again', async () => {
+  test('are not retried after a permanent error', async () => {
     const destination = new FakeDestination();
     const commits = commitsOf(destination, 'w');
     await commits.claim(LOCAL, async () => ({}));

@@ -12,7 +12,7 @@ const STREAMS = 8;
 const MOST_UNANSWERED = 2_000;
 const TTL = 600;
 
-/** A keepalive stream whose other end answers when it is told to. */
+/** A keepalive stream that responds only when the test calls `answer`. */
 class SlowStream extends EventEmitter {
   readonly unanswered: bigint[] = [];
   readonly asked = new Set<bigint>();
@@ -33,7 +33,10 @@ class SlowStream extends EventEmitter {
   cancel(): void {}
 }
 
-/** A keeper at a destination whose streams are slow: those that it opened, in their order. */
+/**
+ * Returns a keeper whose destination has slow streams, and the streams in the order in which it
+ * opened them.
+ */
 function slowDestination(floor = TTL) {
   const streams: SlowStream[] = [];
   const lost: bigint[] = [];
@@ -60,11 +63,11 @@ function slowDestination(floor = TTL) {
   return { keeper, streams, lost, adopt, unanswered };
 }
 
-test('what a member has not answered is bounded, and every lease has its turn', async () => {
+test('limits the keepalives in flight and still renews every lease', async () => {
   const { streams, lost, adopt, unanswered } = slowDestination();
   adopt(LEASES);
   while (unanswered().length < MOST_UNANSWERED) await sleep(20);
-  // Ticks go by, and all of them are due.
+  // Lets several ticks pass, so that every lease is due.
   await sleep(1_500);
   const asked = () => new Set(streams.flatMap(stream => [...stream.asked]));
   while (asked().size < LEASES) {
@@ -76,7 +79,7 @@ test('what a member has not answered is bounded, and every lease has its turn', 
   expect(lost).toEqual([]);
 });
 
-test('a handful of leases takes one stream', async () => {
+test('uses a single stream for a few leases', async () => {
   const { streams, adopt, unanswered } = slowDestination();
   adopt(10);
   while (unanswered().length < 10) await sleep(20);
@@ -84,7 +87,7 @@ test('a handful of leases takes one stream', async () => {
   expect(streams).toHaveLength(1);
 });
 
-test('when one of the streams breaks, all that waits is sent again on the next ones', async () => {
+test('resends all pending keepalives on new streams when one stream breaks', async () => {
   const { streams, adopt, unanswered } = slowDestination();
   adopt(1_000);
   while (unanswered().length < 1_000) await sleep(20);
@@ -95,7 +98,7 @@ test('when one of the streams breaks, all that waits is sent again on the next o
   expect(new Set(unanswered()).size).toBe(1_000);
 });
 
-test('an abandoned lease that becomes ours while others are revoked is not revoked', async () => {
+test('does not revoke an abandoned lease that is adopted while others are being revoked', async () => {
   const ids = Array.from({ length: 100 }, (_, i) => BigInt(i + 1));
   const last = 100n;
   const revoked: bigint[] = [];
@@ -118,7 +121,7 @@ test('an abandoned lease that becomes ours while others are revoked is not revok
   expect(keeper.has(last)).toBe(true);
 });
 
-test('a lease that was granted when the floor was lower is known by its own TTL', async () => {
+test('learns the actual TTL of a lease that was granted under a lower floor', async () => {
   const { keeper, streams, unanswered } = slowDestination(3_600);
   keeper.adopt(1n, 60);
   expect(keeper.ttlOf(1n, 60)).toBe(3_600);

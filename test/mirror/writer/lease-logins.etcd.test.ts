@@ -16,7 +16,7 @@ const ROOT = { user: 'root', password: 'secret' };
 const TTL = 5;
 const ID = 7n;
 
-/** A cluster that checks who renews a lease. */
+/** Starts a cluster that requires a login to renew a lease. */
 async function withAuth(...flags: string[]): Promise<EtcdCluster> {
   const cluster = await EtcdCluster.start({ programs, flags });
   await cluster.etcdctl(['user', 'add', `${ROOT.user}:${ROOT.password}`]);
@@ -33,7 +33,7 @@ async function leased(endpoints: readonly string[]): Promise<Rig> {
   return rig;
 }
 
-/** Of short lifetime, signed with a key that is made for the test. */
+/** Returns the flag for short-lived JWTs, signed with a key generated for the test. */
 function jsonWebTokens(
   ttlSeconds: number,
   onTestFinished: (done: OnTestFinishedHandler) => void,
@@ -49,9 +49,9 @@ function jsonWebTokens(
   return `--auth-token=jwt,${named.join(',')},sign-method=RS256,ttl=${ttlSeconds}s`;
 }
 
-// They mostly wait.
+// These tests mostly wait, so they run concurrently.
 describe.concurrent('leases and logins', () => {
-  test('short leases live on when the login runs out, again and again, while nothing is written', async ({
+  test('keeps short leases alive while the token expires repeatedly and nothing is written', async ({
     onTestFinished,
   }) => {
     await using cluster = await withAuth(jsonWebTokens(3, onTestFinished));
@@ -59,11 +59,11 @@ describe.concurrent('leases and logins', () => {
     await sleep(4 * TTL * 1_000);
     expect(rig.leases.stats.lost).toBe(0);
     expect(await cluster.etcdctl(['get', 'leased'])).toContain('value');
-    // The connection stays, which others use as well.
+    // The connection is shared with other requests, so it must stay open.
     expect(rig.codes()).not.toContain('DEST_UNREACHABLE');
   });
 
-  test('a member that was restarted knows no login of before: leases live on', async () => {
+  test('keeps leases alive after a restarted member has forgotten the token', async () => {
     await using cluster = await withAuth();
     await using rig = await leased(cluster.endpoints);
     await cluster.members[0]?.stop();
@@ -74,13 +74,13 @@ describe.concurrent('leases and logins', () => {
     expect(await cluster.etcdctl(['get', 'leased'])).toContain('value');
   });
 
-  test('a proxy that renews no lease is told of, keys come back, and with a member beside it none goes', async () => {
+  test('reports a proxy that renews no leases, restores the keys, and loses none if a member is also listed', async () => {
     await using cluster = await withAuth();
     await using proxy = await GrpcProxy.start({ programs, endpoints: cluster.endpoints });
     {
       await using rig = await leased([proxy.url]);
-      await until(() => rig.codes().includes('DEST_LEASES_END'), 'the code');
-      await until(() => rig.codes().includes('DEST_LEASE_LOST'), 'the lease to come back');
+      await until(() => rig.codes().includes('DEST_LEASES_END'), 'DEST_LEASES_END');
+      await until(() => rig.codes().includes('DEST_LEASE_LOST'), 'the lease to be restored');
       expect(await cluster.etcdctl(['get', 'leased'])).toContain('value');
       expect(rig.leases.stats.lost).toBeGreaterThan(0);
       await cluster.etcdctl(['del', '', '--prefix']);
@@ -93,7 +93,7 @@ describe.concurrent('leases and logins', () => {
     });
     await rig.start();
     await rig.write([grant(ID, 30), rig.put('leased', 'value', ID)]);
-    await until(() => rig.codes().includes('DEST_LEASES_END'), 'the code');
+    await until(() => rig.codes().includes('DEST_LEASES_END'), 'DEST_LEASES_END');
     await sleep(30_000);
     expect(rig.leases.stats.lost).toBe(0);
     const { TTL: left } = await rig.client.leaseTimeToLive(ID, false);

@@ -10,9 +10,9 @@ import { authChange, CHECKPOINT_KEY, CLUSTER_ID, grant, Rig, revoke } from './ri
 
 const releases = await releasesForLongSuites(3);
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 
-/** IDs of all 64 bits: negative ones are legal. */
+/** Lease IDs use all 64 bits, and negative ones are valid. */
 const idOf = (i: number): bigint => (i % 2 === 0 ? BigInt(i + 1) : -BigInt(i + 1) * 2n ** 40n);
 const LEASES = 100;
 
@@ -38,7 +38,7 @@ describe.each(releases)('leases on etcd $version', programs => {
     await reader.leaseClient.leaseRevoke({ ID: id.toString() });
   }
 
-  test('what a process before us left behind goes; our own leases, those with keys and short ones stay', async () => {
+  test('the sweep revokes abandoned leases, but not replicated ones, short ones or those with keys', async () => {
     await using rig = new Rig({ endpoints: cluster.endpoints, leaseTtlFloor: 60 });
     await rig.start();
     await rig.write([grant(1n, 60)]);
@@ -65,7 +65,7 @@ describe.each(releases)('leases on etcd $version', programs => {
       await sleep(200);
       expect(await leaseIds()).toEqual(['1', '2', '3', '4']);
       isDue = true;
-      await until(async () => !(await leaseIds()).includes('2'), 'the lease to be gone');
+      await until(async () => !(await leaseIds()).includes('2'), 'the lease to be revoked');
       await sleep(200);
       expect(await leaseIds()).toEqual(['1', '3', '4']);
     } finally {
@@ -75,7 +75,7 @@ describe.each(releases)('leases on etcd $version', programs => {
     for (const id of [1n, 3n, 4n]) await dropLease(id);
   });
 
-  test('granted with the floor, bound to their keys, revoked after their keys', async () => {
+  test('are granted with the TTL floor, attached to their keys and revoked after them', async () => {
     await using rig = new Rig({ endpoints: cluster.endpoints, leaseTtlFloor: 60 });
     await rig.start();
     await rig.write([grant(7n, 5), rig.put('a', '1', 7n)]);
@@ -85,13 +85,13 @@ describe.each(releases)('leases on etcd $version', programs => {
     expect([await ttlOf('7'), await ttlOf('-8')]).toEqual([60, 500]);
     expect((await reader.get('b').exec()).kvs[0]?.lease).toBe('-8');
 
-    // k moves from 7 to -8 in the batch that revokes 7: it must stay.
+    // The key moves from lease 7 to lease -8 in the batch that revokes 7, so it must survive.
     rig.submit([rig.put('a', '3', -8n)]);
     rig.submit([revoke(7n)]);
     await rig.confirmAll();
     expect(await leaseIds()).toEqual(['-8']);
     expect(await reader.get('a').string()).toBe('3');
-    // Revoked, granted again and used, all at once.
+    // Revoked, granted again and used, with no wait in between.
     rig.submit([rig.delete('a'), rig.delete('b'), revoke(-8n)]);
     rig.submit([grant(-8n, 70)]);
     rig.submit([rig.put('c', '4', -8n)]);
@@ -105,7 +105,7 @@ describe.each(releases)('leases on etcd $version', programs => {
     expect(await leaseIds()).toEqual([]);
   });
 
-  test('granted by a process that died before its batch: gone once they are revoked, however fast', async () => {
+  test('that a crashed process granted are revoked even if grant and revoke share a batch', async () => {
     await reader.leaseClient.leaseGrant({ ID: '11', TTL: 600 });
     await reader.leaseClient.leaseGrant({ ID: '12', TTL: 600 });
     await reader.leaseClient.leaseGrant({ ID: '13', TTL: 600 });
@@ -113,20 +113,20 @@ describe.each(releases)('leases on etcd $version', programs => {
     await rig.writer.open(at(0));
     rig.run();
     await rig.writer.reconcileLeases(rig.confirmed);
-    // All of it is there when the writer has its turn, so that it is one batch.
+    // All entries are queued before the writer runs, so that they form one batch.
     rig.submit([grant(11n)]);
     rig.submit([revoke(11n)]);
     rig.submit([grant(12n)]);
     rig.submit([revoke(12n)]);
     rig.submit([grant(12n), rig.put('twelve', '1', 12n)]);
     await rig.confirmAll();
-    // 13 is nobody's but the destination's.
+    // Lease 13 belongs only to the destination.
     expect(await leaseIds()).toEqual(['12', '13']);
     await rig.write([rig.delete('twelve'), revoke(12n)]);
     await dropLease(13n);
   });
 
-  test('at start: missing leases come back with their keys, left over ones go', async () => {
+  test('at startup, missing leases are restored with their keys and leftover ones are revoked', async () => {
     const endpoints = cluster.endpoints;
     const everything = (rig: Rig) =>
       Array.from({ length: LEASES }, (_, i) => [
@@ -158,7 +158,7 @@ describe.each(releases)('leases on etcd $version', programs => {
       Array.from({ length: LEASES }, (_, i) => [`lease/${i}`, `v${i}`, idOf(i).toString()]).sort(),
     );
     expect(rig.leases.size).toBe(LEASES);
-    // The position stays, and the chain goes on behind it.
+    // The position is unchanged, and later commits continue from it.
     expect(rig.writer.checkpoint?.index).toBe(1);
     await rig.write(
       Array.from({ length: LEASES }, (_, i) => [rig.delete(`lease/${i}`), revoke(idOf(i))]).flat(),
@@ -172,7 +172,7 @@ function at(index: number) {
 }
 
 describe('leases that the destination loses', () => {
-  test('a keepalive finds out: granted again with their keys as they are confirmed', async () => {
+  test('are restored with their confirmed keys when a keepalive detects the loss', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints });
     await rig.start();
@@ -185,7 +185,7 @@ describe('leases that the destination loses', () => {
       await until(async () => {
         const { kvs } = await reader.getAll().prefix('k').exec();
         return kvs.length === LEASES && kvs.every(kv => String(kv.value) === 'new');
-      }, 'all keys are back');
+      }, 'all keys to be restored');
       expect(rig.codes()).toContain('DEST_LEASE_LOST');
       await rig.write([rig.put('after', '1', ids[0])]);
       expect((await reader.get('after').exec()).kvs[0]?.lease).toBe(ids[0]?.toString());
@@ -194,7 +194,7 @@ describe('leases that the destination loses', () => {
     }
   });
 
-  test('a batch that names lost leases lands once they are back', async () => {
+  test('are restored before a batch that uses them is applied', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints });
     await rig.start();
@@ -214,7 +214,7 @@ describe('leases that the destination loses', () => {
     }
   });
 
-  test('found lost in the middle of an entry that is sent in parts: what the entry deletes stays deleted', async () => {
+  test('do not bring back keys that a partly written entry has deleted', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints, maxTxnOps: 4 });
     await rig.start();
@@ -227,7 +227,7 @@ describe('leases that the destination loses', () => {
     expect(rig.writer.consistent).toBe(true);
   });
 
-  test('the answer to their grant is lost: their keys come back all the same, at the start and later', async () => {
+  test('get their keys back even if the grant response is lost, at startup and later', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     const keys = async () =>
       (await cluster.etcdctl(['get', '', '--prefix', '--keys-only'])).split('\n').filter(Boolean);
@@ -258,7 +258,7 @@ describe('leases that the destination loses', () => {
     expect(await keys()).toEqual([CHECKPOINT_KEY, 'a', 'b', 'c']);
   });
 
-  test('one with more keys than an answer may hold is taken as it is, repaired and left alone', async () => {
+  test('are adopted, repaired and kept even if their keys do not fit in one response', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints, leaseTtlFloor: 600 });
     await rig.start();
@@ -267,18 +267,18 @@ describe('leases that the destination loses', () => {
     for (let i = 100; i < 230; i += 1) {
       await rig.client.put({ key: Buffer.alloc(1024 * 1024, String(i)), value, lease });
     }
-    // As a keepalive does that was answered while a batch brought the lease back.
+    // Simulates a keepalive response that arrives after a batch has restored the lease.
     rig.writer.leaseLost(5n);
     await rig.write([rig.put('after', '1', 5n)]);
     const named = { keys: [], leases: [5n], users: [], roles: [] };
     expect(await rig.writer.repair(named)).toMatchObject({ right: 1 });
-    // Longer than the destination has it: to make it anew, its keys would have to be listed.
+    // A longer TTL than the destination has. Recreating the lease would require listing its keys.
     await rig.write([grant(5n, 900)]);
     expect(await rig.writer.repair(named)).toMatchObject({ kept: 1 });
     expect(await rig.leases.revokeAbandoned(new Set([5n]))).toBe(0);
   });
 
-  test('a put that names a lease which the source has no more is bound to none', async () => {
+  test('a put is written without a lease if the source no longer has that lease', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     await using rig = new Rig({ endpoints: cluster.endpoints });
     await rig.start();
@@ -294,7 +294,7 @@ describe('leases that the destination loses', () => {
   });
 
   test.each(releases.filter(({ line }) => line !== '3.4'))(
-    'keepalives go on when auth is switched on, $version',
+    'keepalives continue when auth is enabled on etcd $version',
     async programs => {
       await using cluster = await EtcdCluster.start({ programs });
       await cluster.etcdctl(['user', 'add', 'root:ours']);
@@ -317,7 +317,7 @@ describe('leases that the destination loses', () => {
     },
   );
 
-  test('a lease that is there with a shorter life is kept alive by its own TTL', async () => {
+  test('an existing lease with a shorter TTL is renewed according to that TTL', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     const reader = new Etcd3({ hosts: cluster.endpoints });
     try {
@@ -336,7 +336,7 @@ describe('leases that the destination loses', () => {
       expect(await reader.get('a').string()).toBe('1');
       expect(rig.leases.stats.lost).toBe(0);
 
-      // Whoever holds one without keys would lose it if it were made anew.
+      // A lease without keys is not recreated, because a client that holds it would lose it.
       await reader.leaseClient.leaseGrant({ ID: '10', TTL: 3 });
       await rig.write([grant(10n, 3)]);
       await sleep(4_000);
@@ -346,7 +346,7 @@ describe('leases that the destination loses', () => {
     }
   });
 
-  test('keepalives move to another endpoint while nothing else is sent', async () => {
+  test('keepalives fail over to another endpoint while nothing else is sent', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     const target = cluster.endpoints[0] ?? '';
     const proxy = await FaultLink.start(target);

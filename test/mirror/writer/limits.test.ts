@@ -9,7 +9,7 @@ import { encodeTxn } from '../../../src/mirror/writer/planner/encode.ts';
 import { splitOps } from '../../../src/mirror/writer/planner/key-op.ts';
 import type { Effect, EntryEffects } from '../../../src/mirror/writer/types.ts';
 
-/** Header, user name and auth revision that the server puts around a request. */
+/** Room for the header, user name and auth revision that the server adds to a request. */
 const SERVER_BYTES = 512;
 const CHECKPOINT_PREFIX = bytes('__etcd_syncer__/');
 
@@ -24,7 +24,7 @@ describe('request bytes', () => {
     lease: fc.constantFrom(0n, 1n, -1n),
   });
 
-  test('never more than the limit, however entries are cut into batches and parts', () => {
+  test('never exceed the limit, however entries are split into batches and parts', () => {
     fc.assert(
       fc.property(
         fc.array(fc.array(put, { maxLength: 60 }), { maxLength: 20 }),
@@ -66,12 +66,12 @@ describe('request bytes', () => {
   });
 });
 
-describe('where keys land', () => {
+describe('key mapping', () => {
   const part = fc
     .array(fc.constantFrom('/', 'a', 'b', '_', 'é'), { maxLength: 4 })
     .map(parts => bytes(parts.join('')));
 
-  test('no two source keys on one key, and every key that is written counts as a target', () => {
+  test('never maps two source keys to one key, and counts every mapped key as a target', () => {
     fc.assert(
       fc.property(
         fc.option(part, { nil: undefined }),
@@ -102,7 +102,7 @@ describe('where keys land', () => {
     );
   });
 
-  test('what is excluded at the source is no target at the destination', () => {
+  test('does not count keys excluded at the source as targets at the destination', () => {
     const filter = new KeyFilter({
       prefixes: [bytes('/src/')],
       destPrefix: bytes('/a/'),
@@ -114,7 +114,7 @@ describe('where keys land', () => {
     expect(filter.isTarget(bytes('/src/x'))).toBe(false);
   });
 
-  test('a destination prefix among the checkpoints is refused', () => {
+  test('refuses a destination prefix inside the checkpoint prefix', () => {
     expect(
       () =>
         new KeyFilter({
@@ -128,7 +128,7 @@ describe('where keys land', () => {
 });
 
 describe('checkpoint value', () => {
-  test('comes back as it was, with IDs of all 64 bits', () => {
+  test('round-trips, including 64-bit IDs', () => {
     fc.assert(
       fc.property(
         fc.record({
@@ -161,7 +161,7 @@ describe('checkpoint value', () => {
   });
 });
 
-test('byte strings of keys stay as they are in a request', () => {
+test('encodes keys with arbitrary bytes unchanged', () => {
   const key = Array.from({ length: 256 }, (_, i) => String.fromCharCode(i)).join('') as ByteString;
   const request = encodeTxn(
     {

@@ -9,7 +9,7 @@ const KEY = 'object';
 const LEASE = 0x77n;
 let cluster: EtcdCluster;
 let reader: Etcd3;
-/** Bytes of the largest value that a put of its own may have. */
+/** The size of the largest value that a plain put accepts. */
 let most = 0;
 
 beforeAll(async () => {
@@ -47,11 +47,11 @@ async function heldLease(): Promise<string | undefined> {
   return (await reader.get(KEY).exec()).kvs[0]?.lease;
 }
 
-test('a value that fits into a request, but not beside the checkpoint, arrives with its lease', async () => {
+test('writes a value that fits in a request only without the checkpoint, with its lease', async () => {
   await using rig = new Rig({ endpoints: cluster.endpoints });
   await rig.start();
   await rig.write([grant(LEASE)]);
-  // The last one has no room for the fence either.
+  // The last value leaves no room for the fence either.
   for (const [i, bytes] of [most - 300, most - 60, most - 2, most].entries()) {
     const value = filled(bytes, String(i));
     const lease = i === 1 ? LEASE : 0n;
@@ -60,7 +60,7 @@ test('a value that fits into a request, but not beside the checkpoint, arrives w
     expect(await heldLease()).toBe(String(lease));
   }
   expect(rig.writer.consistent).toBe(true);
-  // Nothing is left of it.
+  // No temporary lease or key remains.
   const { leases } = await rig.client.leases();
   expect(leases?.map(({ ID }) => String(ID))).toEqual([String(LEASE)]);
   expect(await reader.getAll().prefix('').keys()).toEqual([String(CHECKPOINT_KEY), KEY]);
@@ -70,7 +70,7 @@ test('a value that fits into a request, but not beside the checkpoint, arrives w
   expect(rig.writer.consistent).toBe(true);
 });
 
-test('what a process that died had on its way changes nothing once the next one has come', async () => {
+test("a crashed process's in-flight put has no effect once its successor has started", async () => {
   const value = filled(most - 2, 'a');
   const first = new Rig({ endpoints: cluster.endpoints, writerName: 'first' });
   await first.start();
@@ -85,7 +85,7 @@ test('what a process that died had on its way changes nothing once the next one 
     return answer;
   };
   first.submit([first.put(KEY, value)]);
-  await until(async () => (await reader.get(KEY).exec()).kvs.length === 1, 'the value has landed');
+  await until(async () => (await reader.get(KEY).exec()).kvs.length === 1, 'the value to be written');
   await first.failure();
 
   await using second = new Rig({ endpoints: cluster.endpoints, writerName: 'second' });

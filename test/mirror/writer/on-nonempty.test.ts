@@ -26,7 +26,7 @@ function destinationWith(checkpoint: Checkpoint): EtcdClient {
   return { range: async () => ({ kvs: [row] }) } as unknown as EtcdClient;
 }
 
-test('what the source had as another cluster is not merged as if it were of others', async () => {
+test('does not merge keys replicated under a former source cluster ID as if they were foreign', async () => {
   const merge = async (change: Partial<Checkpoint>) =>
     await neededSeeding(undefined, destinationWith({ ...THERE, ...change }), filter, 'merge');
   const mark = filterMark(filter);

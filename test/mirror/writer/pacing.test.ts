@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Pacing } from '../../../src/mirror/writer/planner/pacing.ts';
 
-/** Lets one batch travel alone, whose answer takes so long. */
+/** Returns a Pacing that has measured one batch, sent alone and answered after `answerMs`. */
 function measured(answerMs: number, nowMs: number): Pacing {
   const pacing = new Pacing();
   pacing.sent(nowMs - answerMs);
@@ -9,19 +9,19 @@ function measured(answerMs: number, nowMs: number): Pacing {
   return pacing;
 }
 
-test('with nothing under way a batch is sent at once', () => {
+test('sends a batch immediately when nothing is in flight', () => {
   const pacing = measured(30, 1_000);
   pacing.sent(1_000);
   expect(pacing.waitMs(0, 1_000)).toBe(0);
 });
 
-test('before an answer was measured one travels alone', () => {
+test('keeps one batch in flight until a response time has been measured', () => {
   const pacing = new Pacing();
   pacing.sent(0);
   expect(pacing.waitMs(1, 500)).toBe(Number.POSITIVE_INFINITY);
 });
 
-test('where answers come at once two are under way, over a long way as many as fit into it, some milliseconds apart', () => {
+test('keeps two batches in flight at low latency and more at high latency, a few milliseconds apart', () => {
   const near = measured(5, 1_000);
   near.sent(1_000);
   expect([near.waitMs(1, 1_001), near.waitMs(1, 1_004)]).toEqual([3, 0]);
@@ -34,7 +34,7 @@ test('where answers come at once two are under way, over a long way as many as f
   expect(further.waitMs(16, 1_010)).toBe(Number.POSITIVE_INFINITY);
 });
 
-test('those that overtake each other are sent further apart, until many have kept their order', () => {
+test('spaces batches further apart after reordering, until many have kept their order', () => {
   const pacing = measured(100, 0);
   pacing.overtaken();
   pacing.sent(0);
@@ -45,13 +45,13 @@ test('those that overtake each other are sent further apart, until many have kep
   expect(pacing.waitMs(1, 0)).toBe(16);
 });
 
-test('what was measured a second ago is measured again: one travels alone', () => {
+test('sends a batch alone to measure again after a second', () => {
   const pacing = measured(32, 0);
   expect(pacing.waitMs(1, 900)).toBe(0);
   expect(pacing.waitMs(1, 1_100)).toBe(Number.POSITIVE_INFINITY);
 });
 
-test('where answers come soon, two stay under way however often they overtake each other', () => {
+test('keeps two batches in flight at low latency, however often they are reordered', () => {
   const pacing = measured(20, 0);
   for (let i = 0; i < 10; i += 1) pacing.overtaken();
   pacing.sent(0);

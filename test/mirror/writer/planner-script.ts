@@ -35,14 +35,14 @@ const show = (key: string): string => JSON.stringify(key);
 const hex = (id: bigint): string => BigInt.asUintN(64, id).toString(16);
 
 /**
- * From requests at a source to transactions for a destination, driven by the commands of a script.
+ * Runs the planner scripts, which turn source requests into destination transactions.
  *
- * - `begin [ops=128] [bytes=1572864] [prefix=A,B] [exclude=A,B] [dest-prefix=X]` begins anew
- * - any request of the apply scripts is an entry; it prints its effects and stays in the queue
- * - `puts N SIZE` makes N entries of one put each, `txn-puts N SIZE` one entry of N puts
- * - `plan` takes batches from the queue until it is empty, `plan one` a single one
- * - `layout N` shows how N operations lie in a request
- * - `map KEY...` shows where keys land
+ * - `begin [ops=128] [bytes=1572864] [prefix=A,B] [exclude=A,B] [dest-prefix=X]` resets the state
+ * - any request of the apply scripts queues an entry and prints its effects
+ * - `puts N SIZE` queues N entries of one put each, and `txn-puts N SIZE` one entry of N puts
+ * - `plan` takes batches from the queue until it is empty, and `plan one` takes a single batch
+ * - `layout N` shows how N operations are nested in a request
+ * - `map KEY...` shows the destination name of each key
  */
 export class PlannerScript {
   #state = new MemoryState();
@@ -216,7 +216,7 @@ function showEffect(effect: Effect): string {
   }
 }
 
-/** A batch of more operations than can be read is shown by their number. */
+/** For a batch with more operations than this, only their number is shown. */
 const SHOWN_OPS = 12;
 
 function showBatch(batch: Batch): string[] {

@@ -55,7 +55,7 @@ describe('batches', () => {
     }),
   );
 
-  test('any entries in any batches leave the same keys as one by one, each key once, within the limits', () => {
+  test('have the same effect as applying entries one by one, use each key once and respect the limits', () => {
     fc.assert(
       fc.property(
         fc.array(fc.array(effect, { maxLength: 4 }), { maxLength: 60 }),
@@ -100,7 +100,8 @@ describe('batches', () => {
       success: DecodedOp[];
     };
     expect(txn.compare).toHaveLength(1);
-    // checkTxnRequest of etcd: a level takes its longest list, its children what is left.
+    // Mirrors etcd's checkTxnRequest: each level uses up its longest list, and its children get the
+    // remaining budget.
     const check = (ops: DecodedOp[], budget: number): void => {
       expect(ops.length).toBeLessThanOrEqual(budget);
       for (const op of ops) if (op.txn) check(op.txn.success, budget - ops.length);
@@ -125,7 +126,7 @@ describe('batches', () => {
     expect(seen.has('cp')).toBe(true);
   }
 
-  test('an auth change stands alone, with what came before it sent first', () => {
+  test('give an auth change its own batch, after the preceding entries', () => {
     const put: Effect = { kind: 'put', key: key('a'), value: new Uint8Array(0), lease: 0n };
     const auth: Effect = { kind: 'auth', mutation: { kind: 'role-add', name: key('r') } };
     const queue = [entry(1, [put]), entry(2, [auth]), entry(3, [put])];
@@ -136,7 +137,7 @@ describe('batches', () => {
     });
   });
 
-  test('a lease that is granted again after a revoke waits for the revoke', () => {
+  test('delay a second grant of a lease until its revoke is done', () => {
     const queue = [
       entry(1, [{ kind: 'lease-revoke', id: 7n }]),
       entry(2, [{ kind: 'lease-grant', id: 7n, ttl: 5 }]),
@@ -164,7 +165,7 @@ describe('filter', () => {
     checkpointPrefix: key('__etcd_syncer__/'),
   };
 
-  test('prefix, exclusion, renaming; checkpoints never', () => {
+  test('applies prefixes, exclusions and renaming, and never passes checkpoints', () => {
     const filter = new KeyFilter({
       ...options,
       prefixes: [key('/app/')],
@@ -177,7 +178,7 @@ describe('filter', () => {
     expect(new KeyFilter(options).map(key('__etcd_syncer__/1'))).toBeUndefined();
   });
 
-  test('what could fall together is refused', () => {
+  test('refuses a renaming that could map two keys to one', () => {
     expect(
       () =>
         new KeyFilter({ ...options, prefixes: [key('/a/'), key('/b/')], destPrefix: key('/c/') }),
@@ -185,7 +186,7 @@ describe('filter', () => {
   });
 
   test.each([[['/a/', '/b/', '/a/1']], [['/a/', '/b/', '/a/']]])(
-    'prefixes that share keys are refused: %j',
+    'refuses overlapping prefixes: %j',
     prefixes => {
       expect(() => new KeyFilter({ ...options, prefixes: prefixes.map(key) })).toThrow(
         expect.objectContaining({ code: 'CONFIG_INVALID' }),
@@ -209,10 +210,10 @@ describe('checkpoint', () => {
   const found = { clusterId: 1n, index: 10, term: 2, revision: 5, writer: 'w', partsDone: 0 };
 
   test.each([
-    ['where the state is', found, local],
+    ['at the position of the state', found, local],
     ['ahead of the state', { ...found, index: 15, term: 3 }, local],
-    ['none at a new destination', undefined, { ...local, checkpointIndex: 0 }],
-  ])('%s: ours to go on with', (_, checkpoint, position) => {
+    ['absent at a new destination', undefined, { ...local, checkpointIndex: 0 }],
+  ])('is accepted when %s', (_, checkpoint, position) => {
     expect(() => judgeCheckpoint(checkpoint, position)).not.toThrow();
   });
 
@@ -231,22 +232,22 @@ describe('checkpoint', () => {
     expect(() => judgeCheckpoint(checkpoint, local)).toThrow(expect.objectContaining({ code }));
   });
 
-  test('of one history with the state, also when both had others before', () => {
+  test('must have the same history as the state, also after a resync', () => {
     const ours = { ...local, history: 1_000 };
     expect(() => judgeCheckpoint({ ...found, history: 1_000 }, ours)).not.toThrow();
-    // The destination was put back to before.
+    // The destination was restored to a point before the resync.
     const older = expect.objectContaining({ code: 'DEST_CHECKPOINT_OLDER' });
     expect(() => judgeCheckpoint({ ...found, history: 999, index: 90 }, ours)).toThrow(older);
     expect(() => judgeCheckpoint({ ...found, index: 90 }, ours)).toThrow(older);
   });
 
-  test('a source that is gone can be told from no other: what was there is promoted', () => {
+  test('is accepted for an offline promotion although the source has diverged', () => {
     const diverged = { ...found, diverged: 'entry 5 differs from ours' };
     expect(() => judgeCheckpoint(diverged, { ...local, isGone: true })).not.toThrow();
   });
 });
 
-test('the wheel gives each lease when it is due, once', () => {
+test('the keepalive wheel returns each lease once, when it is due', () => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.integer({ min: 1, max: 50 }), fc.nat(200_000)), { maxLength: 100 }),
@@ -270,7 +271,7 @@ test('the wheel gives each lease when it is due, once', () => {
   );
 });
 
-test('keepalive wheel: a lease that comes after very long is found in one turn', () => {
+test('the keepalive wheel finds a lease in the distant future in one turn', () => {
   const wheel = new KeepaliveWheel(100, 0);
   const ages = 365 * 24 * 3_600_000 * 100_000;
   wheel.schedule(1n, ages);

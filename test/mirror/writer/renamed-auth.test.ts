@@ -14,7 +14,7 @@ import {
 import { renamedAuth, renamedMutation } from '../../../src/mirror/writer/planner/renamed-auth.ts';
 
 const [reading] = sourceProfile(['3.7.1'], 1, 2).readings;
-if (reading === undefined) throw new Error('no rules of 3.7.1');
+if (reading === undefined) throw new Error('the 3.7.1 profile has no readings');
 const { semantics } = reading;
 const name = (text: string): ByteString => text as ByteString;
 const [ROLE, USER] = [name('role'), name('ann')];
@@ -47,25 +47,25 @@ function may(auth: AuthState, key: string, rangeEnd: string, access: 'read' | 'w
   }
 }
 
-describe('permissions where keys are renamed', () => {
+describe('permissions when keys are renamed', () => {
   const ranges = (prefix: string, destPrefix: string | undefined, ...range: [string, string]) =>
     filterOf(prefix, destPrefix).mapRange(name(range[0]), name(range[1]));
 
   test.each([
-    ['a key', '/a/', '/z/', ['/a/x', ''], ['/z/x', '']],
-    ['a key elsewhere', '/a/', '/z/', ['/b', ''], undefined],
-    ['the prefix', '/a/', '/z/', ['/a/', '/a0'], ['/z/', '/z0']],
-    ['a part of it', '/a/', '/z/', ['/a/x/', '/a/x0'], ['/z/x/', '/z/x0']],
-    ['all keys', '/a/', '/z/', ['\0', '\0'], ['/z/', '/z0']],
-    ['from within', '/a/', '/z/', ['/a/x', '\0'], ['/z/x', '/z0']],
-    ['up to within', '/a/', '/z/', ['/', '/a/x'], ['/z/', '/z/x']],
-    ['a range elsewhere', '/a/', '/z/', ['/b', '/c'], undefined],
-    ['a range before it', '/a/', '/z/', ['/', '/a/'], undefined],
-    ['the prefix, which goes', '/a/', '', ['/a/', '/a0'], ['\0', '\0']],
-    ['its name alone, which goes', '/a/', '', ['/a/', ''], undefined],
-    ['its name alone as a range', '/a/', '', ['/a/', '/a/\0'], undefined],
-    ['all keys, below a new prefix', '', '/z/', ['\0', '\0'], ['/z/', '/z0']],
-    ['no new name', '/a/', undefined, ['/b', '\0'], ['/b', '\0']],
+    ['renames a single key', '/a/', '/z/', ['/a/x', ''], ['/z/x', '']],
+    ['drops a key outside the prefix', '/a/', '/z/', ['/b', ''], undefined],
+    ['renames the whole prefix', '/a/', '/z/', ['/a/', '/a0'], ['/z/', '/z0']],
+    ['renames a range within the prefix', '/a/', '/z/', ['/a/x/', '/a/x0'], ['/z/x/', '/z/x0']],
+    ['narrows all keys to the prefix', '/a/', '/z/', ['\0', '\0'], ['/z/', '/z0']],
+    ['clips a range that starts within the prefix', '/a/', '/z/', ['/a/x', '\0'], ['/z/x', '/z0']],
+    ['clips a range that ends within the prefix', '/a/', '/z/', ['/', '/a/x'], ['/z/', '/z/x']],
+    ['drops a range after the prefix', '/a/', '/z/', ['/b', '/c'], undefined],
+    ['drops a range before the prefix', '/a/', '/z/', ['/', '/a/'], undefined],
+    ['widens a removed prefix to all keys', '/a/', '', ['/a/', '/a0'], ['\0', '\0']],
+    ['drops the key that equals a removed prefix', '/a/', '', ['/a/', ''], undefined],
+    ['drops a range that covers only that key', '/a/', '', ['/a/', '/a/\0'], undefined],
+    ['moves all keys under an added prefix', '', '/z/', ['\0', '\0'], ['/z/', '/z0']],
+    ['changes nothing without a destination prefix', '/a/', undefined, ['/b', '\0'], ['/b', '\0']],
   ] as const)('%s', (_, prefix, destPrefix, [key, rangeEnd], expected) => {
     const wanted = expected && { key: expected[0], rangeEnd: expected[1] };
     expect(ranges(prefix, destPrefix, key, rangeEnd)).toEqual(wanted);
@@ -79,7 +79,7 @@ describe('permissions where keys are renamed', () => {
     rangeEnd: fc.oneof(key, fc.constantFrom(name(''), name('\0'))),
   });
 
-  test('a user may do with a key what it may at the source, however it came to that', () => {
+  test('a user has the same access to a key as at the source, after any sequence of changes', () => {
     fc.assert(
       fc.property(
         fc.array(change, { maxLength: 8 }),
@@ -113,7 +113,7 @@ describe('permissions where keys are renamed', () => {
                 expect(may(wanted, renamed, '', access)).toBe(may(source, key, '', access));
               }
             }
-            // Nothing beside what is replicated.
+            // No access outside the replicated keys.
             if (destPrefix !== '') expect(may(wanted, 'other', '', 'read')).toBe(false);
           }
         },
@@ -122,7 +122,9 @@ describe('permissions where keys are renamed', () => {
     );
   });
 
-  /** What RolePermissions does after a change of a role with several permissions on one key. */
+  /**
+   * Does what RolePermissions does after a change to a role with several permissions on one key.
+   */
   function arranged(there: AuthState, after: AuthState): AuthState {
     const [found, wanted] = [there, after].map(auth => auth.roles.get(ROLE)?.permissions ?? []);
     if (found === undefined || wanted === undefined || !hasRepeatedKeys(wanted)) return there;
@@ -139,7 +141,7 @@ describe('permissions where keys are renamed', () => {
     return auth;
   }
 
-  /** undefined = etcd refuses it. */
+  /** Returns undefined if etcd would refuse the request. */
   function applied(auth: AuthState, request: object) {
     try {
       const [change] = applyAuth(request as Parameters<typeof applyAuth>[0], auth, semantics);

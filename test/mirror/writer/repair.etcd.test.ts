@@ -10,7 +10,7 @@ import { CHECKPOINT_KEY, grant, Rig, type RigOptions } from './rig.ts';
 
 const all = await availableReleases();
 const release = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
 let cluster: EtcdCluster;
@@ -40,7 +40,7 @@ async function values(): Promise<Record<string, string>> {
   return Object.fromEntries(Object.entries(all).filter(([key]) => !key.startsWith('__')));
 }
 
-test('writes what differs, and nothing where nothing does', async () => {
+test('writes only the keys that differ', async () => {
   await using writer = rig();
   await writer.start();
   await writer.write([writer.put('a', '1'), writer.put('b', '2'), writer.put('c', '3')]);
@@ -51,14 +51,14 @@ test('writes what differs, and nothing where nothing does', async () => {
   expect(await writer.writer.repair(request)).toMatchObject({ puts: 2, deletes: 1, right: 2 });
   expect(await values()).toEqual({ a: '1', b: '2', c: '3' });
   const { header } = await client.get('a').exec();
-  // The second time it only looks, and says in the checkpoint that it is still the one that writes.
+  // The second repair only reads, and writes the checkpoint to confirm that it is still the writer.
   expect(await writer.writer.repair(request)).toMatchObject({ puts: 0, deletes: 0, right: 5 });
   expect(Number((await client.get('a').exec()).header.revision)).toBe(Number(header.revision) + 1);
   await writer.write([writer.put('a', 'newer')]);
   expect((await values()).a).toBe('newer');
 });
 
-test('in turn with replication: a stale finding takes nothing back', async () => {
+test('is serialized with replication, so a stale finding undoes nothing', async () => {
   await using writer = rig();
   await writer.start();
   await writer.write([writer.put('k', '0')]);
@@ -67,7 +67,8 @@ test('in turn with replication: a stale finding takes nothing back', async () =>
     if (i % 30 !== 0) continue;
     await client.put('k').value('wrong');
     await writer.writer.repair(named({ keys: ['k'] }));
-    // Batches may have gone by since; what is there now was the source's at some time, and none after it comes before.
+    // More batches may have been written since. The value must be one that the source had at some
+    // point.
     const seen = Number((await values()).k);
     expect(seen).toBeGreaterThanOrEqual(0);
     expect(seen).toBeLessThanOrEqual(i);
@@ -76,7 +77,7 @@ test('in turn with replication: a stale finding takes nothing back', async () =>
   expect(await values()).toEqual({ k: '300' });
 });
 
-test('has its turn though there is always something to send', async () => {
+test('is not starved by continuous replication', async () => {
   await using writer = rig();
   await writer.start();
   let isRepaired = false;
@@ -93,7 +94,7 @@ test('has its turn though there is always something to send', async () => {
 });
 
 describe('leases', () => {
-  test('one that is to go leaves the keys that are to stay', async () => {
+  test('revoking an extra lease keeps the replicated keys attached to it', async () => {
     await using writer = rig();
     await writer.start();
     await writer.write([grant(7n), writer.put('bound', 'b', 7n), writer.put('free', 'f')]);
@@ -104,14 +105,14 @@ describe('leases', () => {
     });
     expect(await values()).toEqual({ bound: 'b', free: 'f' });
     expect((await client.get('bound').exec()).kvs[0]?.lease).toBe('7');
-    // With the checkpoint bound to it, it is not ours to take.
+    // A lease with a checkpoint key attached is foreign and is kept.
     await client.leaseClient.leaseGrant({ ID: '98', TTL: 600 });
     await client.put('__etcd_syncer__/other').lease('98').value('x');
     expect(await writer.writer.repair(named({ leases: [98n] }))).toMatchObject({ kept: 1 });
     await client.leaseClient.leaseRevoke({ ID: '98' });
   });
 
-  test('one that lives too short is made anew, with its keys', async () => {
+  test('a lease whose TTL is too short is recreated with its keys', async () => {
     await using writer = rig({ leaseTtlFloor: 500 });
     await writer.start();
     await writer.write([grant(8n, 60), writer.put('bound', 'b', 8n)]);
@@ -127,7 +128,7 @@ describe('leases', () => {
   });
 });
 
-test('what is not ours is kept: the checkpoint, what the filter leaves out, with merge what the source lacks', async () => {
+test('keeps the checkpoint, keys outside the filter and, after a merge, keys that the source lacks', async () => {
   await using writer = rig({
     onNonempty: 'merge',
     filter: { prefixes: [utf8ToByteString('/a/')] },
@@ -141,7 +142,7 @@ test('what is not ours is kept: the checkpoint, what the filter leaves out, with
   expect(await values()).toEqual({ '/a/1': '1', '/a/foreign': 'x', '/b/1': 'x' });
 });
 
-test('fenced: when somebody else writes, nothing is repaired, leases neither', async () => {
+test('repairs neither keys nor leases once another writer has fenced it', async () => {
   await using older = rig({ writerName: 'older' });
   await older.start();
   await older.write([older.put('k', 'right')]);
@@ -154,7 +155,7 @@ test('fenced: when somebody else writes, nothing is repaired, leases neither', a
   });
   await client.put('k').value('wrong');
   await client.leaseClient.leaseGrant({ ID: '55', TTL: 600 });
-  // A lease alone has no guard of its own.
+  // Lease requests have no guard of their own.
   for (const request of [named({ leases: [55n] }), named({ keys: ['k'], leases: [55n] })]) {
     await expect(older.writer.repair(request)).rejects.toMatchObject({ code: 'DEST_FENCED' });
   }
@@ -163,7 +164,7 @@ test('fenced: when somebody else writes, nothing is repaired, leases neither', a
   await client.leaseClient.leaseRevoke({ ID: '55' });
 });
 
-test('not now: before the destination stands where the state does, and one at a time', async () => {
+test('is refused until the destination matches the state, and while another repair runs', async () => {
   await using writer = rig();
   await writer.writer.open({
     clusterId: 0xf00dn,
@@ -181,10 +182,10 @@ test('not now: before the destination stands where the state does, and one at a 
     code: 'REPAIR_NOT_NOW',
   });
   expect(await first).toMatchObject({ puts: 1 });
-  await until(async () => (await values()).k === '1', 'it is there again');
+  await until(async () => (await values()).k === '1', 'the key to be restored');
 });
 
-test('users and roles: only those that are named, and none that the source lacks goes', async () => {
+test('repairs only the named users and roles, and deletes none that the source lacks', async () => {
   await using writer = rig();
   await writer.start();
   const app = utf8ToByteString('app');

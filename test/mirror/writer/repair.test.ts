@@ -27,10 +27,10 @@ const filter = new KeyFilter({
   checkpointPrefix: bytes('cp/'),
 });
 
-/** Repairs alice, who lacks a role at the destination; returns the requests that it takes. */
+/** Repairs alice, who lacks a role at the destination, and returns the requests sent. */
 async function repairAlice(version: string, password: User['password']): Promise<string[]> {
   const sent: string[] = [];
-  // No list of all users and roles: each takes a request, and there may be many.
+  // The client cannot list all users and roles: each would cost a request, and there may be many.
   const client = {
     status: async () => ({ version }),
     userRoles: async (name: ByteString) => {
@@ -63,7 +63,7 @@ async function repairAlice(version: string, password: User['password']): Promise
     parts as unknown as DestinationParts,
     options as unknown as RepairOptions,
   );
-  // New members refuse to read what is no text.
+  // Recent etcd versions refuse to read names that are not valid UTF-8.
   const users = [ALICE, '\xff' as ByteString];
   const { auth: changes } = await repair.run({ keys: [], leases: [], users, roles: [] });
   expect(changes).toBe(sent.length);
@@ -71,15 +71,15 @@ async function repairAlice(version: string, password: User['password']): Promise
 }
 
 test.each([
-  ['set again where the hash is known and taken', '3.5.30', Buffer.from('hash'), true],
-  ['left where hashes are dropped: it may be set by hand', '3.4.23', Buffer.from('hash'), false],
-  ['left where the hash is not known', '3.5.30', 'unknown' as const, false],
+  ['set again if the hash is known and the destination accepts hashes', '3.5.30', Buffer.from('hash'), true],
+  ['kept if the destination drops hashes, since it may have been set manually', '3.4.23', Buffer.from('hash'), false],
+  ['kept if the hash is unknown', '3.5.30', 'unknown' as const, false],
 ])("a user's password is %s", async (_, version, password, isSet) => {
   const passwords = isSet ? ['UserChangePassword'] : [];
   expect(await repairAlice(version, password)).toEqual([...passwords, 'UserGrantRole']);
 });
 
-test('a lease that is to go: the values of its keys are read as they are written, not all before', async () => {
+test('reads the keys of an extra lease batch by batch, not all in advance', async () => {
   const steps: string[] = [];
   const state = new MemoryState();
   const names = ['a', 'b', 'c'].map(bytes);

@@ -7,7 +7,7 @@ import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { ReturningKeys } from '../../../src/mirror/writer/returning-keys.ts';
 import { until } from '../../kit/until.ts';
 
-test('a watch that breaks goes on behind what it has told itself', async () => {
+test('resumes a broken watch after the last event of that watch', async () => {
   const watches: { prefix: string; from: number; stream: EventEmitter }[] = [];
   const client = {
     endpoint: 'http://destination:2379',
@@ -40,7 +40,8 @@ test('a watch that breaks goes on behind what it has told itself', async () => {
   const deleted = (key: string, revision: number) => [
     { kv: { key: Buffer.from(key), mod_revision: revision } },
   ];
-  // A header says where the cluster stands, also while the watch has older events to tell.
+  // The header has the cluster's current revision, even while the watch still has older events to
+  // deliver.
   a?.stream.emit('data', { created: true, header: { revision: 50 }, events: [] });
   a?.stream.emit('data', { header: { revision: 50 }, events: deleted('/a/1', 20) });
   b?.stream.emit('data', { header: { revision: 60 }, events: deleted('/b/1', 60) });

@@ -40,18 +40,18 @@ export interface RigOptions {
   /** As with --auth=skip. */
   readonly skipsAuth?: boolean;
   readonly lateAuthMs?: number;
-  /** Of a request to the destination. */
+  /** Timeout of each request to the destination. */
   readonly deadlineMs?: number;
 }
 
-/** A writer in front of a destination, with the state that its entries lead to. */
+/** A writer connected to a real destination, with the in-memory state that its entries produce. */
 export class Rig {
   readonly client: EtcdClient;
   readonly logger: Logger;
   readonly leases: LeaseKeeper;
   readonly writer: DestinationWriter;
   readonly auth: AuthWriter;
-  /** State after the last entry submitted, and after the last one confirmed. */
+  /** The state after the last submitted entry, and after the last confirmed one. */
   readonly resolved = new MemoryState();
   readonly confirmed = new MemoryState();
   readonly confirmedIndexes: number[] = [];
@@ -64,7 +64,7 @@ export class Rig {
   #running: Promise<void> | undefined;
   /** Log lines, as objects. */
   readonly logged: Record<string, unknown>[] = [];
-  /** The rows of a snapshot were not enough. */
+  /** True if a snapshot's rows were not enough and a comparison followed. */
   hasComparedAfterRows = false;
 
   constructor(options: RigOptions) {
@@ -122,7 +122,7 @@ export class Rig {
     });
   }
 
-  /** Claims the checkpoint of an empty destination and starts to write. */
+  /** Claims the checkpoint of an empty destination and starts the writer. */
   async start(): Promise<void> {
     await this.writer.open({
       clusterId: CLUSTER_ID,
@@ -135,11 +135,11 @@ export class Rig {
 
   run(): void {
     this.#running = this.writer.run();
-    // Looked at by `failure` or `confirmAll`.
+    // The error surfaces through `failure` or `confirmAll`.
     this.#running.catch(() => undefined);
   }
 
-  /** The error that ended the writer. */
+  /** Resolves with the error that stopped the writer. */
   async failure(): Promise<unknown> {
     return await (this.#running ?? Promise.resolve()).then(
       () => 'ended without an error',
@@ -147,7 +147,7 @@ export class Rig {
     );
   }
 
-  /** Marks changes as those of an entry that is confirmed already. */
+  /** Records the changes as an entry that is already confirmed. */
   preload(changes: readonly Change[]): void {
     this.#lastIndex += 1;
     this.#changes.set(this.#lastIndex, changes);
@@ -178,11 +178,11 @@ export class Rig {
   }
 
   /**
-   * Brings the destination to what was preloaded.
+   * Brings the destination to the preloaded state.
    *
-   * @param before the state at its checkpoint, when that is known
-   * @param rows what leads to it, for an empty destination
-   * @param ours a state of another moment
+   * @param before the state at the destination's checkpoint, if known
+   * @param rows the snapshot's rows, for an empty destination
+   * @param ours a state from another position, which tells what was replicated
    */
   async seed(before?: MemoryState, rows?: Rows, ours?: MemoryState): Promise<SeedingReport> {
     return await this.writer.seed({
@@ -204,7 +204,7 @@ export class Rig {
     if (!(await drained)) throw new Error(`not confirmed: ${JSON.stringify(this.logged)}`);
   }
 
-  /** The next lease is granted, and the answer is lost. */
+  /** Makes the next lease grant succeed but lose its response. */
   loseNextGrant(): void {
     const { client } = this;
     const grantIt = client.leaseGrant.bind(client);
@@ -261,7 +261,7 @@ export function revoke(id: bigint): Change {
   return { kind: 'lease-revoke', id };
 }
 
-/** The state it leads to plays no part in what is sent. */
+/** Keeps the current auth state, since the resulting state does not affect what is sent. */
 export function authChange(rig: Rig, mutation: AuthMutation): Change {
   return { kind: 'auth', auth: rig.resolved.auth, mutation };
 }

@@ -12,7 +12,7 @@ const cluster = await EtcdCluster.start({ programs: release });
 afterAll(() => cluster[Symbol.asyncDispose]());
 
 const LEASES = [0x11n, 0x22n, 0x33n];
-/** Of a lease that the source does not have any more. */
+/** The ID of a lease that the source no longer has. */
 const GONE = 0x44n;
 
 beforeEach(async () => {
@@ -33,7 +33,7 @@ async function met(writerName: string): Promise<Rig> {
   return rig;
 }
 
-/** Random writes of some keys, and what they lead to. */
+/** Random writes to a set of keys, and the state that they produce. */
 class History {
   readonly rows: Row[] = [];
   readonly #keys = new Map<ByteString, KeyRecord>();
@@ -75,7 +75,10 @@ class History {
     ];
   }
 
-  /** The rows in pieces; `meanwhile` is told how many were given. */
+  /**
+   * Yields the rows in batches. Before each, `beforeBatch` is called with the number of rows
+   * yielded so far.
+   */
   inPieces(meanwhile: (given: number) => Promise<void> = async () => undefined): Rows {
     const { rows } = this;
     return {
@@ -89,7 +92,7 @@ class History {
     };
   }
 
-  /** As readContents has it. */
+  /** The expected keys, in the format of `readContents`. */
   get contents(): Map<string, string> {
     return new Map(
       [...this.#keys].map(([key, { value, lease }]) => [
@@ -106,7 +109,7 @@ async function expectThere(history: History): Promise<void> {
   expect(leases).toEqual(new Set(LEASES.map(String)));
 }
 
-test('rows as they come, the newest of a key counts', async () => {
+test('streams rows to an empty destination, and the newest row of each key wins', async () => {
   const history = new History(6_000, 4_000, 1);
   await using rig = await met('first');
   expect(rig.writer.isBlank).toBe(true);
@@ -118,7 +121,7 @@ test('rows as they come, the newest of a key counts', async () => {
   expect(rig.writer.isBlank).toBe(false);
 });
 
-test('most rows are replaced later: given up, compared, equal', async () => {
+test('falls back to a comparison when most rows are overwritten later', async () => {
   const history = new History(25_000, 400, 2);
   await using rig = await met('first');
   rig.preload(history.changes);
@@ -129,7 +132,7 @@ test('most rows are replaced later: given up, compared, equal', async () => {
   await expectThere(history);
 });
 
-test('stopped in the middle: the next run compares, equal', async () => {
+test('completes an interrupted fill with a comparison', async () => {
   const history = new History(6_000, 4_000, 3);
   {
     await using dying = await met('first');
@@ -146,13 +149,13 @@ test('stopped in the middle: the next run compares, equal', async () => {
   await expectThere(history);
 });
 
-test('a lease is lost in the middle, with its keys: found out, equal', async () => {
+test('falls back to a comparison when a lease and its keys are lost during the fill', async () => {
   const history = new History(6_000, 4_000, 4);
   await using rig = await met('first');
   rig.preload(history.changes);
   const rows = history.inPieces(async given => {
     if (given !== 4_000) return;
-    // What was sent so far is there, bound to it.
+    // Waits until some keys are attached to the lease.
     for (let bound = 0; bound === 0; ) {
       const shown = await cluster.etcdctl(['lease', 'timetolive', '11', '--keys', '-w', 'fields']);
       bound = shown.split('"Key"').length - 1;
@@ -163,7 +166,7 @@ test('a lease is lost in the middle, with its keys: found out, equal', async () 
   await expectThere(history);
 });
 
-test('foreign keys may be there: not blank', async () => {
+test('does not treat a destination that may have foreign keys as blank', async () => {
   await cluster.etcdctl(['put', 'foreign', 'v']);
   for (const onNonempty of ['merge', 'prune'] as const) {
     await using rig = new Rig({ endpoints: cluster.endpoints, onNonempty });

@@ -24,31 +24,31 @@ const BOTH = new Set([1n, 2n]);
 
 test.each([
   ['the state at the checkpoint', known, BOTH, 'state'],
-  ['what is there, when there is no such state', undefined, BOTH, 'destination'],
-  ['what is there, when a lease took its keys along', known, new Set([2n]), 'destination'],
-] as const)('a seeding begins with %s', (_, before, there, base) => {
+  ['the destination if that state is unknown', undefined, BOTH, 'destination'],
+  ['the destination if a lost lease took its keys with it', known, new Set([2n]), 'destination'],
+] as const)('a new seeding compares with %s', (_, before, there, base) => {
   expect(chooseBase(undefined, target, before, there)).toEqual({
     mark: { ...POSITION, reached: '', base },
     before: base === 'state' ? known : undefined,
-    // No lease takes users and roles along.
+    // A lost lease does not affect users and roles.
     authBefore: before?.auth,
   });
 });
 
-test.each(['state', 'destination'] as const)('one that began with the %s goes on', base => {
+test.each(['state', 'destination'] as const)('resumes a seeding that compared with the %s', base => {
   const begun: Seeding = { ...POSITION, reached: REACHED, base };
   const before = base === 'state' ? known : undefined;
   const authBefore = before?.auth;
-  // What the state at the checkpoint had bound may be gone: the snapshot is what counts.
+  // Leases of the state at the checkpoint may be gone by now. Only the snapshot's leases matter.
   const there = new Set([2n]);
   expect(chooseBase(begun, target, known, there)).toEqual({ mark: begun, before, authBefore });
 });
 
 test.each([
   ['a lease of the snapshot was lost', POSITION, new Set([1n]), known.auth],
-  ['it was for another snapshot', { index: 19, term: 3 }, BOTH, undefined],
-  ['it was for another term', { index: 20, term: 2 }, BOTH, undefined],
-])('all is compared anew when %s', (_, position, there, authBefore) => {
+  ['the interrupted seeding was for another index', { index: 19, term: 3 }, BOTH, undefined],
+  ['the interrupted seeding was for another term', { index: 20, term: 2 }, BOTH, undefined],
+])('restarts with a full comparison when %s', (_, position, there, authBefore) => {
   const begun: Seeding = { ...position, reached: REACHED, base: 'state' };
   expect(chooseBase(begun, target, known, there)).toEqual({
     mark: { ...POSITION, reached: '', base: 'destination' },

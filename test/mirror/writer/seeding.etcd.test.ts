@@ -36,7 +36,7 @@ async function met(writerName: string, options: Partial<RigOptions> = {}): Promi
   return rig;
 }
 
-/** The batch is there, and nobody hears of it. */
+/** Stops the writer after its next batch is applied, before it sees the response. */
 function diesWithItsNextBatch({ client, writer }: Rig): void {
   const send = client.txn.bind(client);
   client.txn = async request => {
@@ -46,7 +46,7 @@ function diesWithItsNextBatch({ client, writer }: Rig): void {
   };
 }
 
-/** A user and a role of it. */
+/** An auth state with one user and a role named after it. */
 function authOf(user: string): AuthState {
   const [name, role] = [user, `role of ${user}`] as ByteString[] as [ByteString, ByteString];
   return {
@@ -62,7 +62,7 @@ function stateOf(changes: readonly Change[]): MemoryState {
   return state;
 }
 
-test('killed between the grant of a lost lease and its keys: the next run brings the keys', async () => {
+test('restores the keys of a lost lease after a crash just after granting it again', async () => {
   let before: MemoryState;
   {
     await using rig = await met('first');
@@ -109,7 +109,7 @@ test('killed between the grant of a lost lease and its keys: the next run brings
   expect(next.writer.consistent).toBe(true);
 });
 
-test('killed between the grant and the keys while nothing is seeded: the checkpoint says that all is to be compared', async () => {
+test('requires a full comparison after a crash while restoring a lease outside a seeding', async () => {
   const changesOf = (rig: Rig): Change[] => [
     grant(LEASE, 600),
     rig.put('leased', 'v', LEASE),
@@ -140,14 +140,14 @@ test('killed between the grant and the keys while nothing is seeded: the checkpo
   next.preload(changesOf(next));
   expect(await next.seed(stateOf(changesOf(next)))).toMatchObject({ base: 'destination', puts: 1 });
   expect(await cluster.etcdctl(['get', 'leased', '--print-value-only'])).toBe('v\n');
-  // Lost once more, with nobody killed: nothing is left of the mark.
+  // The lease is lost again, this time without a crash, so the checkpoint ends up consistent.
   await cluster.etcdctl(['lease', 'revoke', LEASE.toString(16)]);
   await next.writer.reconcileLeases(next.confirmed);
   expect(await cluster.etcdctl(['get', 'leased', '--print-value-only'])).toBe('v\n');
   expect(next.writer.consistent).toBe(true);
 });
 
-test('permissions are on the names that keys have at the destination', async () => {
+test('maps permissions to the destination names of keys', async () => {
   const [prefix, destPrefix, name] = ['/a/', '/z/', 'reader'] as ByteString[] as [
     ByteString,
     ByteString,
@@ -166,7 +166,7 @@ test('permissions are on the names that keys have at the destination', async () 
   ]);
 });
 
-test('where the state is older than the checkpoint, it still tells whose the users, roles and leases are', async () => {
+test('uses a state older than the checkpoint to tell replicated users, roles and leases from foreign ones', async () => {
   const [leased, foreign] = [0x711n, 0x712n];
   {
     await using rig = await met('first');
@@ -195,7 +195,7 @@ test('where the state is older than the checkpoint, it still tells whose the use
   });
 });
 
-test('auth goes off with the source where the state has it on, and else stays as somebody else wants it', async () => {
+test('disables auth only if the earlier state had it enabled', async () => {
   {
     await using rig = await met('first');
     rig.preload([rig.put('k', 'v')]);
@@ -222,7 +222,7 @@ test('auth goes off with the source where the state has it on, and else stays as
   expect(methods).toEqual(['AuthDisable']);
 });
 
-test('users and roles that were left out come also when the first comparison after it was broken off', async () => {
+test('replicates users and roles after --auth=skip is dropped, even if the first comparison is interrupted', async () => {
   const auth: Change = { kind: 'auth', auth: authOf('alice'), mutation: { kind: 'disable' } };
   {
     await using rig = await met('first', { skipsAuth: true });
@@ -246,7 +246,7 @@ test('users and roles that were left out come also when the first comparison aft
   expect((await cluster.etcdctl(['role', 'list'])).trim()).toBe('role of alice');
 });
 
-test('a comparison with the state that goes on leaves passwords alone, which somebody may have set by hand', async () => {
+test('a resumed comparison with the state keeps passwords, which may have been set manually', async () => {
   const name = 'alice' as ByteString;
   const password = Buffer.from('$2a$10$N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy');
   const users = new Map([[name, { name, password, roles: [], noPassword: false }]]);
@@ -283,7 +283,7 @@ test('a comparison with the state that goes on leaves passwords alone, which som
   expect(methods).toEqual([]);
 });
 
-test('a user that comes with a snapshot keeps no role that one of the name had there', async () => {
+test('a user added by a snapshot keeps no roles of an existing user with the same name', async () => {
   const name = 'alice' as ByteString;
   const users = new Map([
     [name, { name, password: Buffer.alloc(0), roles: [], noPassword: false }],
@@ -306,11 +306,12 @@ test('a user that comes with a snapshot keeps no role that one of the name had t
   expect(await rig.client.userRoles(name)).toEqual([]);
 });
 
-test('users and roles whose names are no UTF-8 are held, and stand in the way of nothing', async () => {
+test('holds users and roles whose names are not valid UTF-8 and seeds the rest', async () => {
   await using rig = await met('first');
   const { client } = rig;
   const name = toByteString(Uint8Array.of(0x75, 0xff, 0xfe));
-  // Field 1 of all these requests. Of a user field 3, the options, says that it has no password.
+  // The name is field 1 of all these requests. For a user, field 3 (options) says that it has no
+  // password.
   const named = Buffer.from([0x0a, 3, 0x75, 0xff, 0xfe]);
   await client.auth('UserAdd', Buffer.from([...named, 0x1a, 2, 0x08, 1]));
   await client.auth('RoleAdd', named);
@@ -336,7 +337,7 @@ test('users and roles whose names are no UTF-8 are held, and stand in the way of
   }
 });
 
-test('before our first checkpoint nothing at the destination is ours, whatever an old state says', async () => {
+test('treats everything at the destination as foreign before the first checkpoint, whatever an old state says', async () => {
   await cluster.etcdctl(['user', 'add', 'operator', '--no-password']);
   await using rig = await met('first');
   rig.preload([rig.put('k', 'v')]);
@@ -347,7 +348,7 @@ test('before our first checkpoint nothing at the destination is ours, whatever a
   expect((await cluster.etcdctl(['user', 'list'])).trim()).toBe('operator');
 });
 
-test('merged once, what others have there stays at later starts as well, until it is to be pruned', async () => {
+test('keeps foreign keys across restarts after a merge, until a start with prune', async () => {
   const leftAfter = async (writerName: string, options: Partial<RigOptions>): Promise<string> => {
     await using rig = await met(writerName, options);
     rig.preload([rig.put('k', 'v')]);
@@ -365,7 +366,7 @@ test('merged once, what others have there stays at later starts as well, until i
   expect(await leftAfter('fifth', {})).toBe('');
 });
 
-test('merged, what a broken-off seeding wrote and a later snapshot lacks is kept, and that is said', async () => {
+test('after a merge, keeps and warns about keys from an interrupted seeding that a later snapshot lacks', async () => {
   const merging = async (index: number, keys: readonly string[]): Promise<Rig> => {
     const rig = await met(`of ${index}`, { onNonempty: 'merge' });
     for (let before = 1; before < index; before += 1) rig.preload([]);
@@ -399,7 +400,7 @@ test('merged, what a broken-off seeding wrote and a later snapshot lacks is kept
   expect(left.split('\n').filter(Boolean)).toEqual(['gone 1', 'gone 3']);
 });
 
-test('a lease that went out with a batch which nobody heard of goes, also when all else is known', async () => {
+test('revokes a lease granted for an unacknowledged batch, even when comparing with the state', async () => {
   const [known, lost, foreign] = [0x721n, 0x722n, 0x723n];
   await using first = new Rig({ endpoints: cluster.endpoints, leaseTtlFloor: 600 });
   await first.start();
@@ -420,7 +421,7 @@ test('a lease that went out with a batch which nobody heard of goes, also when a
   ]);
 });
 
-test('a lease that is made anew is kept alive also when the answer to its grant is lost', async () => {
+test('keeps a recreated lease alive even if the grant response is lost', async () => {
   await using rig = await met('w');
   const before = [grant(LEASE, 600), rig.put('k', 'v', LEASE)];
   rig.preload(before);
@@ -435,7 +436,7 @@ test('a lease that is made anew is kept alive also when the answer to its grant 
   );
 });
 
-test('stopped at any batch, each next run goes on behind what was reached', async () => {
+test('resumes after the last key written, whichever batch was interrupted', async () => {
   const count = 5_000;
   const changesOf = (rig: Rig): Change[] =>
     Array.from({ length: count }, (_, i) => rig.put(`k${String(i).padStart(5, '0')}`, `v${i}`));
@@ -457,7 +458,7 @@ test('stopped at any batch, each next run goes on behind what was reached', asyn
     const sending = rig.client.txn.bind(rig.client);
     rig.client.txn = async request => {
       sent += 1;
-      // The answer of the third request is lost with the process.
+      // The process dies before it sees the response to its third request.
       if (sent === 3 && run < 3) rig.writer.stop();
       return await sending(request);
     };
@@ -465,14 +466,15 @@ test('stopped at any batch, each next run goes on behind what was reached', asyn
     if (run < 3) await expect(seeding).rejects.toThrow();
     else compared.push((await seeding).compared);
   }
-  // Of 380 keys a batch: one in the first run, which says first what it is about to do, two in each other.
+  // A batch has 380 keys. The first run writes one batch, because it first records its intent, and
+  // the next two write two each.
   expect(compared[0]).toBeLessThanOrEqual(count - 5 * 380);
   expect(await cluster.etcdctl(['get', 'k', '--prefix', '--count-only', '-w', 'fields'])).toContain(
     `"Count" : ${count}`,
   );
 });
 
-test('keys of half a request each are seeded, also by a run that goes on between them', async () => {
+test('seeds keys that each take half a request, and resumes between them', async () => {
   const keys = ['a', 'b', 'c'].map(name => name.repeat(750_000));
   {
     await using dying = await met('first');
@@ -493,7 +495,7 @@ test('keys of half a request each are seeded, also by a run that goes on between
   expect(kvs?.map(({ key }) => String(key))).toEqual(keys);
 });
 
-test('leases that a run granted which nobody knows of any more go when they hold nothing, those of others stay', async () => {
+test('revokes empty leases left by an earlier run and keeps foreign ones', async () => {
   const [ours, leader, locked] = [0x701n, 0x702n, 0x703n];
   await using rig = new Rig({ endpoints: cluster.endpoints, leaseTtlFloor: 600, writerName: 'w' });
   for (const [id, ttl] of [

@@ -11,7 +11,7 @@ import type { Effect } from '../../../src/mirror/writer/types.ts';
 const EMPTY = '' as ByteString;
 const limits = txnLimits(128, 1_572_864, true);
 
-test('an operation takes the bytes that it is said to take, with the question whose its key is', () => {
+test('opBytes matches the encoded size of an operation, including its ownership check', () => {
   const lease = fc.constantFrom(0n, 1n, 128n, 2n ** 62n + 7n);
   const op: fc.Arbitrary<KeyOp> = fc.oneof(
     fc.record({
@@ -41,7 +41,7 @@ test('an operation takes the bytes that it is said to take, with the question wh
 });
 const EMPTY_VALUE = new Uint8Array(0);
 
-test('what a key had before a batch decides, whatever the batch has made of it', () => {
+test('decides ownership by the lease that a key had before the batch', () => {
   const key = '/p' as ByteString;
   const value = EMPTY_VALUE;
   const effects: Effect[] = [
@@ -63,7 +63,7 @@ test('what a key had before a batch decides, whatever the batch has made of it',
   expect([1, 2, 3, 4].map(after)).toEqual([[1n], [0n, 1n, 2n], [1n], [0n, 1n, 3n]]);
 });
 
-test('prefixes of a registry are whole paths', () => {
+test('matches the prefixes of a registry as whole path segments', () => {
   const filter = new KeyFilter({
     prefixes: ['/dubbo', '/dubbo2', '/s/'] as ByteString[],
     excludePrefixes: ['/dubbo/config'] as ByteString[],
@@ -89,6 +89,6 @@ test('prefixes of a registry are whole paths', () => {
     '/s/x',
     '/dubbo/configurators',
   ]);
-  // Ranges in which all of them are, each key once.
+  // These ranges cover every key exactly once.
   expect(filter.sourcePrefixes).toEqual(['/dubbo', '/s/']);
 });

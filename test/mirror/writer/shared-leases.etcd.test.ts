@@ -15,7 +15,7 @@ const programs = await binariesFor('3.6');
 const NO_LOGIN = { tls: undefined, user: undefined, password: undefined };
 
 let cluster: EtcdCluster;
-/** A client of the destination, as an application that has moved there. */
+/** A client of the destination, standing in for an application that has already moved there. */
 let client: EtcdClient;
 beforeAll(async () => {
   cluster = await EtcdCluster.start({ programs });
@@ -43,7 +43,7 @@ async function started(name: string, options: Partial<RigOptions> = {}): Promise
   return rig;
 }
 
-/** Starts a writer again on the state after one entry. */
+/** Restarts a writer with the state after one entry. */
 async function restart(rig: Rig, changes: readonly Change[]): Promise<void> {
   rig.preload(changes);
   const confirmed = { index: 1, term: 1 };
@@ -62,7 +62,7 @@ async function keysOf(id: bigint): Promise<readonly string[] | 'gone' | undefine
   return details?.granted === 0 ? 'gone' : details?.keys.toSorted();
 }
 
-test.concurrent('a lease that ends at the source takes only the keys of each pair, and goes with the last', async () => {
+test.concurrent("a revoked lease deletes only each pair's own keys, and is revoked by the last pair", async () => {
   await using a = await started('a1');
   await using b = await started('b1');
   for (const rig of [a, b]) {
@@ -74,7 +74,7 @@ test.concurrent('a lease that ends at the source takes only the keys of each pai
   expect(await keysOf(11n)).toBe('gone');
 });
 
-test.concurrent('clones: a lease that ends in one keeps the keys of the other', async () => {
+test.concurrent('a lease revoked in one of two cloned sources keeps the keys of the other', async () => {
   const renamed = (name: string) => ({ filter: { prefixes: [], destPrefix: bytes(`${name}/`) } });
   await using one = await started('one', renamed('one'));
   await using two = await started('two', renamed('two'));
@@ -102,7 +102,7 @@ test.concurrent('a keyless lease is revoked, unless another client has renewed i
   expect(await keysOf(31n)).toBe('gone');
 });
 
-test.concurrent('a lease with only foreign keys expires and is not granted again; own and keyless ones live', async () => {
+test.concurrent('a lease with only foreign keys expires and is not granted again, while own and keyless ones are renewed', async () => {
   const granted = [grant(41n, 4), grant(42n, 4), grant(43n, 4)];
   {
     await using b = await started('b4');
@@ -119,12 +119,12 @@ test.concurrent('a lease with only foreign keys expires and is not granted again
   const request = { keys: [], leases: [41n], users: [], roles: [] };
   expect(await b.writer.repair(request)).toMatchObject({ kept: 1, leasesGranted: 0 });
   expect(await keysOf(41n)).toBe('gone');
-  // A replicated key does.
+  // A replicated key does bring it back.
   await b.write([b.put('b4/late', 'x', 41n)]);
   expect(await keysOf(41n)).toEqual(['b4/late']);
 });
 
-test.concurrent('a lease that was left to others is renewed again once it carries a replicated key', async () => {
+test.concurrent('a lease with only foreign keys is renewed again once it carries a replicated key', async () => {
   await client.leaseGrant(51n, 6);
   await bind('a5/k', 51n);
   await using b = await started('b5');
@@ -135,7 +135,7 @@ test.concurrent('a lease that was left to others is renewed again once it carrie
   expect(await keysOf(51n)).toEqual(['a5/k', 'b5/k']);
 });
 
-test.concurrent('after a restart, leases that ended meanwhile keep their foreign keys', async () => {
+test.concurrent('after a restart, leases revoked during the downtime keep their foreign keys', async () => {
   const ids = [61n, 62n, 63n];
   {
     await using b = await started('b6');
@@ -178,15 +178,15 @@ test.concurrent('a longer TTL at the source recreates only leases whose keys are
   expect(await Promise.all(ids.map(keysOf))).toEqual([['b8/1'], ['a8/k', 'b8/2'], []]);
 });
 
-test.concurrent('a key that goes when another pair recreates its lease is put again', async () => {
+test.concurrent('restores a key that is deleted when another pair recreates its lease', async () => {
   await using b = await started('b9');
   await b.write([grant(91n, 9), b.put('b9/k', 'x', 91n)]);
   await client.leaseRevoke(91n);
   await client.leaseGrant(91n, 8);
-  await until(async () => String(await keysOf(91n)) === 'b9/k', 'the key to be back');
+  await until(async () => String(await keysOf(91n)) === 'b9/k', 'the key to be restored');
 });
 
-test.concurrent('a failed lookup is repeated, and never counts as an empty lease', async () => {
+test.concurrent('a failed lookup is retried and never counts as an empty lease', async () => {
   await using b = await started('b10');
   await b.write([grant(101n), b.put('b10/k', 'x', 101n)]);
   await bind('a10/k', 101n);

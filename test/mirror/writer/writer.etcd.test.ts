@@ -13,10 +13,10 @@ import { CHECKPOINT_KEY, CLUSTER_ID, Rig, type RigOptions } from './rig.ts';
 
 const releases = await releasesForLongSuites(3);
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
 
-/** Operations that 128 levels hold: 64 nested transactions of 63. */
+/** The most operations that --max-txn-ops=128 allows: 64 nested transactions of 63. */
 const FULL = 64 * 63;
 
 describe.each(releases)('etcd $version', one => {
@@ -44,7 +44,7 @@ describe.each(releases)('etcd $version', one => {
     return rig;
   }
 
-  test('the largest layout within 128 levels is one revision; one more is sent in parts', async () => {
+  test('writes the largest entry that fits in 128 operations as one revision, and splits a larger one', async () => {
     const rig = await started();
     const entry = (from: number, count: number) =>
       Array.from({ length: count }, (_, i) => rig.put(`k${from + i}`, 'v'));
@@ -65,7 +65,7 @@ describe.each(releases)('etcd $version', one => {
     expect(rig.confirmedIndexes.at(-1)).toBe(2);
   });
 
-  test('a large range delete is one operation where no other key lies, else its keys in parts', async () => {
+  test('sends a large range delete as one operation, or key by key if the range has foreign keys', async () => {
     const rig = await started();
     const keys = Array.from({ length: FULL + 1 }, (_, i) => `r${String(i).padStart(5, '0')}`);
     const range = { start: utf8ToByteString('r'), end: utf8ToByteString('s') };
@@ -86,7 +86,7 @@ describe.each(releases)('etcd $version', one => {
     expect(await reader.getAll().prefix('r').keys()).toEqual(['rather']);
     expect(rig.writer.stats.splitEntries).toBe(3);
 
-    // As many keys as ours, but one of ours is gone and the other one is not ours.
+    // The key count matches, but one replicated key is missing and one key is foreign.
     await rig.write(keys.map(key => rig.put(key, 'v')));
     await reader.delete().key(keys[3000] ?? '');
     await rig.write(
@@ -96,7 +96,7 @@ describe.each(releases)('etcd $version', one => {
     expect(await reader.getAll().prefix('r').keys()).toEqual(['rather']);
   });
 
-  test('merged into what others have, a large range delete takes nothing that they put there while it waits', async () => {
+  test('after a merge, a large range delete spares foreign keys written while it is retried', async () => {
     const rig = await started({ onNonempty: 'merge' });
     const keys = Array.from({ length: FULL + 1 }, (_, i) => `r${String(i).padStart(5, '0')}`);
     await rig.write(keys.map(key => rig.put(key, 'v')));
@@ -115,14 +115,14 @@ describe.each(releases)('etcd $version', one => {
     expect(await reader.getAll().prefix('r').keys()).toEqual(['rather']);
   });
 
-  test('an answer that is lost: written once, and it goes on', async () => {
+  test('writes a batch exactly once when its response is lost', async () => {
     await using proxy = await FaultLink.start(cluster.endpoints[0] ?? '');
     const rig = await started({ endpoints: [proxy.url] });
     await rig.write([rig.put('a', '1')]);
     const before = await versionOf(reader, CHECKPOINT_KEY);
     proxy.set({ holds: 'answers' });
     rig.submit([rig.put('a', '2')]);
-    await until(async () => (await reader.get('a').string()) === '2', 'the request has landed');
+    await until(async () => (await reader.get('a').string()) === '2', 'the request to be applied');
     proxy.reset();
     proxy.set({});
     await rig.write([rig.put('b', '3')]);
@@ -131,7 +131,7 @@ describe.each(releases)('etcd $version', one => {
     expect(await reader.get('b').string()).toBe('3');
   });
 
-  test('a transaction whose guard fails is answered with the revision at which it did', async () => {
+  test('a transaction whose guard fails returns the revision at which it failed', async () => {
     const { client } = await started();
     const [key, value] = [Buffer.from('k'), Buffer.from('v')];
     const success = [{ request_put: { key, value } }];
@@ -144,7 +144,7 @@ describe.each(releases)('etcd $version', one => {
     expect(toBigInt(next.header?.revision)).toBe(toBigInt(done.header?.revision) + 1n);
   });
 
-  test('a batch that the link is too slow for in the usual time gets more, and arrives', async () => {
+  test('extends the timeout for a batch on a slow link', async () => {
     await using link = await FaultLink.start(cluster.endpoints[0] ?? '');
     const rig = await started({ endpoints: [link.url], deadlineMs: 500 });
     await rig.write([rig.put('a', '1')]);
@@ -154,7 +154,7 @@ describe.each(releases)('etcd $version', one => {
     expect(rig.codes()).toContain('DEST_UNREACHABLE');
   });
 
-  test('a second writer takes over: the first one can write nothing more', async () => {
+  test('fences the first writer when a second one takes over', async () => {
     const first = await started({ writerName: 'first' });
     await first.write([first.put('a', '1')]);
     await using second = new Rig({ endpoints: cluster.endpoints, writerName: 'second' });
@@ -173,7 +173,7 @@ describe.each(releases)('etcd $version', one => {
     expect(await reader.getAll().prefix('').strings()).toMatchObject({ a: '1', b: '2' });
   });
 
-  test('a binary key, an empty value, a key of the size limit of a usual request', async () => {
+  test('writes a binary key, an empty value and a very long key', async () => {
     const rig = await started();
     const long = 'l'.repeat(100_000);
     await rig.write([rig.put('\u0001ÿ\u0000', new Uint8Array([0, 255])), rig.put(long, '')]);
@@ -184,9 +184,9 @@ describe.each(releases)('etcd $version', one => {
   });
 });
 
-describe('one release', () => {
+describe('on a single etcd release', () => {
   test.each(RUNS_ALL_LINES ? [2, 3, 5, 6, 10] : [2, 5])(
-    'a destination with --max-txn-ops=%i',
+    'writes to a destination with --max-txn-ops=%i',
     async maxTxnOps => {
       await using cluster = await EtcdCluster.start({
         programs,
@@ -202,7 +202,7 @@ describe('one release', () => {
     },
   );
 
-  test('limits above those of the destination end the writer, by name', async () => {
+  test("stops with a specific code if its limits exceed the destination's", async () => {
     await using cluster = await EtcdCluster.start({
       programs,
       flags: ['--max-txn-ops=10', '--max-request-bytes=20000'],
@@ -219,7 +219,7 @@ describe('one release', () => {
     expect(String(failure)).not.toContain('hidden');
   });
 
-  test('a destination without space: it waits, says so, and goes on when there is space again', async () => {
+  test('reports a full destination, waits, and continues when space is freed', async () => {
     await using cluster = await EtcdCluster.start({
       programs,
       flags: [`--quota-backend-bytes=${8 * 1024 * 1024}`],
@@ -233,10 +233,10 @@ describe('one release', () => {
           () => false,
           error => String(error).includes('space exceeded'),
         ),
-      'the alarm is raised',
+      'the NOSPACE alarm',
     );
     rig.submit([rig.put('a', '1')]);
-    await until(async () => rig.codes().includes('DEST_NOSPACE'), 'it says so');
+    await until(async () => rig.codes().includes('DEST_NOSPACE'), 'DEST_NOSPACE');
     const get = ['get', 'a', '-w=fields'];
     const answer = await cluster.etcdctl(get);
     expect(answer).toContain('"Count" : 0');
@@ -247,11 +247,11 @@ describe('one release', () => {
     expect(await cluster.etcdctl(get)).toContain('"Value" : "1"');
   });
 
-  test('a destination that calls itself corrupt: it waits, says so, and goes on when the alarm is gone', async () => {
+  test('reports a CORRUPT alarm, waits, and continues when it is disarmed', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     await using rig = new Rig({ endpoints: cluster.endpoints });
     await rig.start();
-    // etcdctl raises no alarm.
+    // etcdctl cannot raise an alarm.
     const member = new MemberClient(cluster.endpoints[0] ?? '');
     await member.call('Maintenance/Alarm', {
       action: 'Activate',
@@ -260,7 +260,7 @@ describe('one release', () => {
     });
     member.close();
     rig.submit([rig.put('a', '1')]);
-    await until(async () => rig.codes().includes('DEST_CORRUPT'), 'it says so');
+    await until(async () => rig.codes().includes('DEST_CORRUPT'), 'DEST_CORRUPT');
     const get = ['get', 'a', '--print-value-only'];
     expect(await cluster.etcdctl(get)).toBe('');
     await cluster.etcdctl(['alarm', 'disarm']);
@@ -268,7 +268,7 @@ describe('one release', () => {
     expect(await cluster.etcdctl(get)).toBe('1\n');
   });
 
-  test('the first of two endpoints is dead; the second one dies and comes back', async () => {
+  test('skips a dead endpoint and survives a restart of the other', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     await using rig = new Rig({
       endpoints: [`http://127.0.0.1:${await freePort()}`, ...cluster.endpoints],
@@ -277,13 +277,13 @@ describe('one release', () => {
     await rig.write([rig.put('a', '1')]);
     await cluster.members[0]?.stop('SIGKILL');
     rig.submit([rig.put('a', '2')]);
-    await until(async () => rig.codes().includes('DEST_UNREACHABLE'), 'it notices');
+    await until(async () => rig.codes().includes('DEST_UNREACHABLE'), 'DEST_UNREACHABLE');
     cluster.members[0]?.start();
     await rig.confirmAll();
     expect(await cluster.etcdctl(['get', 'a', '--print-value-only'])).toBe('2\n');
   });
 
-  test('its leader hands over to a member that does not answer: it waits, and goes on', async () => {
+  test('retries while the leader transfers leadership to an unresponsive member', async () => {
     await using cluster = await EtcdCluster.start({ programs, size: 3 });
     const leader = await cluster.leader();
     const next = cluster.members.find(member => member !== leader);
@@ -294,16 +294,16 @@ describe('one release', () => {
     next?.signal('SIGSTOP');
     const move = ['move-leader', toBigInt(id).toString(16), '--command-timeout=1s'];
     const moved = cluster.etcdctl(move, undefined, [leader.clientUrl]).catch(String);
-    // Each proposal is dropped meanwhile.
+    // The leader drops all proposals during the transfer.
     await until(async () => {
       await rig.write([rig.put('a', '1')]);
       return rig.codes().includes('DEST_UNREACHABLE');
-    }, 'a batch is refused, and lands');
+    }, 'a batch to be refused and then applied');
     next?.signal('SIGCONT');
     await moved;
   });
 
-  test('compaction is mirrored at the revision of the batch that holds it', async () => {
+  test('mirrors a compaction at the destination revision of the matching batch', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     await using rig = new Rig({ endpoints: cluster.endpoints });
     await rig.start();
@@ -314,7 +314,7 @@ describe('one release', () => {
         await rig.write([rig.put('a', String(i))]);
         revisions.push(Number((await reader.get('a').exec()).kvs[0]?.mod_revision));
       }
-      // The entries left the source at the revisions 2 to 5.
+      // The entries have source revisions 2 to 5.
       await rig.write([{ kind: 'compact', revision: 4 }]);
       const at = (i: number) =>
         reader
@@ -327,7 +327,7 @@ describe('one release', () => {
             () => false,
             error => String(error).includes('compacted'),
           ),
-        'it is compacted',
+        'the compaction',
       );
       expect(await at(2)).toBe('2');
     } finally {
@@ -335,7 +335,7 @@ describe('one release', () => {
     }
   });
 
-  test('a destination that is not empty: refused, merged, pruned inside what is replicated', async () => {
+  test('refuses a non-empty destination, and with prune deletes only within the replicated range', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     for (const key of ['/a/foreign', '/a/tmp/kept', '/b/kept', '__etcd_syncer__/1']) {
       await cluster.etcdctl(['put', key, 'v']);
@@ -372,7 +372,7 @@ describe('one release', () => {
     ]);
   });
 
-  test('written with another filter: refused, merged and pruned after a comparison, never without the source', async () => {
+  test('after a filter change, refuses to start unless merging, which needs the source and a comparison', async () => {
     await using cluster = await EtcdCluster.start({ programs });
     const { endpoints } = cluster;
     const local = { clusterId: CLUSTER_ID, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };

@@ -46,7 +46,7 @@ function writerTo(
   });
 }
 
-test('batches that overtake each other or get lost leave nothing out and nothing twice, in order', async () => {
+test('applies every batch once and in order when requests are reordered or lost', async () => {
   const fate = fc.constantFrom<Fate>(
     ...(['answered', 'answered', 'overtaken', 'overtaken', 'late', 'repeated'] as const),
   );
@@ -78,7 +78,7 @@ test('batches that overtake each other or get lost leave nothing out and nothing
   );
 }, 60_000);
 
-test('after --auth=skip users and roles are compared, also when a promotion without the source was refused in between', async () => {
+test('compares users and roles after --auth=skip is dropped, even after a refused offline promotion', async () => {
   const destination = new FakeDestination();
   const auth = {} as AuthWriter;
   await writerTo(destination).open(LOCAL);
@@ -90,7 +90,7 @@ test('after --auth=skip users and roles are compared, also when a promotion with
   expect(next.checkpoint).toMatchObject({ seeding: { base: 'destination' }, skipsAuth: false });
 });
 
-test('without the source nothing is pruned, and the note that keys of others are there stays', async () => {
+test('never prunes without the source, and keeps the record that foreign keys exist', async () => {
   const destination = new FakeDestination();
   await writerTo(destination, [], { onNonempty: 'merge' }).open(LOCAL);
   const promoting = writerTo(destination, [], { onNonempty: 'prune' });
@@ -101,7 +101,7 @@ test('without the source nothing is pruned, and the note that keys of others are
   expect(next.checkpoint).toMatchObject({ seeding: { base: 'destination' }, keepsForeign: false });
 });
 
-test('other prefixes than before: told once that what they leave out stays', async () => {
+test('warns once after a prefix change that keys outside the new prefixes remain', async () => {
   const destination = new FakeDestination();
   await writerTo(destination).open(LOCAL);
   const lines: string[] = [];
@@ -121,7 +121,7 @@ test('other prefixes than before: told once that what they leave out stays', asy
   expect(lines).toEqual([expect.stringContaining('delete them by hand')]);
 });
 
-test('what is asked for while something else waits for its turn has its own', async () => {
+test('runs concurrent requests one after the other', async () => {
   const writer = writerTo(new FakeDestination());
   await writer.open(LOCAL);
   const promoted = {
@@ -148,7 +148,7 @@ function bytesOf(index: number): Uint8Array {
   return Buffer.from(String(index));
 }
 
-test('what is asked of a writer that was stopped is turned down', async () => {
+test('rejects requests after it has stopped', async () => {
   const writer = writerTo(new FakeDestination());
   await writer.open(LOCAL);
   writer.stop();
@@ -165,13 +165,13 @@ test('what is asked of a writer that was stopped is turned down', async () => {
   await expect(writer.promote({ index: 1, term: 1 }, 1, promoted)).rejects.toThrow('aborted');
 });
 
-test('a lease that is lost while others are brought back at the start has its turn after them', async () => {
+test('restores a lease that is lost during startup after the ones already being restored', async () => {
   const destination = new FakeDestination();
   const granted: bigint[] = [];
   const leaseGrant = async (id: bigint, ttl: number) => {
     granted.push(id);
     if (granted.length === 1) writer.leaseLost(1n);
-    // The one that is lost meanwhile would take longer than those that it met.
+    // The lease that is lost in the meantime takes longer to grant than the earlier ones.
     await sleep(granted.length * 20);
     return { id, ttl };
   };
@@ -189,7 +189,7 @@ test('a lease that is lost while others are brought back at the start has its tu
   expect(writer.consistent).toBe(true);
 });
 
-test('when a revocation fails, those that were done are not asked for again', async () => {
+test('does not repeat completed revocations when one fails', async () => {
   const destination = new FakeDestination();
   const asked: bigint[] = [];
   const leaseRevoke = async (id: bigint) => {
@@ -209,11 +209,11 @@ test('when a revocation fails, those that were done are not asked for again', as
   writer.stop();
   await running;
   expect(new Set(asked)).toEqual(new Set(ids));
-  // Those that were under way when one failed, at most.
+  // Only those in flight at the time of the failure may be repeated.
   expect(asked.length - ids.length).toBeLessThanOrEqual(64);
 });
 
-test('leases of an old state are kept alive until the new one is there, and then those that it lacks are not', async () => {
+test('keeps the leases of an old state alive until the new state replaces them', async () => {
   const destination = new FakeDestination();
   const there = [1, 2, 3].map(ID => ({ ID }));
   Object.assign(destination, { leases: async () => ({ leases: there }) });
@@ -240,7 +240,7 @@ test('leases of an old state are kept alive until the new one is there, and then
   await running;
 });
 
-test('a destination that is away is noticed within a minute, though the source is quiet', async () => {
+test('notices an unreachable destination within a minute even if the source is idle', async () => {
   vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const destination = new FakeDestination();
@@ -252,7 +252,7 @@ test('a destination that is away is noticed within a minute, though the source i
   });
   await writer.open(LOCAL);
   const running = writer.run();
-  // Nothing for the destination: the checkpoint stays behind for now.
+  // The entry has no effects, so the checkpoint is not written yet.
   writer.submit({ position: { index: 7, term: 1 }, revision: 3, effects: [] });
   await vi.waitFor(() => expect(confirmed).toEqual([7]));
   expect(writer.checkpoint?.index).toBe(0);

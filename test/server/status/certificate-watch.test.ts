@@ -10,7 +10,7 @@ import { Authority, CertificateFolder } from '../../kit/certs.ts';
 
 const DAY_MS = 86_400_000;
 
-test('of a chain the first end counts, of several authorities the last', async () => {
+test('uses the earliest expiry in a certificate chain and the latest in a CA bundle', async () => {
   using certs = new CertificateFolder();
   const authority = await Authority.create('the authority');
   const [long, short] = [
@@ -19,7 +19,7 @@ test('of a chain the first end counts, of several authorities the last', async (
   ];
   const cert = certs.write('chain.crt', long.cert + short.cert);
   const ca = certs.write('ca.crt', short.cert + long.cert);
-  // A file that serves several sides is told once.
+  // A file that is used for several connections is reported once.
   const ends = await endsOfFiles([{ cert, ca }, { cert }, {}]);
   expect(ends.map(({ at, subject }) => [at, subject]).toSorted()).toEqual([
     [ca, 'CN=long'],
@@ -27,7 +27,7 @@ test('of a chain the first end counts, of several authorities the last', async (
   ]);
 });
 
-test('ends are metrics of what is in use now, and those that are near stand in the log once a day', async () => {
+test('exports the expiry of the certificates in use, and logs those that expire soon once a day', async () => {
   using certs = new CertificateFolder();
   const authority = await Authority.create('the authority');
   const ours = await certs.issue(authority, 'ours', { name: 'ours', days: 35 });
@@ -65,7 +65,7 @@ test('ends are metrics of what is in use now, and those that are near stand in t
     [`file="${ours.cert}"`, 35],
     [`url="${url}"`, 9],
   ]);
-  // What ends soon is among the checks of the start.
+  // Nothing is logged yet, because the startup checks already report certificates that expire soon.
   expect(lines).toEqual([]);
 
   await watch.look(now + 1.1 * DAY_MS);
@@ -79,13 +79,13 @@ test('ends are metrics of what is in use now, and those that are near stand in t
     expect.stringMatching(/ends in 2 days/),
   ]);
 
-  // Renewed, and the member has left the source.
+  // The local certificate is renewed, and the member leaves the source.
   await certs.issue(authority, 'ours', { name: 'ours', days: 80 });
   members = [];
   await watch.look(now + 6.3 * DAY_MS);
   expect(await exported()).toEqual([[`file="${ours.cert}"`, 80]]);
 
-  // A file that can't be read takes no alert away.
+  // An unreadable file keeps its last metric, so that an alert does not clear.
   certs.write('ours.crt', 'half');
   await watch.look(now + 6.4 * DAY_MS);
   expect(await exported()).toEqual([[`file="${ours.cert}"`, 80]]);

@@ -3,7 +3,7 @@ import { statusOf } from '../../../src/server/status/status-of.ts';
 
 const EMPTY = statusOf('replicating', 1, [], undefined);
 
-/** What a replicator says that follows a source of one member, with nothing under way. */
+/** The status of an idle process that follows a single-member source. */
 export const FOLLOWING: Status = {
   ...EMPTY,
   source: {

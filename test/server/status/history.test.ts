@@ -12,7 +12,7 @@ const IDLE: Reading = {
 };
 const UNIX = 1_800_000_000;
 
-/** A reading each second. */
+/** Records one reading per second. */
 function record(readings: readonly Partial<Reading>[]): History {
   const history = new History();
   readings.forEach((reading, i) => {
@@ -22,7 +22,7 @@ function record(readings: readonly Partial<Reading>[]): History {
 }
 
 describe('history', () => {
-  test('a point has the worst lag of its five seconds and their mean throughput', () => {
+  test('a point holds the maximum lag and the mean throughput of its five seconds', () => {
     const history = record([
       { entries: 0, lagEntries: 1 },
       { entries: 100, lagSeconds: 0.5 },
@@ -48,7 +48,7 @@ describe('history', () => {
     });
   });
 
-  test('throughput is that of the last ten seconds', () => {
+  test('throughput is averaged over the last ten seconds', () => {
     const busyThenIdle = Array.from({ length: 30 }, (_, i) => ({ entries: Math.min(i, 15) * 10 }));
     expect(record(busyThenIdle.slice(0, 15)).throughput.entries_per_second).toBe(10);
     expect(record(busyThenIdle.slice(0, 21)).throughput.entries_per_second).toBe(5);
@@ -56,7 +56,7 @@ describe('history', () => {
     expect(record([]).throughput.entries_per_second).toBe(0);
   });
 
-  test('counters that begin again, with another seat, make no throughput below zero', () => {
+  test('throughput is not negative when a new learner resets the counters', () => {
     const history = record(Array.from({ length: 40 }, (_, i) => ({ entries: (i % 17) * 1_000 })));
     expect(history.since(0).points.length).toBeGreaterThan(3);
     for (const point of history.since(0).points) {
@@ -64,7 +64,7 @@ describe('history', () => {
     }
   });
 
-  test('whatever is noted, an hour is kept and no more, in order', () => {
+  test('keeps at most one hour of points, in order, for any readings', () => {
     const step = fc.record({ ms: fc.integer({ min: 1, max: 60_000 }), entries: fc.nat() });
     fc.assert(
       fc.property(fc.array(step, { minLength: 900, maxLength: 1_500 }), steps => {
@@ -84,7 +84,7 @@ describe('history', () => {
     );
   });
 
-  test('who asks again gets what is new', () => {
+  test('returns only the points after the given time', () => {
     const history = record(Array.from({ length: 31 }, () => ({})));
     const first = history.since(0).points;
     expect(first).toHaveLength(6);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { StallDetector, type StallSample } from '../../../src/server/status/stall.ts';
 
-/** The seconds at which a stall begins and ends. */
+/** Returns the seconds at which a stall begins or ends. */
 function changes(seconds: number, sampleAt: (second: number) => Partial<StallSample>): number[] {
   const detector = new StallDetector();
   const idle = { waitingFor: 'source', confirmed: 7, work: 0, snapshot: undefined } as const;
@@ -14,24 +14,24 @@ function changes(seconds: number, sampleAt: (second: number) => Partial<StallSam
   return found;
 }
 
-test('a stall begins 20 s after the last progress, and ends with the next', () => {
+test('a stall begins 20 s after the last progress and ends when progress resumes', () => {
   expect(changes(40, second => ({ confirmed: second < 30 ? 7 : 8 }))).toEqual([20, 30]);
 });
 
-test('an idle source is no stall, and the time counts from its next write', () => {
+test('an idle source is not a stall, and the timer starts at its next write', () => {
   expect(changes(200, second => (second <= 100 ? { waitingFor: undefined } : {}))).toEqual([120]);
 });
 
-test('parts of one large entry are progress', () => {
+test('writing part of a large entry counts as progress', () => {
   expect(changes(200, second => ({ work: Math.floor(second / 10) }))).toEqual([]);
 });
 
-test('a slow snapshot is no stall until it stops', () => {
+test('a slow snapshot is not a stall until it stops advancing', () => {
   const snapshot = (second: number) => ({ step: 'receiving', done: Math.min(second, 500) });
   expect(changes(700, second => ({ snapshot: snapshot(second) }))).toEqual([620]);
 });
 
-test('snapshots that keep starting over are a stall', () => {
+test('a snapshot that keeps restarting is a stall', () => {
   const snapshot = (second: number) =>
     second % 10 < 8 ? { step: 'receiving', done: second % 10 } : undefined;
   expect(changes(100, second => ({ snapshot: snapshot(second) }))).toEqual([28]);

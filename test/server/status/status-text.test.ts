@@ -23,7 +23,7 @@ const BUSY: Status = {
   last_errors: [{ at: '2026-01-01T00:00:01.000Z', code: 'DEST_UNREACHABLE', message: 'away' }],
 };
 
-describe('status for people', () => {
+describe('the human-readable status', () => {
   const verdict = {
     state: 'bad',
     text: 'The destination takes no writes',
@@ -33,7 +33,7 @@ describe('status for people', () => {
     action: 'Compact, defragment, then disarm the alarm.',
   } as const;
 
-  test('begins with what is wrong and what to do, in lines that fit', () => {
+  test('starts with the problem and the advice, wrapped to the terminal width', () => {
     const text = formatStatus({ ...BUSY, verdict }, { columns: 60 });
     expect(text.split('\n').slice(0, 6)).toEqual([
       '✗ The destination takes no writes',
@@ -47,13 +47,13 @@ describe('status for people', () => {
     expect(formatStatusLine({ ...BUSY, verdict })).toMatch(/^The destination takes no writes: /);
   });
 
-  test('one line has what is asked for first', () => {
+  test('fits the most important figures on one line', () => {
     expect(formatStatusLine(BUSY)).toBe(
       'replicating  two, standby: one writes (http://one)  lag 123,456 entries, 190.7 MiB, 3.250 s  100,000 entries/s, 50.0 MiB/s  confirmed 90112  last error DEST_UNREACHABLE 2026-01-01T00:00:01.000Z',
     );
   });
 
-  test('what is wrong is said, what is not there is not', () => {
+  test('reports problems and omits figures that are not available', () => {
     const line = formatStatusLine({
       ...EMPTY,
       destination: { ...EMPTY.destination, blocked: true, consistent: false },
@@ -63,12 +63,12 @@ describe('status for people', () => {
     );
   });
 
-  test('that the leader is not heard is said, though other members have streams', () => {
+  test('reports a silent leader even though other members have streams', () => {
     const silent: Status = { ...BUSY, source: { ...BUSY.source, silent_seconds: 61.2 } };
     expect(formatStatusLine(silent)).toContain('NOTHING heard of the source for 61 s');
   });
 
-  test('that no member reaches us is said, though we reach them', () => {
+  test('reports that no member can connect to the peer URL, even though outbound streams work', () => {
     const [peer] = BUSY.source.peers;
     if (peer === undefined) throw new Error('no peer');
     const peers = [{ ...peer, servedMessageStream: false }];
@@ -78,7 +78,7 @@ describe('status for people', () => {
     expect(formatStatus(BUSY)).not.toContain('NO member');
   });
 
-  test('a status of an older release is shown by its configuration', () => {
+  test('infers the configuration from the status of an older release', () => {
     const [peer] = BUSY.source.peers;
     if (peer === undefined) throw new Error('no peer');
     const watched = { ...BUSY, watch: { comparisons: 0, all_leases: true, auth: true } };
@@ -92,11 +92,11 @@ describe('status for people', () => {
     );
   });
 
-  test('there are no figures before the source is open', () => {
+  test('shows no figures before the source is open', () => {
     expect(formatStatus({ ...EMPTY, phase: 'seating' })).toBe('phase  seating');
   });
 
-  test('the table has a row for the check, and for who writes', () => {
+  test('has rows for the last check and the active instance', () => {
     expect(formatStatus(BUSY)).toMatch(/^check +2026.*, 1,000,000 keys: nothing differs$/m);
     expect(formatStatus(BUSY)).toMatch(/^replica +two, standby: one writes/m);
     const failed: Status = {
@@ -118,7 +118,7 @@ describe('status for people', () => {
     [1_024, '1.0 KiB'],
     [1_048_575, '1.0 MiB'],
     [2 ** 60, '1024.0 PiB'],
-  ])('%d bytes', (bytes, text) => {
+  ])('formats %d bytes', (bytes, text) => {
     expect(formatBytes(bytes)).toBe(text);
   });
 

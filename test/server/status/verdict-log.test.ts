@@ -8,7 +8,7 @@ import { FOLLOWING } from './example-status.ts';
 const fine = FOLLOWING;
 const blocked: Status = { ...fine, destination: { ...fine.destination, blocked: true } };
 
-/** What is logged when the status of each second is as given. */
+/** Returns the lines that are logged for one status per second. */
 function linesOf(seconds: readonly Status[]): string[] {
   const lines: string[] = [];
   const note = (_: object, text: string): number => lines.push(text);
@@ -24,18 +24,18 @@ function linesOf(seconds: readonly Status[]): string[] {
 const lasting = (status: Status, seconds: number): Status[] =>
   Array.from({ length: seconds }, () => status);
 
-test('trouble has one line when it begins and one when it is over', () => {
+test('logs one line when a problem begins and one when it ends', () => {
   expect(linesOf([...lasting(fine, 10), ...lasting(blocked, 600), ...lasting(fine, 10)])).toEqual([
     'The destination takes no writes',
     'all is well again, after 10.0 min: The destination follows the source',
   ]);
 });
 
-test('trouble of seconds has none', () => {
+test('does not log a problem that lasts only a few seconds', () => {
   expect(linesOf([fine, ...lasting(blocked, 4), ...lasting(fine, 10)])).toEqual([]);
 });
 
-test('each hour a line says that the process lives', () => {
+test('logs a liveness line every hour', () => {
   expect(linesOf(lasting(fine, 7_300))).toEqual([
     'still here: The destination follows the source',
     'still here: The destination follows the source',

@@ -9,14 +9,14 @@ import { FOLLOWING } from './example-status.ts';
 
 const AT_MS = Date.parse('2026-01-01T03:00:00.000Z');
 
-/** What a first look says. */
+/** The verdict for a status with no earlier samples. */
 const verdictOf = (status: Status) => new VerdictWatch().verdictOf(status, AT_MS);
 
 describe('the verdict', () => {
   const fine = FOLLOWING;
   const base = statusOf('replicating', 1, [], undefined);
 
-  test('is good when nothing waits for long', () => {
+  test('is good when the lag is small', () => {
     expect(verdictOf(fine)).toEqual({
       state: 'good',
       text: 'The destination follows the source',
@@ -26,7 +26,7 @@ describe('the verdict', () => {
     expect(detail).toBe('1 entry is on the way, the oldest for 3 ms.');
   });
 
-  test('allows two heartbeat intervals of silence where the source has a long one', () => {
+  test('allows two heartbeat intervals of silence when the source has a long interval', () => {
     const stateAt = (silent_seconds: number): string =>
       verdictOf({ ...fine, source: { ...fine.source, silent_seconds, heartbeat_seconds: 15 } })
         .state;
@@ -35,40 +35,40 @@ describe('the verdict', () => {
 
   test.each<[string, Partial<Status>, string]>([
     ['no stream, though the lag is 0', { source: base.source }, 'bad'],
-    ['the leader is not heard', { source: { ...fine.source, silent_seconds: 40 } }, 'bad'],
+    ['a silent leader', { source: { ...fine.source, silent_seconds: 40 } }, 'bad'],
     ['a lag of 6 s', { lag: { entries: 5, bytes: 5, seconds: 6 } }, 'warning'],
     ['a lag of 31 s', { lag: { entries: 5, bytes: 5, seconds: 31 } }, 'bad'],
     [
-      'no writes, though the lag is 0',
+      'blocked writes, though the lag is 0',
       { destination: { ...base.destination, blocked: true } },
       'bad',
     ],
-    ['half a transaction', { destination: { ...base.destination, consistent: false } }, 'warning'],
+    ['a partly written transaction', { destination: { ...base.destination, consistent: false } }, 'warning'],
     ['differences', { check: { at: '', keys: 1, differences: 1, seconds: 1 } }, 'warning'],
     [
-      'held changes',
+      'held auth changes',
       { auth_held: [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }] },
       'warning',
     ],
-    ['nobody writes', { phase: 'standby' }, 'bad'],
+    ['no active instance', { phase: 'standby' }, 'bad'],
   ])('is not good with %s', (_, change, state) => {
     expect(verdictOf({ ...fine, ...change }).state).toBe(state);
   });
 
-  test('in replica mode, says that members wait for a database', () => {
+  test('reports members that are waiting for a snapshot in replica mode', () => {
     const members = [{ id: 'a', state: 'installing', index: 0 }];
     const replica = { term: 1, leading: true, index: 9, committed: 0, compared: 0, members };
     const { state, text } = verdictOf({ ...fine, phase: 'catching-up', replica });
     expect([state, text]).toEqual(['warning', expect.stringContaining('A database')]);
   });
 
-  test('goes by `connected` where the status has it', () => {
+  test('relies on `connected` when the status has it', () => {
     const source = { ...fine.source, connected: false };
     expect(verdictOf({ ...fine, source }).state).toBe('bad');
     expect(verdictOf({ ...fine, source: { ...base.source, connected: true } }).state).toBe('good');
   });
 
-  test('names differences before held changes of users', () => {
+  test('ranks check differences above held auth changes', () => {
     const check = { at: '', keys: 9, differences: 2, seconds: 1 };
     const auth_held = [{ code: 'AUTH_HELD', what: '', subject: '', since: '' }];
     const { text, detail } = verdictOf({ ...fine, check, auth_held });
@@ -76,7 +76,7 @@ describe('the verdict', () => {
     expect(detail).toContain('are held');
   });
 
-  test('while catching up, a dead side is a fault except in the first seconds', () => {
+  test('treats an unreachable cluster as a fault while catching up, except just after startup', () => {
     const dead: Status = { ...fine, phase: 'catching-up', source: base.source };
     const starting = new VerdictWatch();
     const states = [0, 9_000, 11_000].map(ms => starting.verdictOf(dead, AT_MS + ms).state);
@@ -86,7 +86,7 @@ describe('the verdict', () => {
     expect(running.verdictOf(dead, AT_MS + 1).state).toBe('bad');
   });
 
-  test('a full queue is not blamed on the ZooKeeper ensemble, from which it disconnects', () => {
+  test('blames a full queue on the destination, although it disconnects from ZooKeeper', () => {
     const source = { ...fine.source, kind: 'zookeeper', connected: false } as const;
     expect(verdictOf({ ...fine, source, log_full: true })).toMatchObject({
       state: 'bad',
@@ -96,12 +96,12 @@ describe('the verdict', () => {
     });
   });
 
-  test('tells of keys that are not replicated by design, and is good all the same', () => {
+  test('mentions v2 keys, which are not replicated by design, and stays good', () => {
     const { state, detail } = verdictOf({ ...fine, v2_keys: { writes: 1 } });
     expect([state, detail]).toEqual(['good', expect.stringContaining('v2 API')]);
   });
 
-  test('tells of a low revision, which is no fault', () => {
+  test('mentions a low destination revision and stays good', () => {
     const detailOf = (revision_state?: 'high' | 'overtaken' | 'low'): string => {
       const destination = { ...fine.destination, revision_state };
       const { state, detail } = verdictOf({ ...fine, destination });
@@ -111,13 +111,13 @@ describe('the verdict', () => {
     for (const low of ['low', 'overtaken'] as const) {
       expect(detailOf(low)).toContain('DEST_REVISION_LOW');
     }
-    // An earlier release tells nothing.
+    // The status of an earlier release has no `revision_state`.
     for (const other of ['high', undefined] as const) {
       expect(detailOf(other)).not.toContain('revision');
     }
   });
 
-  test('of a standby is good only when it follows the writer', () => {
+  test('is good for a passive instance only when it follows the active one', () => {
     const writer = { name: 'one', url: 'http://one' };
     const ha = { role: 'standby', replica: 'two', writer, takeovers: 0 } as const;
     const standby = { warm: true, durable: 9, confirmed: 9, lag_entries: 0 };
@@ -135,21 +135,21 @@ describe('the verdict', () => {
   });
 
   test.each([
-    ['of this process', 'done', false, 'good'],
-    ['of an earlier one that is gone on with', 'settling leases', true, 'good'],
-    ['of long ago', 'done', true, 'warning'],
-  ] as const)('after a promotion %s', (_, step, promoted_before, state) => {
+    ['by this process', 'done', false, 'good'],
+    ['resumed from an earlier process', 'settling leases', true, 'good'],
+    ['that an earlier process completed', 'done', true, 'warning'],
+  ] as const)('reflects a promotion %s', (_, step, promoted_before, state) => {
     const promotion = { step, promoted_before } as PromotionStatus;
     expect(verdictOf({ ...fine, phase: 'promoted', promotion }).state).toBe(state);
   });
 
-  test.each(PHASES)('has words for the phase %s', phase => {
+  test.each(PHASES)('describes the phase %s in words', phase => {
     const { text } = verdictOf({ ...fine, phase });
     expect(text).not.toBe(phase);
     expect(text.length).toBeGreaterThan(6);
   });
 
-  describe('of trouble', () => {
+  describe('during a problem', () => {
     const error = (at: string, code: string) => ({
       at: `2026-01-01T${at}.000Z`,
       code,
@@ -157,7 +157,7 @@ describe('the verdict', () => {
     });
     const blocked = { ...fine, destination: { ...base.destination, blocked: true } };
 
-    test('says since when, what is behind it, and what to do', () => {
+    test('reports the start time, the cause and what to do', () => {
       const watch = new VerdictWatch();
       watch.verdictOf(fine, AT_MS - 60_000);
       const last_errors = [error('02:59:58', 'DEST_NOSPACE')];
@@ -173,7 +173,7 @@ describe('the verdict', () => {
       expect(watch.verdictOf(fine, AT_MS + 400_000)).not.toHaveProperty('since');
     });
 
-    test('blames no error that is older, and none of the other side', () => {
+    test('does not blame an earlier error or an error from the other cluster', () => {
       const source = { ...fine.source, silent_seconds: 40 };
       const last_errors = [
         error('02:50:00', 'SOURCE_UNREACHABLE'),
@@ -183,11 +183,11 @@ describe('the verdict', () => {
       expect(verdict).not.toHaveProperty('code');
       expect(verdict.since).toBe('2026-01-01T02:59:20.000Z');
       expect(verdict.action).toContain('promote --accept-loss --dry-run');
-      // Next to the standby etcdctl would ask that.
+      // Without --endpoints, etcdctl on a standby host would query the standby.
       expect(verdict.action).toContain('--endpoints=SOURCE');
     });
 
-    test('a certificate may be behind a destination that takes no writes', () => {
+    test('can blame blocked writes on an expired certificate', () => {
       const last_errors = [error('02:59:59', 'TLS_EXPIRED')];
       expect(verdictOf({ ...blocked, last_errors })).toMatchObject({
         code: 'TLS_EXPIRED',
@@ -195,7 +195,7 @@ describe('the verdict', () => {
       });
     });
 
-    test('after a cut-over there is none, whatever stood in its way', () => {
+    test('is good after a promotion, despite errors that blocked it earlier', () => {
       const last_errors = [error('02:59:59', 'PROMOTE_SOURCE_WRITTEN')];
       expect(verdictOf({ ...fine, phase: 'promoted', last_errors })).toEqual({
         state: 'good',

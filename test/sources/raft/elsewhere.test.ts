@@ -3,7 +3,7 @@ import { elsewhere } from '../../../src/sources/raft/elsewhere.ts';
 
 const DEFAULT = 'http://localhost:2380';
 
-/** A cluster of one, as who was started with etcd's defaults says it. */
+/** A one-member cluster, as reported by an etcd started with default flags. */
 function cluster(name: string, clientUrl: string, peerUrl = DEFAULT) {
   const member = { id: 7n, name, peerUrls: [peerUrl], clientUrls: [clientUrl], isLearner: false };
   return { clusterId: 1n, members: [member] };
@@ -13,15 +13,15 @@ const SOURCE = cluster('source', 'http://10.0.0.1:2379');
 const sides = { listed: SOURCE, endpoints: ['http://127.0.0.1:2379'], sourcePeers: [] };
 
 test.each([
-  ['another name', cluster('standby', 'http://10.0.0.1:2379')],
-  ['other client URLs', cluster('source', 'http://10.1.0.1:2379')],
-])('whoever answers at a peer URL and has %s is another server', (_, view) => {
+  ['a different name', cluster('standby', 'http://10.0.0.1:2379')],
+  ['different client URLs', cluster('source', 'http://10.1.0.1:2379')],
+])('treats a server at a peer URL as a different server if it has %s', (_, view) => {
   const found = elsewhere({ ...sides, views: [view] });
   expect(found).toMatchObject({ code: 'PEER_ELSEWHERE' });
   expect(found?.message).toContain('etcdctl member update 7 --peer-urls=http://HOST:2380 ');
 });
 
-test('what contradicts nothing is the source: itself, one of several, one that has just joined', () => {
+test('accepts consistent answers: the source itself, one match among several, or a member that just joined', () => {
   const other = cluster('standby', 'http://10.1.0.1:2379');
   const young = { ...SOURCE, members: SOURCE.members.map(member => ({ ...member, name: '' })) };
   for (const views of [[SOURCE], [other, SOURCE], [young]])
@@ -35,7 +35,7 @@ test('what contradicts nothing is the source: itself, one of several, one that h
   expect(elsewhere({ ...far, listed: two, views: [two] })).toBeUndefined();
 });
 
-test('two with the same defaults are told by the address: loopback leads to us, unless it was given as a tunnel', () => {
+test('tells two default clusters apart by address: a loopback peer URL is local, unless it is configured as a tunnel', () => {
   const both = cluster('default', 'http://localhost:2379');
   const far = { listed: both, views: [both], endpoints: ['10.0.0.1:2379'], sourcePeers: [] };
   expect(elsewhere(far)).toMatchObject({ code: 'PEER_ELSEWHERE' });

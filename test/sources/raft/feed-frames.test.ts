@@ -40,8 +40,8 @@ function decode(chunks: readonly Buffer[]): FeedFrame[] {
   return chunks.flatMap(chunk => decoder.push(chunk));
 }
 
-describe('the stream of a writer', () => {
-  test('comes back, however it is cut', () => {
+describe("the active instance's log stream", () => {
+  test('round-trips however it is split into chunks', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(STREAM.length)), cuts => {
         const at = [0, ...cuts.toSorted((a, b) => a - b), STREAM.length];
@@ -51,7 +51,7 @@ describe('the stream of a writer', () => {
     );
   });
 
-  test('with any byte changed is refused, or waits for more than is there', () => {
+  test('is rejected or stays incomplete when any byte is corrupted', () => {
     for (let at = 0; at < STREAM.length; at += 1) {
       const changed = Buffer.from(STREAM);
       changed[at] = (changed[at] ?? 0) ^ 0x40;
@@ -66,13 +66,13 @@ describe('the stream of a writer', () => {
     }
   });
 
-  test('says how long a frame is before memory is taken for it', () => {
+  test('is rejected on an oversized frame length, before memory is allocated', () => {
     const huge = Buffer.alloc(9);
     huge.writeUInt32BE(600 * 1024 * 1024, 0);
     expect(() => decode([huge])).toThrow(/a frame of 629145600 bytes/);
   });
 
-  test('without a number in its positions is refused', () => {
+  test('is rejected when a positions frame lacks a number', () => {
     const { commit: _, ...rest } = POSITIONS;
     expect(() => decode([positionsFrame(rest as FeedPositions)])).toThrow(/without a number/);
   });

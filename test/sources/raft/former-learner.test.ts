@@ -7,12 +7,15 @@ vi.mock('../../../src/base/util/pause.ts', () => ({ pause: async () => undefined
 
 const [CLUSTER, FORMER, PRESENT] = [0xabcn, 5n, 6n];
 
-/** Status and text by which a member refuses the former seat, and whom it lists; 'away' = it does not answer. */
+/**
+ * The status and text with which a member rejects the former learner, and the member ID it lists.
+ * 'away' means no response.
+ */
 type Said = 'away' | readonly [status: number, text: string, lists: bigint];
 const REMOVED: Said = [410, 'removed member', PRESENT];
 const STRANGER: Said = [404, 'error sender not found', PRESENT];
 
-/** Asks members of which each says one thing after the other. */
+/** Runs the check against fake members, each of which gives its replies in order. */
 async function ask(members: readonly (readonly Said[])[]): Promise<void> {
   const rounds = members.map(() => -1);
   const get: PeerHttp['get'] = async (url, headers = {}) => {
@@ -27,7 +30,7 @@ async function ask(members: readonly (readonly Said[])[]): Promise<void> {
       return { status: 200, clusterId: CLUSTER.toString(16), body };
     }
     expect(pathname).toBe(`/raft/stream/message/${FORMER}`);
-    // With the one a member would open a stream, with the other it would dial us.
+    // X-Raft-To would make the member open a stream, and X-PeerURLs would make it dial the learner.
     expect([headers['X-Raft-To'], headers['X-PeerURLs']]).toEqual([undefined, '']);
     return { status, clusterId: undefined, body: Buffer.from(`${text}\n`) };
   };
@@ -42,21 +45,21 @@ async function ask(members: readonly (readonly Said[])[]): Promise<void> {
 }
 
 test.each<[string, (readonly Said[])[]]>([
-  ['has removed it', [[REMOVED]]],
-  ['still lists it', [[[404, 'error sender not found', FORMER]]]],
-  ['talks to it', [[[412, 'to field mismatch', PRESENT]]]],
-  ['has not heard of the present one either', [[[404, 'error sender not found', 7n]]]],
-  ['is behind something that does not know the question', [[[404, 'page not found', PRESENT]]]],
-  ['has just joined, and knows it at the second question', [[STRANGER, REMOVED]]],
-  ['has just joined, beside one that knows it', [[STRANGER], [REMOVED], ['away']]],
-])('a source that %s had our former seat, or may have had it', async (_, members) => {
+  ['has removed the learner', [[REMOVED]]],
+  ['still lists the learner', [[[404, 'error sender not found', FORMER]]]],
+  ['recognizes the learner as a peer', [[[412, 'to field mismatch', PRESENT]]]],
+  ['does not know the current learner either', [[[404, 'error sender not found', 7n]]]],
+  ['is behind a proxy that does not serve the path', [[[404, 'page not found', PRESENT]]]],
+  ['has just joined and knows the learner on the second request', [[STRANGER, REMOVED]]],
+  ['has a new member and one that knows the learner', [[STRANGER], [REMOVED], ['away']]],
+])('accepts that the former learner may have belonged to a source that %s', async (_, members) => {
   await expect(ask(members)).resolves.toBeUndefined();
 });
 
 test.each<[string, (readonly Said[])[], string]>([
-  ['says twice that it never did', [[STRANGER, STRANGER]], 'SOURCE_HISTORY_DIVERGED'],
-  ['says so with a member away', [[STRANGER, STRANGER], []], 'SOURCE_HISTORY_DIVERGED'],
-  ['does not answer', [['away'], ['away']], 'SOURCE_UNREACHABLE'],
-])('a source that %s is not taken for the one that had it', async (_, members, code) => {
+  ['twice reports the learner as unknown', [[STRANGER, STRANGER]], 'SOURCE_HISTORY_DIVERGED'],
+  ['reports the learner as unknown while one member is down', [[STRANGER, STRANGER], []], 'SOURCE_HISTORY_DIVERGED'],
+  ['does not respond', [['away'], ['away']], 'SOURCE_UNREACHABLE'],
+])('does not accept that the former learner belonged to a source that %s', async (_, members, code) => {
   await expect(ask(members)).rejects.toMatchObject({ code });
 });

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { hashPasswords } from '../../../src/sources/raft/hash-passwords.ts';
 
-test('where the process fails there is no hash, nothing is thrown, and no password stays', async () => {
+test('returns no hashes, does not throw and zeroes the passwords when the hashing process fails', async () => {
   const password = new TextEncoder().encode('in-the-clear-42');
-  // Its program is compiled, and not beside the source.
+  // The process fails because its script exists only in the compiled build, not next to the source.
   expect(await hashPasswords([password])).toEqual([]);
   expect(password.every(byte => byte === 0)).toBe(true);
 });

@@ -3,7 +3,7 @@ import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import { EntryType } from '../../../src/etcd/wire/types.ts';
 import { countWrites } from '../../../src/sources/raft/late-writes.ts';
 
-/** An entry of a request, by the number of its field in InternalRaftRequest. */
+/** An entry whose InternalRaftRequest has the given field number set. */
 function request(field: number) {
   return {
     type: EntryType.Normal,
@@ -25,7 +25,7 @@ const entries = [put, noOp, leaseRevoke, put, confChange, authenticate, userDele
 const log = {
   base: { index: 10, term: 1 },
   lastIndex: 17,
-  // Two at a time, as of large ones.
+  // Returns two entries per read, as the real log does with large entries.
   read: async (from: number) => entries.slice(from - 11, from - 9),
 };
 
@@ -36,6 +36,6 @@ test.each([
   [17, 0],
   [20, 0],
   [9, undefined],
-])('writes of clients behind entry %i: %s', async (index, writes) => {
+])('counts the client writes after entry %i: %s', async (index, writes) => {
   expect(await countWrites(log, index)).toBe(writes);
 });

@@ -9,13 +9,13 @@ import { FakePeer } from '../../kit/fake-peer.ts';
 const logger = createLogger({ level: 'silent', format: 'json' });
 const SEAT = { id: 7n, url: 'http://127.0.0.1:2390' };
 
-test('a member that has just started lists those of before: our seat is not missing by its word', async () => {
+test('does not conclude that the learner is missing from the stale list of a member that just started', async () => {
   await using starting = await FakePeer.start({ id: 1n, clusterId: 3n });
   const tls = await TlsSource.open({}, logger);
   const http = new PeerHttp(tls);
   const source = {
     range: async () => {
-      // It has read its log by the time it answers this.
+      // The member has replayed its log by the time it serves this read.
       starting.seat = SEAT;
       return {};
     },

@@ -46,16 +46,16 @@ function plan(fields: Partial<SeatFacts>) {
   });
 }
 
-describe('which seat a new leader takes', () => {
-  test('a new one where there is none', () => {
+describe('choosing the learner for a newly active instance', () => {
+  test('adds a learner if there is none', () => {
     expect(plan({})).toEqual({ keep: undefined, remove: [], delayMs: 0 });
   });
 
-  test('the one that was added by hand, or had before there were replicas', () => {
+  test('keeps a learner that was added manually or before --ha was enabled', () => {
     expect(plan({ members: [VOTER, member(7n, MINE)] })).toMatchObject({ keep: 7n, remove: [] });
   });
 
-  test("none that is an etcd server's, whoever is said to have its URL", () => {
+  test("never adopts an etcd server, even if the record lists that server's URL", () => {
     const server = { ...member(2n, MINE, false), clientUrls: ['http://10.0.0.1:2379'] };
     for (const isLearner of [true, false]) {
       const members = [VOTER, { ...server, isLearner }];
@@ -64,24 +64,24 @@ describe('which seat a new leader takes', () => {
     }
   });
 
-  test('its own again after a restart', () => {
+  test("keeps the instance's own learner after a restart", () => {
     const members = [VOTER, member(7n, MINE)];
     const own = record({ replicaId: 'me', peerUrls: [MINE] });
     expect(plan({ members, record: own })).toMatchObject({ keep: 7n, remove: [] });
   });
 
-  test("a new one after another replica's crash, whose seat is removed", () => {
+  test('replaces the learner of another instance that crashed', () => {
     const members = [VOTER, member(7n, OTHER)];
     expect(plan({ members, record: record({}) })).toMatchObject({ keep: undefined, remove: [7n] });
   });
 
-  test('a new one when the replicas share a URL and we may lack what was acknowledged', () => {
+  test('replaces the learner if the instances share a URL and acknowledged entries may be missing', () => {
     const members = [VOTER, member(7n, MINE)];
     const shared = record({ peerUrls: [MINE] });
     expect(plan({ members, record: shared })).toMatchObject({ keep: undefined, remove: [7n] });
   });
 
-  test('the one that was handed over, when we hold the last entry that was acknowledged', () => {
+  test('keeps a released learner if the local log holds its last acknowledged entry', () => {
     const members = [VOTER, member(7n, MINE)];
     const handOver = { index: 90, term: 3, hardTerm: 3, vote: 0n };
     const facts = { members, record: record({ peerUrls: [MINE], handOver }) };
@@ -90,41 +90,41 @@ describe('which seat a new leader takes', () => {
     expect(plan(facts)).toMatchObject({ keep: undefined, remove: [7n] });
   });
 
-  test('a new one when the leader counts on what we lost', () => {
+  test('replaces the learner if acknowledged entries were lost', () => {
     const members = [VOTER, member(7n, MINE)];
     expect(plan({ members, lostSeat: 7n })).toMatchObject({ keep: undefined, remove: [7n] });
-    // The new one was added, and what came next failed.
+    // The new learner was added, but the next step failed.
     const again = [VOTER, member(8n, MINE)];
     expect(plan({ members: again, lostSeat: 7n })).toMatchObject({ keep: 8n, remove: [] });
   });
 
-  test('what a replica left over that got no further than adding it is removed', () => {
+  test('removes a learner that another instance added but never recorded', () => {
     const members = [VOTER, member(8n, OTHER)];
     const begun = record({ memberId: 0n, peerUrls: [MINE, OTHER] });
     expect(plan({ members, record: begun })).toMatchObject({ keep: undefined, remove: [8n] });
   });
 
-  test('members of others stay, learners too, also one that has a URL of ours beside its own', () => {
+  test("leaves unrelated members alone, including a learner that also lists this instance's URL", () => {
     const mixed = { ...member(9n, MINE), peerUrls: [MINE, FOREIGN] };
     const members = [VOTER, member(8n, FOREIGN), mixed];
     expect(plan({ members, record: record({}) }).remove).toEqual([]);
   });
 
-  test("a voter is never removed, also when it was another replica's seat", () => {
+  test("never removes a voter, even if it was another instance's learner", () => {
     const members = [VOTER, member(7n, OTHER, false)];
     const attempt = () => plan({ members, record: record({}) });
     expect(attempt).toThrow(/etcdctl member remove 7$/);
-    // A source of one member can't remove it: it waits for its vote.
+    // A one-member source cannot remove the voter, because the removal needs its vote.
     expect(attempt).toThrow(`start the replica at ${OTHER} again with its data directory`);
   });
 
-  test('our own seat is resumed when it is a voter: it removes itself', () => {
+  test("keeps the instance's own learner after it became a voter, so that it can remove itself", () => {
     const members = [VOTER, member(7n, MINE, false)];
     const own = record({ replicaId: 'me', peerUrls: [MINE] });
     expect(plan({ members, record: own })).toMatchObject({ keep: 7n, remove: [] });
   });
 
-  test('none after one that was promoted, until somebody adds a learner for us', () => {
+  test('adds no learner after one was promoted to voter, until an operator adds one', () => {
     const promoted = record({ promoted: 7n, peerUrls: [OTHER] });
     expect(plan({ record: promoted })).toMatchObject({ keep: undefined, promoted: 7n });
     for (const url of [MINE, OTHER]) {
@@ -133,7 +133,7 @@ describe('which seat a new leader takes', () => {
     }
   });
 
-  test('after seats that brought nothing the next one waits longer and longer', () => {
+  test('backs off exponentially after learners that made no progress', () => {
     const delays = [0, 1, 2, 3, 30].map(
       fruitless => plan({ record: record({ fruitless }) }).delayMs,
     );
@@ -141,8 +141,8 @@ describe('which seat a new leader takes', () => {
   });
 });
 
-describe('the record of the seat', () => {
-  test('comes back as it was', () => {
+describe('the learner record', () => {
+  test('round-trips', () => {
     const handOver = { index: 90, term: 3, hardTerm: 4, vote: 0xffff_ffff_ffff_fff0n };
     for (const kept of [
       record({}),
@@ -153,15 +153,15 @@ describe('the record of the seat', () => {
   });
 
   test.each(['', 'null', '{}', '{"format":2}', '{"format":1,"replica_id":"a","peer_urls":[]}'])(
-    'is refused when it is none: %s',
+    'is rejected if malformed: %s',
     text => {
       expect(() => decodeSeatRecord(Buffer.from(text), 5n)).toThrow(/cannot be read/);
     },
   );
 
   test.each([
-    ['of a backup of another destination counts for nothing', 6n, undefined],
-    ['of this one counts', 5n, 7n],
+    ["is ignored if it was restored from another destination's backup", 6n, undefined],
+    ['is used if it belongs to this destination', 5n, 7n],
   ])('%s', async (_, cluster_id, memberId) => {
     const range = async () => ({
       header: { cluster_id: toLong(cluster_id) },
@@ -172,7 +172,7 @@ describe('the record of the seat', () => {
     expect([found.record?.memberId, found.destination]).toEqual([memberId, cluster_id]);
   });
 
-  test('remembers the URLs used last, each once', () => {
+  test('keeps the most recently used URLs, without duplicates', () => {
     expect(withUrls([OTHER, MINE], [OTHER])).toEqual([MINE, OTHER]);
     const many = Array.from({ length: 40 }, (_, i) => `http://h${i}:1`);
     expect(withUrls(many, [MINE])).toHaveLength(32);

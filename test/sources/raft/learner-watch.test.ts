@@ -6,10 +6,10 @@ import { Learner } from '../../../src/raft/learner.ts';
 import { SeatWatch } from '../../../src/sources/raft/learner-watch.ts';
 import { Membership } from '../../../src/sources/raft/membership.ts';
 
-/** Longer than from one proposal to the next. */
+/** Longer than the interval between two proposals. */
 const NEXT_MS = 700;
 
-test('a seat that was promoted and is told to leave goes on until it is stopped, and not after that', async () => {
+test('a learner promoted to voter keeps proposing its own removal until it is stopped', async () => {
   let proposals = 0;
   const watch = new SeatWatch({
     memberId: 9n,

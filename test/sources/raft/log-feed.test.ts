@@ -15,13 +15,13 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** A writer's feed, a response that takes all, and what the response was sent. */
+/** Sets up the active instance's feed and a fake HTTP response to send its state to. */
 async function feeding(dataDir: string) {
   const storage = await openStorage(new DataDir(dataDir), 0xf00dn, 2 ** 20, () => undefined);
   storage.state.advance({ index: 7, term: 1 }, []);
   await storage.state.confirm(7, 7);
   const logger = createLogger({ level: 'silent', format: 'json' });
-  const positions = () => expect.unreachable('nobody follows the log');
+  const positions = () => expect.unreachable('no instance follows the log');
   const response = Object.assign(new PassThrough(), {
     writeHead: () => undefined,
     flushHeaders: () => undefined,
@@ -31,7 +31,7 @@ async function feeding(dataDir: string) {
   return { storage, response, feed, send };
 }
 
-test('the log behind a copy of the state stays until its standby has had time to install it', async () => {
+test('retains the log after a state copy until the passive instance has had time to install the copy', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
   const { storage, response, feed, send } = await feeding(dataDir);
   response.resume();
@@ -45,7 +45,7 @@ test('the log behind a copy of the state stays until its standby has had time to
   rmSync(dataDir, { recursive: true });
 });
 
-test('no copy of the state is made that would take the room of the log', async () => {
+test('refuses to make a state copy that would use the disk space the log needs', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
   const { storage, response, feed, send } = await feeding(dataDir);
   response.resume();
@@ -59,7 +59,7 @@ test('no copy of the state is made that would take the room of the log', async (
   rmSync(dataDir, { recursive: true });
 });
 
-test('a standby is told that a copy of the state comes while it is made', async () => {
+test('sends the passive instance a keepalive while the state copy is being made', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-feed-'));
   const { storage, response, send } = await feeding(dataDir);
   const copying = storage.state.copyTo.bind(storage.state);

@@ -10,7 +10,7 @@ const releases = await availableReleases();
 const logger = createLogger({ level: 'silent', format: 'json' });
 
 test.each(releases)(
-  'a source of $version that has lost its quorum is reached, and has no leader',
+  'a $version source that has lost quorum is reachable but has no leader',
   async programs => {
     await using source = await EtcdCluster.start({ programs, size: 3 });
     const sourcePeers = source.members.map(({ peerUrl }) => peerUrl);
@@ -22,7 +22,7 @@ test.each(releases)(
         code: 'SOURCE_UNREACHABLE',
       });
       return true;
-    }, 'the last member to miss its leader');
+    }, 'the last member to notice that it has no leader');
     await meetSource({ config, environment: {}, logger });
   },
 );

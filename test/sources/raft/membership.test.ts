@@ -29,43 +29,43 @@ function followed(removedBefore: readonly bigint[] = []): Membership {
 test.each([
   ['a second learner', ConfChangeType.AddLearnerNode, member(2n, true)],
   [
-    'a peer URL of another',
+    "another member's peer URL",
     ConfChangeType.AddNode,
     { ...member(2n), peerUrls: ['http://h1:2380'] },
   ],
-  ['our peer URL', ConfChangeType.AddNode, { ...member(2n), peerUrls: ['http://h9:2380'] }],
-  ['an update of nobody', ConfChangeType.UpdateNode, member(2n)],
-])('what the members refuse makes no peer: %s', (_, type, refused) => {
+  ["the learner's own peer URL", ConfChangeType.AddNode, { ...member(2n), peerUrls: ['http://h9:2380'] }],
+  ['an update of an unknown member', ConfChangeType.UpdateNode, member(2n)],
+])('adds no peer for a change that etcd rejects: %s', (_, type, refused) => {
   const membership = followed();
   expect(membership.apply(entry(type, refused))).toBe('none');
   expect(membership.others).toEqual([member(1n)]);
 });
 
-test('a member that is added is a peer until it is removed, for good', () => {
+test('an added member is a peer until it is removed, and removal is permanent', () => {
   const membership = followed();
   expect(membership.apply(entry(ConfChangeType.AddNode, member(2n)))).toBe('peers');
   expect(membership.voters).toBe(2);
   expect(membership.apply(entry(ConfChangeType.RemoveNode, member(2n)))).toBe('peers');
   expect(membership.apply(entry(ConfChangeType.AddNode, member(2n)))).toBe('none');
-  // By a member that has not heard of it.
+  // A stale list, from a member that has not applied the removal.
   expect(membership.listed([member(1n), member(2n), member(SEAT, true)])).toBe(false);
   expect(membership.voters).toBe(1);
 });
 
-test('a member that was removed before we came is not brought back by one that has just restarted', () => {
+test('a member removed before the learner joined is not restored by the stale list of a restarted member', () => {
   const membership = followed([2n]);
   expect(membership.listed([member(1n), member(2n), member(SEAT, true)])).toBe(false);
   expect(membership.others).toEqual([member(1n)]);
 });
 
-test('a learner that is there against our expectation is learned of from the list', () => {
+test('picks up an unexpected second learner from the member list', () => {
   const membership = followed();
   expect(membership.apply(entry(ConfChangeType.AddLearnerNode, member(2n, true)))).toBe('none');
   expect(membership.listed([member(1n), member(2n, true), member(SEAT, true)])).toBe(true);
   expect(membership.others).toEqual([member(1n), member(2n, true)]);
 });
 
-test('a member that has moved is learned of from the list, which may be an old one; an entry says which URL holds', () => {
+test('adds a new peer URL from a possibly stale member list, and drops the old URL only on a log entry', () => {
   const membership = followed();
   const moved = { ...member(1n), peerUrls: ['http://new:2380'] };
   expect(membership.listed([moved, member(SEAT, true)])).toBe(true);

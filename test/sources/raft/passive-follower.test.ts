@@ -39,7 +39,7 @@ afterEach(async () => {
   for (const cleanUp of cleanUps.splice(0).toReversed()) await cleanUp();
 });
 
-/** A replica's data directory, with the token of them all. */
+/** Creates an instance's data directory, containing the shared token. */
 function folder(): string {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-standby-'));
   cleanUps.push(() => rmSync(dir, { recursive: true, force: true }));
@@ -55,7 +55,7 @@ async function storageOf(dataDir: string, entries: readonly Entry[]): Promise<St
   return storage;
 }
 
-/** Where a writer stands whose destination has all of its log. */
+/** The positions of an active instance whose whole log has reached the destination. */
 function positionsOf({ log, settled }: Storage): FeedPositions {
   const { lastIndex: index, lastTerm: term } = log;
   const source = { versions: ['3.5.30'], voters: 3 };
@@ -69,7 +69,7 @@ function positionsOf({ log, settled }: Storage): FeedPositions {
   };
 }
 
-/** The URL of a writer with these routes. */
+/** Serves these routes as the active instance and returns its URL. */
 async function serve(routes: readonly Route[]): Promise<string> {
   const tls = { ca: undefined, cert: undefined, key: undefined };
   const tokenFile = join(folder(), 'token');
@@ -114,18 +114,18 @@ function granting(id: number, index: number, term: number): Entry {
   return { type: 0, term, index, data: Buffer.from([0x42, 4, 0x08, 60, 0x10, id]) };
 }
 
-test('what a deposed writer got and nobody committed is not applied, also when its log is full', async () => {
+test('does not apply uncommitted entries from a former active instance, even when the log is full', async () => {
   const first = granting(1, 1, 5);
   const dataDir = folder();
   const storage = await storageOf(dataDir, [first, granting(66, 2, 5), granting(67, 3, 5)]);
   storage.log.setHardState({ term: 5, vote: 0n, commit: 1 });
   const url = await serveLog([first, granting(2, 2, 6), granting(3, 3, 6)]);
   follow(url, dataDir, storage, 100);
-  await until(() => storage.state.confirmed.index === 3, 'all that is committed is applied');
+  await until(() => storage.state.confirmed.index === 3, 'all committed entries to be applied');
   expect([...storage.state.confirmedReader.leases()].map(([id]) => id)).toEqual([1n, 2n, 3n]);
 });
 
-test('what is told once is kept, also when what comes behind it arrives together with it', async () => {
+test('keeps a field that is sent only once, even if the next frame arrives in the same chunk', async () => {
   const dataDir = folder();
   const entry = granting(1, 1, 1);
   const storage = await storageOf(dataDir, [entry]);
@@ -139,19 +139,19 @@ test('what is told once is kept, also when what comes behind it arrives together
   const handle: Route['handle'] = (_, response) => void response.write(told);
   const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
   follow(url, dataDir, storage);
-  await until(() => storage.state.confirmed.index === 1, 'the positions are taken');
+  await until(() => storage.state.confirmed.index === 1, 'the positions to be applied');
   expect(new HeldAuthFiles(new DataDir(dataDir).heldAuth).items).toEqual([item]);
 });
 
-test('a standby knows what the source runs when there is nobody left to ask', async () => {
+test("stores the source's versions for when the source is unreachable", async () => {
   const dataDir = folder();
   const storage = await storageOf(dataDir, []);
   follow(await serveLog([granting(1, 1, 1)]), dataDir, storage);
-  await until(() => storage.state.confirmed.index === 1, 'the entry is applied');
+  await until(() => storage.state.confirmed.index === 1, 'the entry to be applied');
   expect((await new DataDir(dataDir).sourceVersions.read())?.now).toEqual(['3.5.30']);
 });
 
-test('it was level with the source when the writer was, but only if it has what the writer had', async () => {
+test("adopts the active instance's caught-up time only once it has all of that instance's entries", async () => {
   const dataDir = folder();
   const entries = [granting(1, 1, 1), granting(2, 2, 1)];
   const storage = await storageOf(dataDir, []);
@@ -160,7 +160,7 @@ test('it was level with the source when the writer was, but only if it has what 
   let wasLevel: boolean | undefined;
   const handle: Route['handle'] = async (_, response) => {
     response.write(Buffer.concat([entriesFrame(entries.slice(0, 1)), positionsFrame(positions)]));
-    await until(() => storage.state.confirmed.index === 1, 'the first one is applied');
+    await until(() => storage.state.confirmed.index === 1, 'the first entry to be applied');
     wasLevel = await isLevel();
     response.write(
       Buffer.concat([
@@ -171,11 +171,11 @@ test('it was level with the source when the writer was, but only if it has what 
   };
   const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
   follow(url, dataDir, storage);
-  await until(isLevel, 'all is here');
+  await until(isLevel, 'the passive instance to catch up');
   expect(wasLevel).toBe(false);
 });
 
-/** How members up to 3.5 wrote down which version the cluster is of. */
+/** The v2 request with which etcd up to 3.5 records the cluster version. */
 function versionSet(index: number, version: string): Entry {
   const fields = ['PUT', '/0/version', version].map((text, at) =>
     Buffer.concat([Buffer.of(((at + 2) << 3) | 2, text.length), Buffer.from(text)]),
@@ -183,7 +183,7 @@ function versionSet(index: number, version: string): Entry {
   return { type: 0, term: 1, index, data: Buffer.concat(fields) };
 }
 
-test('what members wrote two lines ago is applied when the destination has it at last', async () => {
+test('applies entries written two minor versions ago once the destination confirms them', async () => {
   const dataDir = folder();
   const entries = [versionSet(1, '3.4.0'), versionSet(2, '3.5.0')];
   const storage = await storageOf(dataDir, []);
@@ -192,12 +192,12 @@ test('what members wrote two lines ago is applied when the destination has it at
   const after = positionsFrame({ ...positions, confirmed: 2, versions: ['3.7.1'] });
   const handle: Route['handle'] = async (_, response) => {
     response.write(Buffer.concat([entriesFrame(entries), before]));
-    await until(() => storage.state.confirmed.index === 1, 'the first one is applied');
+    await until(() => storage.state.confirmed.index === 1, 'the first entry to be applied');
     response.write(after);
   };
   const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
   follow(url, dataDir, storage);
-  await until(() => storage.state.confirmed.index === 2, 'all is applied', 10_000);
+  await until(() => storage.state.confirmed.index === 2, 'all entries to be applied', 10_000);
   expect(storage.state.membership.clusterVersion).toBe('3.5.0');
 });
 
@@ -205,10 +205,10 @@ const refused = { index: 1, term: 1, reading: '3.5.30 as the proposer' };
 const refusedThen = { ...refused, reading: '3.6.14 as the proposer' };
 
 test.each([
-  ['is told how', { forgotten: 0, readings: [refused] }],
-  ['is told how, by a release that no member runs now', { forgotten: 0, readings: [refusedThen] }],
-  ['takes a copy of the state where that is forgotten', { forgotten: 1, readings: [] }],
-])('an ambiguous entry did what the writer has settled: a standby %s', async (_, settled) => {
+  ['receives the outcome', { forgotten: 0, readings: [refused] }],
+  ['receives the outcome for a version that no member runs any more', { forgotten: 0, readings: [refusedThen] }],
+  ['copies the state if the outcome is no longer stored', { forgotten: 1, readings: [] }],
+])('resolves an ambiguous entry as the active instance did: the passive instance %s', async (_, settled) => {
   const key = utf8ToByteString('a');
   const url = await serveLog([ambiguousPut(key, 1)], async writer => {
     await writer.settled.replace(settled);
@@ -218,18 +218,18 @@ test.each([
   const dataDir = folder();
   const { state, ...storage } = await storageOf(dataDir, []);
   follow(url, dataDir, { state, ...storage });
-  await until(() => state.confirmed.index === 1, 'the entry is applied');
+  await until(() => state.confirmed.index === 1, 'the entry to be applied');
   expect(state.getKey(key)).toBeUndefined();
 });
 
-/** What all open files have in common. */
+/** The FileHandle prototype, for spying on all open files. */
 async function fileMethods(): Promise<FileHandle> {
   const file = await open(join(folder(), 'token'));
   await file.close();
   return Object.getPrototypeOf(file) as FileHandle;
 }
 
-/** A writer whose standby has to take a copy of the state. */
+/** Serves as an active instance that forces the passive instance to copy its state. */
 async function serveCopy(handle: Route['handle']): Promise<string> {
   const behind = (): never => {
     throw new SyncerError('STANDBY_BEHIND', 'its entries are gone');
@@ -240,20 +240,20 @@ async function serveCopy(handle: Route['handle']): Promise<string> {
   ]);
 }
 
-test('a copy of the state is brought to disk while it arrives, not all of it at the end', async () => {
+test('flushes a state copy to disk while it arrives, not only at the end', async () => {
   const dataDir = folder();
   const flush = vi.spyOn(await fileMethods(), 'datasync');
   cleanUps.push(() => flush.mockRestore());
-  // The rest does not come.
+  // The stream never completes.
   const begun: Route['handle'] = (_, response) => {
     for (let i = 0; i < 40; i += 1) response.write(partFrame(Buffer.alloc(2 ** 20)));
   };
   const url = await serveCopy(begun);
   follow(url, dataDir, await storageOf(dataDir, []));
-  await until(() => flush.mock.calls.length === 2, 'what has arrived is brought to disk');
+  await until(() => flush.mock.calls.length === 2, 'the received data to be flushed');
 });
 
-test('a standby without room for a copy of the state stays cold, and able to take over', async () => {
+test('stays cold, but able to take over, when there is no disk space for a state copy', async () => {
   const full = Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
   const write = vi.spyOn(await fileMethods(), 'writeFile').mockRejectedValue(full);
   cleanUps.push(() => write.mockRestore());
@@ -261,35 +261,35 @@ test('a standby without room for a copy of the state stays cold, and able to tak
   const url = await serveCopy(handle);
   const dataDir = folder();
   const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
-  await until(() => errors.recent.length > 0, 'it says so');
+  await until(() => errors.recent.length > 0, 'the error to be reported');
   expect(errors.recent).toMatchObject([
     { code: 'STANDBY_COLD', message: expect.stringContaining('ENOSPC') },
   ]);
   expect(standby.failure).toBeUndefined();
 });
 
-test("a copy of the state that this release can't read leaves the standby cold", async () => {
+test('stays cold when this release cannot read the state copy', async () => {
   const handle: Route['handle'] = (_, response) => {
     response.end(Buffer.concat([partFrame(Buffer.alloc(10_000)), endFrame()]));
   };
   const url = await serveCopy(handle);
   const dataDir = folder();
   const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
-  await until(() => errors.recent.length > 0, 'it says so');
+  await until(() => errors.recent.length > 0, 'the error to be reported');
   expect(errors.recent).toMatchObject([
     { code: 'STANDBY_COLD', message: expect.stringContaining('does not begin as a store does') },
   ]);
   expect(standby.failure).toBeUndefined();
 });
 
-test('a fault of the writer does not end its standby', async () => {
+test('keeps running after an internal error in the active instance', async () => {
   const handle: Route['handle'] = () => {
     throw new Error('a fault of the writer');
   };
   const url = await serve([{ method: 'GET', path: LOG_PATH, access: 'operator', handle }]);
   const dataDir = folder();
   const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
-  await until(() => errors.recent.length > 0, 'it says so');
+  await until(() => errors.recent.length > 0, 'the error to be reported');
   expect(errors.recent).toMatchObject([{ code: 'STANDBY_COLD' }]);
   expect(standby.failure).toBeUndefined();
 });

@@ -1,6 +1,7 @@
 /*
- * Begun by password-memory.test.ts, which looks through this process's memory: entries of users with passwords go the
- * way of those that a 3.4 member sends. What writes the passwords here leaves no copy of them anywhere.
+ * Spawned by password-memory.test.ts, which searches this process's memory. Entries with plaintext
+ * passwords take the same path as those from an etcd 3.4 member. The fixture writes each password
+ * in place, so it leaves no copies of its own.
  */
 
 import { FrameBuffer } from '../../../dist/etcd/wire/frame-buffer.js';
@@ -10,7 +11,7 @@ import { hashPasswords } from '../../../dist/sources/raft/hash-passwords.js';
 const ENTRIES = 20;
 const PASSWORD_BYTES = 32;
 const NAME = 'name-of-the-user';
-/** The one that is kept, so that the search is seen to find it. */
+/** This password deliberately stays in memory, to prove that the search works. */
 const KEPT = 99;
 
 /** @param {Uint8Array} target @param {number} at @param {number} number */
@@ -19,7 +20,7 @@ function writePassword(target, at, number) {
     target[at + i] = 97 + ((number * 7 + i * (i + number) * 3) % 26);
 }
 
-/** auth_user_add (1100) with name (1) and password (2), taken from a stream that brings it in two pieces. */
+/** An auth_user_add (1100) with name (1) and password (2), reassembled from two stream chunks. */
 function received(number) {
   const data = entryData(number);
   const middle = data.length - PASSWORD_BYTES / 2;
@@ -28,7 +29,7 @@ function received(number) {
   return frames.take(data.length);
 }
 
-/** In memory outside of V8's heap, as what is received. */
+/** Allocates outside the V8 heap, like data received from a socket. */
 function entryData(number) {
   const inner = 2 + NAME.length + 2 + PASSWORD_BYTES;
   const data = new Uint8Array(new ArrayBuffer(3 + inner));
@@ -51,5 +52,5 @@ for (let number = 0; number < ENTRIES; number += 1) {
   hashed += hashes.filter(hash => hash !== undefined).length;
 }
 process.stdout.write(`${hashed}\n`);
-// Until it is killed.
+// Stay alive until killed.
 setInterval(() => kept.length, 60_000);

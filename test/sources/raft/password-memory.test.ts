@@ -8,7 +8,7 @@ const ENTRIES = 20;
 const PASSWORD_BYTES = 32;
 const KEPT = 99;
 
-/** As password-memory-child.mjs writes it. */
+/** Must match `writePassword` in password-memory-child.mjs. */
 function passwordOf(number: number): string {
   const letters = Array.from(
     { length: PASSWORD_BYTES },
@@ -18,7 +18,7 @@ function passwordOf(number: number): string {
 }
 
 test.runIf(process.platform === 'linux')(
-  'once a password is hashed, no memory of the process holds it',
+  'leaves no copy of a password in process memory after hashing it',
   async () => {
     const child = spawn(
       process.execPath,

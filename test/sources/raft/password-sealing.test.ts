@@ -28,7 +28,9 @@ function append(index: number, ...data: Uint8Array[]): Message {
 
 const heartbeat = message({ type: MessageType.Heartbeat, to: 9n, from: 1n, term: 1 });
 
-/** What passes, and the hashing, which is answered by hand. */
+/**
+ * A sealer that records what it delivers and hashes. The test supplies the hashes through `answer`.
+ */
 function sealing(): {
   sealing: PasswordSealing;
   delivered: Message[];
@@ -55,7 +57,7 @@ function sealing(): {
   };
 }
 
-/** Passwords of users after these entries, for a source of 3.4. */
+/** Each user's password after applying these entries, by default for a 3.4 source. */
 function passwordsAfter(entries: readonly Entry[], version = '3.4.23'): Record<string, string> {
   const state = new MemoryState();
   for (const entry of entries) {
@@ -68,7 +70,7 @@ function passwordsAfter(entries: readonly Entry[], version = '3.4.23'): Record<s
   return Object.fromEntries(shown) as Record<string, string>;
 }
 
-test('what holds no password passes at once', () => {
+test('delivers messages without passwords immediately', () => {
   const { sealing: seal, delivered, asked } = sealing();
   seal.take(heartbeat);
   seal.take(append(1, new Uint8Array()));
@@ -76,14 +78,14 @@ test('what holds no password passes at once', () => {
   expect(asked).toEqual([]);
 });
 
-test('a password becomes the hash that the user has, and appends behind it wait; heartbeats do not', async () => {
+test('replaces passwords with hashes, holding back later appends but not heartbeats', async () => {
   const { sealing: seal, delivered, asked, answer } = sealing();
   const first = append(1, request(1100, 'alice', 'one'), request(1103, 'alice', 'two'));
   seal.take(first);
   seal.take(heartbeat);
   seal.take(append(3, request(1100, 'bob', 'three')));
   expect(delivered.splice(0)).toEqual([heartbeat]);
-  // Nothing but the hashing has them any more.
+  // Only the hasher still has the plaintext.
   const bytes = Buffer.concat(first.entries.map(({ data }) => data)).toString('latin1');
   expect(bytes).not.toMatch(/one|two/);
   await answer([`${HASH}1`, `${HASH}2`]);
@@ -97,7 +99,7 @@ test('a password becomes the hash that the user has, and appends behind it wait;
   expect(delivered).toHaveLength(3);
 });
 
-test('an append with many passwords is delivered in pieces that follow each other', async () => {
+test('splits an append with many passwords into consecutive appends', async () => {
   const { sealing: seal, delivered, asked, answer } = sealing();
   const users = Array.from({ length: 20 }, (_, i) => request(1100, `user${i}`, `pw${i}`));
   seal.take({ ...append(5, new Uint8Array(), ...users, new Uint8Array()), logTerm: 0, commit: 3 });
@@ -106,7 +108,7 @@ test('an append with many passwords is delivered in pieces that follow each othe
     await answer((asked.at(-1) ?? []).map(password => `${HASH}${password}`));
   }
   expect(asked.map(({ length }) => length)).toEqual([8, 8, 4]);
-  // Each begins where the one before ends.
+  // Each append starts where the previous one ends.
   expect(delivered.map(({ index, logTerm }) => [index, logTerm])).toEqual([
     [4, 0],
     [13, 1],
@@ -118,7 +120,7 @@ test('an append with many passwords is delivered in pieces that follow each othe
   expect(delivered.every(({ commit }) => commit === 3)).toBe(true);
 });
 
-test('a password that comes again is not hashed again, but that of another entry in its place is', async () => {
+test('reuses the hash for a resent entry, but hashes a different entry at the same index', async () => {
   const { sealing: seal, delivered, asked, answer } = sealing();
   seal.take(append(1, request(1100, 'alice', 'one')));
   const again = append(1, request(1100, 'alice', 'one'), request(1100, 'bob', 'two'));
@@ -136,7 +138,7 @@ test('a password that comes again is not hashed again, but that of another entry
   expect(passwordsAfter(delivered[2]?.entries ?? [])).toEqual({ carol: `${HASH}3` });
 });
 
-test('without a hash the password is unknown, and the entry comes all the same', async () => {
+test('delivers the entry with an unknown password if hashing fails', async () => {
   const { sealing: seal, delivered, answer } = sealing();
   seal.take(append(1, request(1100, 'alice', 'one'), request(1100, 'bob', 'two')));
   await answer([undefined, `${HASH}2`]);
@@ -146,7 +148,7 @@ test('without a hash the password is unknown, and the entry comes all the same',
   });
 });
 
-test('a password that bcrypt does not take whole makes no user where members refuse it', async () => {
+test('a password over the bcrypt limit creates no user on versions that reject it', async () => {
   const { sealing: seal, delivered, answer } = sealing();
   const passwords = ['x'.repeat(72), 'x'.repeat(73), 'x'.repeat(80)];
   seal.take(append(1, ...passwords.map((password, i) => request(1100, `user${i}`, password))));
@@ -160,7 +162,7 @@ test('a password that bcrypt does not take whole makes no user where members ref
   });
 });
 
-test('what waits is bounded: the leader sends again what is dropped, and heartbeats pass', async () => {
+test('drops appends beyond the queue limit for the leader to resend, and still delivers heartbeats', async () => {
   const { sealing: seal, delivered, answer } = sealing();
   seal.take(append(1, request(1100, 'alice', 'one')));
   seal.take(append(2, new Uint8Array(9 * 1024 * 1024)));
@@ -174,7 +176,7 @@ test('what waits is bounded: the leader sends again what is dropped, and heartbe
   ]);
 });
 
-test('nothing is delivered when it has been stopped', async () => {
+test('delivers nothing after it is stopped', async () => {
   const { sealing: seal, delivered, answer } = sealing();
   seal.take(append(1, request(1100, 'alice', 'one')));
   seal.stop();

@@ -20,7 +20,7 @@ function userAdd(): Uint8Array {
   return new Writer().bytesField(100, header).bytesField(1100, user).finish();
 }
 
-test('a password in an append is not on the disk, and the entry is acknowledged all the same', async () => {
+test('acknowledges an entry with a password without writing the password to disk', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-passwords-'));
   const log = await SegmentedLog.open({ dir, clusterId: 5n });
   const sent: Message[] = [];
@@ -52,7 +52,7 @@ test('a password in an append is not on the disk, and the entry is acknowledged 
     const entries = [{ type: EntryType.Normal, term: 2, index: 1, data: userAdd() }];
     const append = { type: MessageType.App, to: SEAT, from: LEADER, term: 2, commit: 1 };
     node.receive(message({ ...append, entries }));
-    // Sent once more, as a leader does that heard no answer, it is the same entry.
+    // A leader that gets no response resends the append, which must count as the same entry.
     node.receive(message({ ...append, entries }));
     await vi.waitFor(() => expect(sent).not.toHaveLength(0));
     await node.stop();

@@ -17,14 +17,14 @@ function sourceOf(endpoints: readonly string[], error: SyncerError): EtcdClient 
 }
 
 test.each(['SOURCE_UNREACHABLE', 'TLS_EXPIRED'] as const)(
-  'the source is found through another endpoint than the first: %s',
+  'falls back to the next endpoint when the first fails with %s',
   async code => {
     const source = sourceOf(['http://a:2379', 'http://b:2379'], new SyncerError(code, 'away'));
     expect(await peersOf({ source, sourcePeers: [] })).toEqual(['http://a:2380']);
   },
 );
 
-test('one that refuses us is not asked again elsewhere', async () => {
+test('does not try another endpoint after a permission error', async () => {
   const refused = new SyncerError('SOURCE_PERMISSION', 'no');
   const source = sourceOf(['http://a:2379', 'http://b:2379'], refused);
   await expect(peersOf({ source, sourcePeers: [] })).rejects.toBe(refused);

@@ -55,8 +55,8 @@ function withAnswer(answer: MemberAnswer | NoAnswer | undefined): PublishSurvey 
   return survey({ answers });
 }
 
-describe('the verdict', () => {
-  test('allows when everything fits', () => {
+describe('deciding whether to publish', () => {
+  test('allows publishing when all checks pass', () => {
     expect(judgePublish(survey())).toEqual({
       kind: 'allowed',
       form: 'attributes',
@@ -64,7 +64,7 @@ describe('the verdict', () => {
     });
   });
 
-  test('knows a name that is there, and one with client URLs is not ours', () => {
+  test('counts the name as published only if it matches and the member has no client URLs', () => {
     const named = (seat: Member) => membershipOf([...ALL.slice(0, 3), seat]);
     const own = member(SEAT, true, NAME);
     expect(judgePublish(survey({ membership: named(own) })).kind).toBe('published');
@@ -107,7 +107,7 @@ describe('the verdict', () => {
   });
 });
 
-/** A publisher in surroundings that a test changes while it runs. */
+/** A publisher whose dependencies a test can change while it runs. */
 class Stage {
   members = ALL;
   answer: MemberAnswer | NoAnswer = FINE;
@@ -153,10 +153,10 @@ class Stage {
     return this;
   }
 
-  /** Waits until it has looked this many times more. */
+  /** Waits for this many more polls. */
   async looked(times: number): Promise<void> {
     const target = this.looks + times;
-    await until(() => this.looks >= target, 'it looks');
+    await until(() => this.looks >= target, 'the publisher to poll');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -166,9 +166,9 @@ class Stage {
 }
 
 describe('the publisher', () => {
-  test('proposes once, waits for the entry to come back, and ends', async () => {
+  test('proposes once, waits for the entry to be applied, and stops', async () => {
     await using stage = new Stage().start();
-    await until(() => stage.proposals.length > 0, 'it proposes');
+    await until(() => stage.proposals.length > 0, 'a proposal');
     expect(stage.publisher.status).toEqual({ state: 'proposed' });
     await stage.looked(20);
     expect(stage.proposals.length).toBe(1);
@@ -177,21 +177,21 @@ describe('the publisher', () => {
       request: { kind: 'cluster-member-attr-set', memberId: SEAT, name: NAME, clientUrls: [] },
     });
     stage.members = [...ALL.slice(0, 3), member(SEAT, true, NAME)];
-    await until(() => stage.publisher.status.state === 'published', 'it is published');
+    await until(() => stage.publisher.status.state === 'published', 'the name to be published');
     const { looks } = stage;
     await new Promise(resolve => setTimeout(resolve, 20));
     expect(stage.looks).toBe(looks);
     expect(stage.errors).toEqual([]);
   });
 
-  test('repeats a proposal that was lost, much later', async () => {
+  test('repeats a lost proposal after 30 s', async () => {
     await using stage = new Stage().start();
-    await until(() => stage.proposals.length === 1, 'it proposes');
+    await until(() => stage.proposals.length === 1, 'a proposal');
     stage.nowMs = 29_999;
     await stage.looked(20);
     expect(stage.proposals.length).toBe(1);
     stage.nowMs = 30_000;
-    await until(() => stage.proposals.length === 2, 'it proposes again');
+    await until(() => stage.proposals.length === 2, 'a second proposal');
     const ids = stage.proposals.map(data => {
       const payload = decodePayload(data, { v2Requests: false });
       return payload.kind === 'v3' ? payload.header.id : 0n;
@@ -199,7 +199,7 @@ describe('the publisher', () => {
     expect(new Set([...ids, 0n]).size).toBe(3);
   });
 
-  test('without a leader to send it to it is no sooner repeated', async () => {
+  test('waits just as long to retry when there was no leader to propose to', async () => {
     await using stage = new Stage();
     stage.hasLeader = false;
     stage.start();
@@ -208,10 +208,10 @@ describe('the publisher', () => {
     await stage.looked(10);
     expect(stage.proposals).toEqual([]);
     stage.nowMs = 30_000;
-    await until(() => stage.proposals.length === 1, 'it proposes');
+    await until(() => stage.proposals.length === 1, 'a proposal');
   });
 
-  test('looks twice: versions that change in between start it anew', async () => {
+  test('requires two matching polls, and starts over if versions change in between', async () => {
     let asked = 0;
     await using stage = new Stage({
       ask: () => {
@@ -224,19 +224,19 @@ describe('the publisher', () => {
     expect(stage.publisher.status.state).toBe('waiting');
   });
 
-  test('waits until what was committed at the first look is applied', async () => {
+  test('waits until the entries committed at the first poll are applied', async () => {
     await using stage = new Stage();
     stage.commit = 11;
     stage.start();
     await stage.looked(10);
     expect(stage.proposals).toEqual([]);
-    // Load goes on: that more is committed since does not matter.
+    // Under continuing load, entries committed after the first poll do not matter.
     stage.commit = 500;
     stage.resolved = 499;
-    await until(() => stage.proposals.length === 1, 'it proposes');
+    await until(() => stage.proposals.length === 1, 'a proposal');
   });
 
-  test('asks nobody while it is not ready', async () => {
+  test('queries no member until it is ready', async () => {
     let asked = 0;
     await using stage = new Stage({
       ask: () => {
@@ -251,7 +251,7 @@ describe('the publisher', () => {
     expect(stage.publisher.status).toEqual({ state: 'waiting' });
   });
 
-  test('what is promoted while the members are asked is not proposed', async () => {
+  test('does not propose if the learner is promoted while the members are queried', async () => {
     await using stage: Stage = new Stage({
       ask: () => {
         stage.ready = false;
@@ -266,7 +266,7 @@ describe('the publisher', () => {
     expect(stage.proposals).toEqual([]);
   });
 
-  test('says a reason once, and goes on when it is gone', async () => {
+  test('reports an obstacle once, and proceeds when it clears', async () => {
     await using stage = new Stage();
     stage.answer = { failure: 'connection refused' };
     stage.start();
@@ -279,12 +279,12 @@ describe('the publisher', () => {
       reason: 'member 1 does not answer: connection refused',
     });
     stage.answer = FINE;
-    await until(() => stage.proposals.length === 1, 'it proposes');
+    await until(() => stage.proposals.length === 1, 'a proposal');
   });
 });
 
 test.each(['', '{}', 'null', '[]', '{"etcdserver":"3.5.30"}', '{"etcdserver":1,"etcdcluster":2}'])(
-  '%j is no answer to /version',
+  'rejects %j as a /version response',
   body => {
     expect(() => versionsOf(body)).toThrow();
   },

@@ -11,7 +11,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test('a seat whose log is lost is given up only where members reach us', () => {
+test('fails with LOG_LOST only once a member has dialed this instance', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const logger = createLogger({ level: 'silent', format: 'json' });
   const metrics = new Metrics();

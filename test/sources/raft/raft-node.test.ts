@@ -15,7 +15,7 @@ function append(index: number, bytes = 10): Message {
   return message({ type: MessageType.App, to: 9n, from: 1n, term: 1, commit: 0, entries, ...prev });
 }
 
-/** A node on an empty log, and what it sends. */
+/** Starts a node on an empty log and records what it sends. */
 async function started(options: Partial<RaftNodeOptions>) {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-node-'));
   const log = await SegmentedLog.open({ dir, clusterId: 1n });
@@ -56,7 +56,7 @@ async function started(options: Partial<RaftNodeOptions>) {
   return { node, log, sent, [Symbol.asyncDispose]: close };
 }
 
-test('entries that come one by one share fsyncs, and each acknowledgement has its entries on the disk', async () => {
+test('batches fsyncs across appends, and acknowledges only durable entries', async () => {
   await using setup = await started({});
   const { node, sent } = setup;
   const begin = performance.now();
@@ -70,7 +70,7 @@ test('entries that come one by one share fsyncs, and each acknowledgement has it
   expect(sent.length).toBeLessThanOrEqual((performance.now() - begin) / 9 + 2);
 });
 
-test('a disk that hangs does not fill the memory: what it does not take is dropped, but for a voter', async () => {
+test('drops appends to bound memory while the disk hangs, unless the node is a voter', async () => {
   const MIB = 1024 * 1024;
   let isVoter = false;
   await using setup = await started({ isVoter: () => isVoter });
@@ -93,13 +93,13 @@ test('a disk that hangs does not fill the memory: what it does not take is dropp
   expect(node.droppedAppends).toBe(200 - hung.last);
   expect(log.lastIndex).toBe(hung.last + 1);
   expect(node.isDiskBehind).toBe(false);
-  // The leader sends them again.
+  // The leader resends the dropped entries.
   const next = log.lastIndex + 1;
   node.receive(append(next));
   expect(log.lastIndex).toBe(next);
 });
 
-test('a leader that would send again what a full log can not take is answered less often, but within an election timeout', async () => {
+test('throttles heartbeat responses while the log is full, but responds within an election timeout', async () => {
   let nowMs = 0;
   await using setup = await started({ maxLogBytes: 0, now: () => nowMs });
   const { node, sent } = setup;
@@ -110,7 +110,7 @@ test('a leader that would send again what a full log can not take is answered le
   expect(sent.splice(0)).toHaveLength(1);
   const answeredMs: number[] = [];
   for (; nowMs < 2_000; nowMs += 100) {
-    // Also while more is sent without waiting for answers.
+    // Throttling also applies while the leader sends appends without waiting for responses.
     node.receive(append(1));
     node.receive(heartbeat);
     if (sent.splice(0).length > 0) answeredMs.push(nowMs);
@@ -118,7 +118,7 @@ test('a leader that would send again what a full log can not take is answered le
   expect(answeredMs).toEqual([0, 800, 1_600]);
 });
 
-test('a leader whose snapshot cannot be taken is left without answers, unless it has entries, or we vote', async () => {
+test('ignores a leader whose snapshot cannot be accepted, unless it sends entries or the node is a voter', async () => {
   let nowMs = 0;
   let isVoter = false;
   await using setup = await started({ now: () => nowMs, isVoter: () => isVoter });
@@ -146,9 +146,9 @@ test('a leader whose snapshot cannot be taken is left without answers, unless it
 });
 
 test.each([
-  ['the entry that the destination has', 77n, 'taken'],
-  ['another entry in its place', 78n, 'diverged'],
-])('a log that begins behind a copy of the state: a leader with %s', async (_, id, outcome) => {
+  ["the destination's entry", 77n, 'taken'],
+  ['a different entry at that index', 78n, 'diverged'],
+])('verifies a log that starts after a state copy against a leader with %s', async (_, id, outcome) => {
   const events: string[] = [];
   const known = { index: 5, id: 77n };
   const checkpoint = { clusterId: 1n, index: 5, term: 1, revision: 4, writer: 'w', partsDone: 0 };

@@ -6,7 +6,7 @@ function entry(index: number): Entry {
   return { index, term: 1, type: EntryType.Normal, data: new Uint8Array() };
 }
 
-/** A log that gives three entries at a time and notes what it was asked for. */
+/** A log that returns three entries per read and records the requested ranges. */
 function logOfThrees(asked: [number, number][], fails: () => boolean = () => false) {
   return {
     async read(from: number, to: number): Promise<Entry[]> {
@@ -20,7 +20,7 @@ function logOfThrees(asked: [number, number][], fails: () => boolean = () => fal
 
 const indexes = (entries: readonly Entry[]): number[] => entries.map(({ index }) => index);
 
-test('each piece is read once, the next one before it is asked for', async () => {
+test('reads each batch once and prefetches the next', async () => {
   const asked: [number, number][] = [];
   const reader = new ReadAhead(logOfThrees(asked), 1);
   expect(indexes(await reader.read(1, 7))).toEqual([1, 2, 3]);
@@ -33,19 +33,19 @@ test('each piece is read once, the next one before it is asked for', async () =>
   expect(asked.map(([from]) => from)).toEqual([1, 4, 7]);
 });
 
-test('what was read ahead for somewhere else is of no use', async () => {
+test('discards the prefetched batch when a different range is requested', async () => {
   const reader = new ReadAhead(logOfThrees([]), 1);
   await reader.read(1, 9);
   expect(indexes(await reader.read(8, 9))).toEqual([8, 9]);
 });
 
-test('nothing behind the last entry that is wanted, though more was read', async () => {
+test('returns nothing past the requested range, even if more was prefetched', async () => {
   const reader = new ReadAhead(logOfThrees([]), 1);
   await reader.read(1, 9);
   expect(indexes(await reader.read(4, 5))).toEqual([4, 5]);
 });
 
-test('a failure ahead is met by who asks for that piece, if it is still there', async () => {
+test('retries a failed prefetch on demand, and throws only if the failure persists', async () => {
   let isBroken = false;
   const reader = new ReadAhead(
     logOfThrees([], () => isBroken),
@@ -57,13 +57,13 @@ test('a failure ahead is met by who asks for that piece, if it is still there', 
   isBroken = false;
   await reader.read(1, 9);
   isBroken = true;
-  // This piece came ahead; the one behind it does not.
+  // This batch was prefetched. Prefetching the next one fails.
   expect(indexes(await reader.read(4, 9))).toEqual([4, 5, 6]);
   isBroken = false;
   expect(indexes(await reader.read(7, 9))).toEqual([7, 8, 9]);
 });
 
-test('a log with a hole is not read over', async () => {
+test('fails on a gap in the log', async () => {
   const log = { read: async () => [entry(4), entry(6)] };
   await expect(new ReadAhead(log, 1).read(4, 9)).rejects.toMatchObject({ code: 'INTERNAL' });
 });

@@ -7,7 +7,7 @@ import { ReadIndex } from '../../../src/sources/raft/read-index.ts';
 
 const SEAT = 9n;
 
-/** A learner that follows member 1, and what it was made to ask. */
+/** A learner that follows member 1, and the ReadIndex requests it sends. */
 function following(isLeaderHeard: () => boolean) {
   const learner = new Learner({
     id: SEAT,
@@ -29,19 +29,19 @@ function following(isLeaderHeard: () => boolean) {
   return { readIndex, asked };
 }
 
-test('the leader is asked where the source stands', async () => {
+test('asks the leader for the commit index', async () => {
   const { readIndex, asked } = following(() => true);
   expect(await readIndex.ask(10_000, new AbortController().signal)).toBe(7);
   expect(asked).toMatchObject([{ type: MessageType.ReadIndex, to: 1n }]);
 });
 
-test('one that is silent is not: it may be a follower by now, and one of 3.4 stands still for a second then', async () => {
+test('does not ask a silent leader, which may be a follower by now and on 3.4 would stall for a second', async () => {
   const { readIndex, asked } = following(() => false);
   expect(await readIndex.ask(100, new AbortController().signal)).toBeUndefined();
   expect(asked).toEqual([]);
 });
 
-test('it is asked as soon as it is heard again', async () => {
+test('asks the leader as soon as it is heard from again', async () => {
   let looks = 0;
   const { readIndex, asked } = following(() => {
     looks += 1;

@@ -5,7 +5,10 @@ import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import type { GivenUp } from '../../../src/mirror/source/stream.ts';
 import { giveUpSeat, type HeardSource } from '../../../src/sources/raft/retire-learner.ts';
 
-/** Of a source that only its peers reach, which has said that it stands at entry 5. */
+/**
+ * Retires the learner from a source that is reachable only on its peer URLs and has reported commit
+ * index 5.
+ */
 async function giveUp(heard: Partial<HeardSource>, flags: GivenFlags = {}): Promise<GivenUp> {
   const usual = {
     received: 5,
@@ -24,23 +27,23 @@ async function giveUp(heard: Partial<HeardSource>, flags: GivenFlags = {}): Prom
   });
 }
 
-test('nothing is missing when the seat is gone and no write came before', async () => {
+test('reports no missed writes when the learner is removed and no write preceded the removal', async () => {
   expect((await giveUp({ leave: async () => true })).missed).toBe(0);
 });
 
-test('a source that was lost before it let us go may have taken writes: what is missing is not known', async () => {
+test('reports missed writes as unknown if the source is lost before it removes the learner', async () => {
   const { text, missed } = await giveUp({ leave: async () => false });
   expect(text).toContain('member remove 9');
   expect(missed).toBeUndefined();
 });
 
-test('a log that cannot be read does not keep clients out', async () => {
+test('does not fail the promotion when the log is unreadable', async () => {
   const writesAfter = () => Promise.reject(new SyncerError('LOG_DAMAGED', 'it cannot be read'));
   const given = await giveUp({ leave: async () => true, writesAfter });
   expect(given).toEqual({ text: '9 is given up', missed: undefined });
 });
 
-test('certificates of the source that cannot be read any more do not keep clients out', async () => {
+test("does not fail the promotion when the source's certificates are no longer readable", async () => {
   const flags = { sourceEndpoints: 'https://127.0.0.1:1', sourceCacert: '/nowhere/ca.pem' };
   const given = await giveUp({ leave: async () => true }, flags);
   expect(given).toEqual({ text: '9 is given up', missed: 0 });

@@ -44,7 +44,7 @@ const AMBIGUOUS: Applied = {
 };
 const logger = createLogger({ level: 'silent', format: 'json' });
 
-test('what was settled is the same after a restart, with nobody to ask, whatever the members run by now', async () => {
+test('reuses stored outcomes after a restart, without a reference member and whatever version the members run', async () => {
   const dir = folder();
   const kept = await SettledReadings.open(new DataDir(dir).settledReadings);
   await kept.keep({ index: 17, term: 1, reading: '3.6.14 as the proposer' }, 10);
@@ -58,13 +58,13 @@ test('what was settled is the same after a restart, with nobody to ask, whatever
       return applyEntry(entry, new MemoryState(), settler.profileOf(entry, profile)).outcome.kind;
     });
     expect(outcomes).toEqual(['refused', 'applied']);
-    // An entry of another term at that index is another one.
+    // An entry with the same index but another term is a different entry.
     expect(settler.profileOf(ENTRY, profile)).toBe(profile);
   }
   expect(statSync(join(dir, 'settled-readings.json')).mode & 0o077).toBe(0);
 });
 
-test('of what the destination has confirmed the last thousand are kept, and it is known from where on', async () => {
+test('keeps the last 1,000 confirmed outcomes and records up to which index it discarded the rest', async () => {
   const dir = folder();
   const kept = await SettledReadings.open(new DataDir(dir).settledReadings);
   const readings = Array.from({ length: 1_002 }, (_, i) => ({
@@ -81,7 +81,7 @@ test('of what the destination has confirmed the last thousand are kept, and it i
   expect(entries.readings).toHaveLength(1_002);
 });
 
-test('what the reference member could not decide is not asked again', async () => {
+test('does not ask again about an entry that the reference member could not resolve', async () => {
   const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
   const status = async () => Promise.reject(new Error('away'));
   const reference = new ReferenceMember({ status, range: status });
@@ -90,10 +90,11 @@ test('what the reference member could not decide is not asked again', async () =
   expect(settled.of(17, 3)).toBe('first');
 });
 
-test('a member that no longer knows of one entry is asked for the next', async () => {
+test('still asks the reference member about the next entry after one was compacted', async () => {
   const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
   const range = async ({ revision }: RangeRequest) => {
-    // Nothing at the revision before, nor at the one that a put would have made: it refused the second entry.
+    // No key at the previous revision, or at the one a put would have created: the member rejected
+    // the second entry.
     if (Number(revision) > 10) return new pb.RangeResponse();
     const details = 'etcdserver: mvcc: required revision has been compacted';
     const error = Object.assign(new Error(details), {
@@ -119,7 +120,7 @@ test('a member that no longer knows of one entry is asked for the next', async (
   expect(outcomes).toEqual(['ambiguous', 'refused']);
 });
 
-test('a file that is not ours ends the start', async () => {
+test('fails to start on a malformed file', async () => {
   const dir = folder();
   writeFileSync(join(dir, 'settled-readings.json'), 'nonsense');
   await expect(SettledReadings.open(new DataDir(dir).settledReadings)).rejects.toMatchObject({
@@ -127,7 +128,7 @@ test('a file that is not ours ends the start', async () => {
   });
 });
 
-test('with nobody to ask, the reading taken stays, and the entry is reported', async () => {
+test('keeps the default outcome and reports the entry when there is no reference member', async () => {
   const lines: string[] = [];
   const settler = new Settler({
     reference: undefined,

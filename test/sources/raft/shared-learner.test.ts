@@ -8,7 +8,7 @@ import {
   takeReplicaSeat,
 } from '../../../src/sources/raft/ha/shared-learner.ts';
 
-test('a new seat that has to wait is no reason for another replica to take over', async () => {
+test('reports the backoff before adding a learner, so that the wait does not cause a takeover', async () => {
   const record = {
     destination: 5n,
     replicaId: 'other',

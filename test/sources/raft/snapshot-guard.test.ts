@@ -49,7 +49,10 @@ function guard(): SnapshotGuard {
   });
 }
 
-/** A transfer of so many seconds at 1 MB/s: what it was broken off with, and when. */
+/**
+ * Simulates a transfer of the given duration at 1 MB/s. Returns the code it was aborted with, if
+ * any, and the elapsed time.
+ */
 async function transferred(by: SnapshotGuard, seconds: number) {
   const startMs = performance.now();
   const end = new AbortController();
@@ -70,7 +73,7 @@ async function transferred(by: SnapshotGuard, seconds: number) {
   return { code: reason?.code, seconds: passed() };
 }
 
-test('a sender that fills up is let go, one that does not is let finish', async () => {
+test("aborts a transfer if the sender's database is filling up, and lets it finish otherwise", async () => {
   sizeOf = seconds => ({ usedBytes: (84 + 5 * seconds) * MB });
   const { code, seconds } = await transferred(guard(), 84);
   expect(code).toBe('SOURCE_SPACE');
@@ -81,7 +84,7 @@ test('a sender that fills up is let go, one that does not is let finish', async 
   expect(reported).toEqual([]);
 });
 
-test('what is not known is told once, and assumed', async () => {
+test('reports an unknown quota or size once per transfer, and falls back on an estimate', async () => {
   sizeOf = () => ({ quotaBytes: undefined });
   expect(await transferred(guard(), 84)).toMatchObject({ code: undefined });
   expect(reported).toEqual(['SOURCE_SPACE_UNKNOWN']);
@@ -93,7 +96,7 @@ test('what is not known is told once, and assumed', async () => {
   expect(reported).toEqual(['SOURCE_SPACE_UNKNOWN', 'SOURCE_SPACE_UNKNOWN']);
 });
 
-test('snapshots that follow each other get a pause after the second, until we were level', async () => {
+test('pauses after the second consecutive snapshot, until the learner has caught up', async () => {
   sizeOf = () => ({});
   const all = guard();
   for (let round = 0; round < 2; round += 1) {

@@ -11,19 +11,19 @@ import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshot
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { Folder, SAVED_BY_ETCD } from '../../storage/snapshot/file.ts';
 
-test('a snapshot that there is no room to load is refused before raft hears of it', async () => {
+test('rejects a snapshot before offering it to raft if there is no disk space to load it', async () => {
   using folder = new Folder();
   const file = folder.write(gunzipSync(readFileSync(SAVED_BY_ETCD)));
   await using snapshot = await SnapshotFile.open(file);
   const { index, term } = snapshot.meta;
-  // As large as the room that is left, in whole pages, and taking none of it.
+  // A sparse file as large as the free space, in whole pages.
   const { bavail, bsize } = statfsSync(folder.dir);
   truncateSync(file, bavail * bsize);
   const pending = await PendingSnapshots.open(folder.path('pending'));
   const options: Partial<SnapshotIntakeOptions> = {
     pending,
     node: {
-      offerSnapshot: () => expect.unreachable('raft hears of it'),
+      offerSnapshot: () => expect.unreachable('the snapshot was offered to raft'),
     } as unknown as SnapshotIntakeOptions['node'],
     readIndex: { ask: async () => index } as unknown as SnapshotIntakeOptions['readIndex'],
     signal: new AbortController().signal,

@@ -10,7 +10,10 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** A source that writes, and a link that brings it, in entries a second; seconds until the leader has its answer. */
+/**
+ * Returns the seconds until the leader gets its response. `writes` and `link` are the source's
+ * write rate and the link's throughput, in entries per second.
+ */
 async function heldFor(
   writes: number,
   link: number,
@@ -43,27 +46,27 @@ async function heldFor(
   return Math.round(seconds());
 }
 
-test('the leader keeps its log until what came behind the snapshot is here', async () => {
+test('makes the leader retain its log until the entries after the snapshot have arrived', async () => {
   expect(await heldFor(600, 1_800, 120_000)).toBeGreaterThanOrEqual(98);
   expect(await heldFor(0, 1_000, 0)).toBe(0);
 });
 
-test('while the leader does not say where it stands, it is held as long as entries come', async () => {
+test('keeps holding the leader while its commit index is unknown, as long as entries arrive', async () => {
   expect(await heldFor(0, 1_000, 60_000, seconds => seconds > 50)).toBe(60);
   expect(await heldFor(0, 0, 60_000, () => false)).toBe(30);
 });
 
-test('entries that came and wait for a lost one before them are not given up', async () => {
+test('keeps holding the leader while received entries wait for a lost earlier one', async () => {
   const isWhole = (seconds: number): boolean => seconds > 85;
   expect(await heldFor(0, 1_000, 100_000, undefined, isWhole)).toBe(100);
 });
 
-test('it is let go when the source writes faster than the link brings it, or nothing comes', async () => {
+test('releases the leader when the source outpaces the link or nothing arrives', async () => {
   expect(await heldFor(1_000, 900, 9_000)).toBeLessThan(25);
   expect(await heldFor(0, 0, 9_000)).toBe(30);
 });
 
-test('snapshots that lead to nothing leave the source in peace for longer and longer', () => {
+test('backs off exponentially after snapshots that do not let the learner catch up', () => {
   const tookMs = 60_000;
   expect([0, 1, 2, 3, 4, 20].map(rounds => restBefore(rounds, tookMs) / tookMs)).toEqual([
     0, 0, 1, 2, 4, 60,

@@ -13,12 +13,12 @@ import { EtcdCluster } from '../../kit/cluster.ts';
 import { FakePeer } from '../../kit/fake-peer.ts';
 
 const release = (await availableReleases()).at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 
 const logger = createLogger({ level: 'silent', format: 'json' });
 const PEER_URL = 'http://127.0.0.1:1';
 
-test('an addition that etcd refuses for the moment is tried again', async () => {
+test('retries adding the learner when etcd rejects it temporarily', async () => {
   await using cluster = await EtcdCluster.start({ programs: release });
   const access = { tls: undefined, user: undefined, password: undefined, side: 'source' } as const;
   const source = new EtcdClient({ endpoints: cluster.endpoints, ...access });
@@ -28,7 +28,8 @@ test('an addition that etcd refuses for the moment is tried again', async () => 
     http.close();
   });
   const refused = { code: 'SOURCE_UNREACHABLE' };
-  // The ID that etcd makes is that of the URL and the second: the one that was removed can't come back within it.
+  // etcd derives the member ID from the URL and the current second, so a removed member cannot be
+  // re-added within that second.
   for (let isRefused = false; !isRefused; ) {
     await removeMember(source, await addLearner(source, [PEER_URL]));
     const again = await addLearner(source, [PEER_URL]).catch((error: unknown) => error);
@@ -37,14 +38,14 @@ test('an addition that etcd refuses for the moment is tried again', async () => 
     else await removeMember(source, again as bigint);
     await sleep(1_000);
   }
-  // The answer is lost.
+  // Simulate a successful add whose response is lost.
   const { header } = await source.memberAddLearner([PEER_URL]);
-  // Within the second another refusal comes first.
+  // Within the same second, etcd rejects the retry for a different reason.
   for (const waitMs of [0, 1_000]) {
     await sleep(waitMs);
     await expect(addLearner(source, [PEER_URL])).rejects.toMatchObject(refused);
   }
-  // And members do not list us yet.
+  // The members do not list the learner yet.
   await using behind = await FakePeer.start({ id: 1n, clusterId: toId(header?.cluster_id) });
   const { signal } = new AbortController();
   const us = { http, source, advertiseUrls: [PEER_URL], name: 'etcd-syncer' };

@@ -4,7 +4,7 @@ import { judgeSpace } from '../../../src/sources/raft/preflight/source-space.ts'
 
 const MIB = 1024 * 1024;
 
-/** What is found of one member whose entries grew by `writes` within a second. */
+/** The verdict for one member that gained `writes` entries in one second. */
 function found(size: Partial<DatabaseSize>, writes = 0) {
   const before = { memberId: 1n, bytes: 84 * MIB, usedBytes: 84 * MIB, entries: 7, quotaBytes: 0 };
   const after = { ...before, entries: 7 + writes, ...size };
@@ -12,7 +12,7 @@ function found(size: Partial<DatabaseSize>, writes = 0) {
   return { verdict: code ?? state, text };
 }
 
-test('the source is told to have room for a snapshot, or not, by its writes of now', () => {
+test('estimates from the current write rate whether the source has room to send a snapshot', () => {
   const quotaBytes = 200 * MIB;
   expect(found({ quotaBytes })).toEqual({
     verdict: 'ok',
@@ -27,7 +27,7 @@ test('the source is told to have room for a snapshot, or not, by its writes of n
   expect(found({ quotaBytes, usedBytes: 180 * MIB }).verdict).toBe('SOURCE_SPACE');
 });
 
-test('a quota that is not told is assumed, and that is said', () => {
+test('assumes the default quota when no member reports one, and mentions the assumption', () => {
   const { verdict, text } = found({ quotaBytes: undefined });
   expect(verdict).toBe('ok');
   expect(text).toContain('of 2.0 GiB, which is assumed: no member tells its quota');

@@ -37,7 +37,10 @@ const txn = (op: RequestOp): TxnRequest => ({
 });
 /** 3.5.28 and later refuse it. */
 const NESTED = txn(txn(PUT));
-/** The put keeps the value of a key that is gone by then: releases that let ann do it crash. */
+/**
+ * The put keeps the value of a key that was just deleted. This crashes the etcd versions that allow
+ * ann's request.
+ */
 const PILL = txn({
   kind: 'txn',
   compare: [],
@@ -50,7 +53,7 @@ const PILL = txn({
 
 let dir: string;
 let versions: SourceVersions;
-/** Answers the questions where the source stands, in their order. */
+/** Resolvers for the source index requests, in request order. */
 let answers: ((index: number) => void)[];
 let doubts: string[];
 
@@ -76,12 +79,12 @@ function newVersions(): SourceVersions {
   });
 }
 
-/** What ann's request did as the entry at `index`. */
+/** The outcome of ann's request as the entry at `index`. */
 function outcomeAt(index: number, request: TxnRequest, clusterVersion = '3.5.0'): string {
   return appliedAt(index, request, clusterVersion).outcome.kind;
 }
 
-/** Whether it is taken to have put something, ambiguous or not. */
+/** Whether the nested transaction is applied as a put, ambiguous or not. */
 function hasPut(index: number, clusterVersion = '3.5.0'): boolean {
   return appliedAt(index, NESTED, clusterVersion).changes.some(({ kind }) => kind === 'put');
 }
@@ -102,30 +105,30 @@ async function stoodAt(question: number, index: number): Promise<void> {
   await new Promise(setImmediate);
 }
 
-test('an entry from before the members ran what they do is ambiguous where a patch of its line took it otherwise', async () => {
+test('an entry older than the known versions is ambiguous if patch releases of its minor version disagree on it', async () => {
   versions.learned(['3.5.30']);
   expect(outcomeAt(11, NESTED)).toBe('ambiguous');
   await stoodAt(0, 10);
   expect(outcomeAt(10, NESTED)).toBe('ambiguous');
   expect(outcomeAt(10, txn(PUT))).toBe('refused');
   expect(outcomeAt(11, NESTED)).toBe('refused');
-  // The next poll brings nothing new.
+  // The next poll reports no change.
   versions.learned(['3.5.30', '3.5.30']);
   expect(outcomeAt(11, NESTED)).toBe('refused');
 });
 
-test('entries that wait here while the source is upgraded are as old', async () => {
+test('treats entries that were still unapplied during an upgrade as older than the new version', async () => {
   versions.learned(['3.5.30']);
   versions.learned(['3.7.1']);
   await stoodAt(1, 20);
   await stoodAt(0, 10);
   expect(outcomeAt(20, NESTED)).toBe('ambiguous');
   expect(outcomeAt(21, NESTED)).toBe('refused');
-  // Members of 3.7 have refused it from the first patch on.
+  // Every 3.7 release rejects it.
   expect(outcomeAt(20, NESTED, '3.7.0')).toBe('refused');
 });
 
-test('an entry from before an upgrade is taken as the members of then took it, also after a restart', async () => {
+test('applies an entry from before an upgrade as the old version did, even after a restart', async () => {
   versions.learned(['3.5.27']);
   await stoodAt(0, 10);
   expect(hasPut(11)).toBe(true);
@@ -141,7 +144,8 @@ test('an entry from before an upgrade is taken as the members of then took it, a
   await stoodAt(2, 30);
   expect([hasPut(20), hasPut(21), hasPut(31)]).toEqual([true, false, false]);
 
-  // A standby is told by the writer, first while that still asks.
+  // A passive instance gets the versions from the active one, at first before their start index is
+  // known.
   versions = newVersions();
   versions.learned([], [{ versions: ['3.5.27'] }]);
   versions.learned(known, [{ versions: ['3.5.27'] }]);
@@ -150,7 +154,7 @@ test('an entry from before an upgrade is taken as the members of then took it, a
   expect([hasPut(20), hasPut(21)]).toEqual([true, false]);
 });
 
-test('a cluster is of no newer line than its members: what was known of before the upgrade is too old then', async () => {
+test('ignores recorded member versions that are older than the cluster version', async () => {
   versions.learned(['3.5.27']);
   await stoodAt(0, 10);
   versions.learned(['3.6.14']);
@@ -158,7 +162,7 @@ test('a cluster is of no newer line than its members: what was known of before t
   expect([hasPut(20, '3.5.0'), hasPut(20, '3.6.0')]).toEqual([true, false]);
 });
 
-test('each step of an upgrade that changes what is taken has its time', async () => {
+test('records a separate index range for each upgrade step that changes the outcome', async () => {
   versions.learned(['3.5.27', '3.5.27', '3.5.30']);
   await stoodAt(0, 10);
   versions.learned(['3.5.27', '3.5.30', '3.5.30']);
@@ -168,7 +172,7 @@ test('each step of an upgrade that changes what is taken has its time', async ()
   expect([hasPut(20), hasPut(21), hasPut(31)]).toEqual([true, false, false]);
 });
 
-test('an entry that crashed the members of then is taken as those do that go on after an upgrade', async () => {
+test('applies an entry that crashed the old version as the upgraded members do', async () => {
   versions.learned(['3.5.27']);
   await stoodAt(0, 10);
   expect(() => outcomeAt(11, PILL)).toThrow('ignore_value');
@@ -177,10 +181,10 @@ test('an entry that crashed the members of then is taken as those do that go on 
   expect(appliedAt(11, PILL, '3.5.0').changes).toEqual([]);
 });
 
-test('members that 3.6 would not start from beside our seat are told of while we run, once as long as they stay', () => {
+test('warns once at runtime about members that could not be upgraded to 3.6 with the learner present', () => {
   versions.learned(['3.5.30', '3.5.30', '3.5.30']);
   expect(doubts).toEqual([]);
-  // One is put back to an older release.
+  // One member is downgraded.
   for (let polls = 0; polls < 3; polls += 1) versions.learned(['3.5.30', '3.5.30', '3.5.16']);
   expect(doubts).toEqual([
     expect.stringMatching(/^a member runs 3\.5\.16: before it goes to 3\.6/),

@@ -10,7 +10,10 @@ import type { AddressInfo } from 'node:net';
 
 /** A gRPC load balancer in front of one member. Unlike a real one, it can lose watches on demand. */
 export class Balancer implements Disposable {
-  /** While true, each watch that is sent anything falls silent for good. Other calls pass. */
+  /**
+   * While true, any watch that receives a message goes silent permanently. Other calls are
+   * unaffected.
+   */
   swallowsEvents = false;
   watches = 0;
   /** The most bytes that one Range call has delivered. */

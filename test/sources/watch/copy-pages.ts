@@ -1,4 +1,5 @@
-// tsx test/sources/watch/copy-pages.ts KEYS: copies simulated pages of so many keys into a picture, reads it, and prints what it took.
+// Usage: tsx test/sources/watch/copy-pages.ts KEYS. Copies that many simulated keys page by page
+// into a snapshot, reads it back, and prints the row count and peak memory.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -19,7 +20,7 @@ function keyOf(number: number): string {
   return `key/${String(number).padStart(WIDTH, '0')}`;
 }
 
-/** The number of the first key that is not before the one asked for. */
+/** The index of the first key that is greater than or equal to `key`. */
 function from(key: string): number {
   let [low, high] = [0, KEYS];
   while (low < high) {
@@ -30,7 +31,7 @@ function from(key: string): number {
   return low;
 }
 
-/** Answers as a member does. */
+/** A fake client that serves Range requests as an etcd member would. */
 const client = {
   async rangeBytes(request: { key?: Uint8Array; range_end?: Uint8Array; limit?: unknown }) {
     const writer = new Writer(64 * 1024);

@@ -5,11 +5,11 @@ import { describeApplied } from '../../apply/describe.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 import { type TestEvent, watchResponse } from './kit.ts';
 
-/** A state that revisions are applied to as they come. */
+/** A local state to which watch events are applied one revision at a time. */
 class Followed {
   readonly state = new MemoryState();
 
-  /** What the events, all of one revision, did. */
+  /** Applies the events, which must share one revision, and returns their effect. */
   apply(events: readonly TestEvent[], leases: readonly LeaseNews[] = []) {
     const revision = events[0]?.revision ?? 0;
     const [part] = readWatchMessage(watchResponse(events)).parts;
@@ -24,7 +24,7 @@ class Followed {
   }
 }
 
-test('a put and a delete', () => {
+test('applies a put and a delete', () => {
   const followed = new Followed();
   expect(followed.text([{ key: 'a', revision: 2, version: 1, value: 'x' }])).toBe(
     'applied; put "a" create=2 mod=2 version=1 (1 bytes); revision 2',
@@ -34,7 +34,7 @@ test('a put and a delete', () => {
   );
 });
 
-test('the last event of a key counts', () => {
+test('uses the last event for each key in a revision', () => {
   const followed = new Followed();
   followed.apply([
     { key: 'a', revision: 2, version: 1 },
@@ -53,10 +53,10 @@ test('the last event of a key counts', () => {
 
 test.each([
   [
-    'a put of a key that is newer than it can be',
+    'a put that skips a version',
     { key: 'a', revision: 9, version: 3, created: 2 },
   ],
-  ['a put that begins anew without a delete before', { key: 'a', revision: 9, version: 1 }],
+  ['a put that recreates a key that was never deleted', { key: 'a', revision: 9, version: 1 }],
   ['a delete of a key that was never put', { key: 'never', revision: 9, version: 0 }],
 ])('%s shows that events are missing', (_, event) => {
   const followed = new Followed();
@@ -64,7 +64,7 @@ test.each([
   expect(followed.apply([event]).isAfterGap).toBe(true);
 });
 
-test('a lease is granted once, before the first key that names it', () => {
+test('grants a lease once, before the first key that uses it', () => {
   const followed = new Followed();
   expect(followed.text([{ key: 'a', revision: 2, version: 1, lease: 7 }], [[7n, 60]])).toBe(
     'applied; lease-grant 7 ttl=60; put "a" create=2 mod=2 version=1 lease=7 (0 bytes); revision 2',
@@ -75,21 +75,21 @@ test('a lease is granted once, before the first key that names it', () => {
   );
 });
 
-test('a lease that is told with another TTL is in doubt', () => {
+test('flags a lease for a recheck when it is reported with a different TTL', () => {
   const followed = new Followed();
   followed.apply([{ key: 'a', revision: 2, version: 1, lease: 7 }], [[7n, 60]]);
   const decided = followed.apply([{ key: 'b', revision: 3, version: 1, lease: 7 }], [[7n, 900]]);
   expect(decided.leasesInDoubt).toEqual([7n]);
 });
 
-test('a lease that had ended when we asked for it binds nothing', () => {
+test('puts the key without a lease if the lease had expired before its TTL was read', () => {
   const followed = new Followed();
   expect(followed.text([{ key: 'a', revision: 2, version: 1, lease: 7 }])).toBe(
     'applied; put "a" create=2 mod=2 version=1 (0 bytes); revision 2',
   );
 });
 
-test('a key that loses its lease without a new value is put without one', () => {
+test('puts a key without a lease when it is detached with its value unchanged', () => {
   const followed = new Followed();
   followed.apply([{ key: 'a', revision: 2, version: 1, lease: 7 }], [[7n, 60]]);
   const decided = followed.apply([{ key: 'a', revision: 3, version: 2, created: 2 }]);

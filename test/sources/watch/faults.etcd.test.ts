@@ -9,25 +9,28 @@ import { RUNS_ALL_LINES } from '../../kit/releases.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const both = { source: release, destination: release, isWatched: true };
 const KILLS = RUNS_ALL_LINES ? 50 : 6;
 const MOVES = RUNS_ALL_LINES ? 10 : 2;
 const COMPACT_MS = 2_000;
-/** A lease that a killed process granted, and that has ended since, is known for ours after two looks of LeaseSweep. */
+/**
+ * `LeaseSweep` needs two passes to claim a lease that a killed process granted and that has since
+ * expired at the source.
+ */
 const SWEPT_MS = 100_000;
 
-/** All that there was before now. */
+/** Compacts up to the current revision. */
 async function compact(source: EtcdCluster): Promise<void> {
   const printed = await source.etcdctl(['get', 'any', '-w', 'fields']);
   const revision = /"Revision" : (\d+)/.exec(printed)?.[1] ?? '';
   await source.etcdctl(['compact', revision]).catch((error: unknown) => {
-    // Two may ask for the same.
+    // Two callers may compact to the same revision.
     if (!String(error).includes('has been compacted')) throw error;
   });
 }
 
-test('SIGKILL under load, while the source compacts: equal, exactly once', async () => {
+test('replicates exactly once across SIGKILLs, under load and source compactions', async () => {
   await using pair = await Pair.start(both);
   const { source, syncer } = pair;
   syncer.start();
@@ -41,7 +44,7 @@ test('SIGKILL under load, while the source compacts: equal, exactly once', async
     if (round % 2 === 0) await syncer.until(({ positions }) => positions.checkpoint > 0);
     await sleep(300 + random() * 900);
     await syncer.kill('SIGKILL');
-    // Whatever had not come by now can't be told any more.
+    // Compact away the events that were not received yet.
     if (round % 3 === 0) await compact(source);
     syncer.start();
   }
@@ -49,7 +52,8 @@ test('SIGKILL under load, while the source compacts: equal, exactly once', async
   await compacting;
   await load.stop();
   expect(await pair.settledDifferences(SWEPT_MS)).toEqual([]);
-  // A key that is deleted and put again within one batch keeps counting; keys that are only put must not.
+  // A key deleted and recreated within one batch keeps its version count. Keys that are only put
+  // must never exceed the source's version.
   const onlyPut = Buffer.from('/registry/').toString('hex');
   const versions = await readVersions(source.endpoints);
   for (const [key, version] of await readVersions(pair.destination.endpoints)) {
@@ -57,7 +61,7 @@ test('SIGKILL under load, while the source compacts: equal, exactly once', async
   }
 }, 900_000);
 
-test("the source's leader is killed and comes back, again and again", async () => {
+test("survives repeated kills and restarts of the source's leader", async () => {
   await using pair = await Pair.start({ ...both, sourceSize: 3 });
   pair.syncer.start();
   await pair.syncer.caughtUp();

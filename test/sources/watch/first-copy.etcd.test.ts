@@ -15,7 +15,7 @@ const watched = { source: release, destination: release, isWatched: true };
 const IN_PAGES = 'reads its keys instead';
 const SLOW_BYTES = 1_000_000;
 
-/** Deletes, changes and adds keys at both ends of those of `fill`, and compacts all of it. */
+/** Deletes, changes and adds keys at both ends of the range that `fill` wrote, then compacts. */
 async function changeAndCompact({ endpoints }: EtcdCluster): Promise<void> {
   const client = new Etcd3({ hosts: endpoints });
   for (const number of [1, 2_998]) {
@@ -28,7 +28,7 @@ async function changeAndCompact({ endpoints }: EtcdCluster): Promise<void> {
 }
 
 test.each(releases)(
-  '$version: the database brings keys, leases without keys and users at once',
+  '$version: copies keys, empty leases and users from one database snapshot',
   async programs => {
     await using pair = await Pair.start({ ...watched, source: programs });
     const { source, destination, syncer } = pair;
@@ -48,7 +48,7 @@ test.each(releases)(
     expect(differences(await readContents(there), await readContents(here))).toEqual([]);
     expect(await destination.etcdctl(['user', 'list'])).toBe('reader\n');
     expect(syncer.output).not.toContain(IN_PAGES);
-    // The next start knows the source by what the database had.
+    // After a restart, the source is recognized from what the snapshot contained.
     await syncer.kill();
     syncer.start();
     expect(await pair.settledDifferences()).toEqual([]);
@@ -57,9 +57,9 @@ test.each(releases)(
 );
 
 test.each([
-  { way: 'by the database', args: [], step: 'saving' },
+  { way: 'from a database snapshot', args: [], step: 'saving' },
   { way: 'in pages', args: ['--prefix=bulk/', '--prefix=settled'], step: 'reading' },
-])('a compaction in the middle of a first copy $way', async ({ args, step }) => {
+])('survives a compaction during an initial copy $way', async ({ args, step }) => {
   await using pair = await Pair.start(watched);
   const { source, destination, syncer } = pair;
   await fill({ endpoints: source.endpoints, from: 0, to: 3_000 }, () => 'v'.repeat(1_000));
@@ -72,13 +72,13 @@ test.each([
   await changeAndCompact(source);
   slow.set({});
   expect(await pair.settledDifferences()).toEqual([]);
-  await until(async () => (await destination.etcdctl(['user', 'list'])) === 'reader\n', 'the user');
-  // The keys whose events were compacted come by a comparison, without a second copy.
+  await until(async () => (await destination.etcdctl(['user', 'list'])) === 'reader\n', 'the user to be replicated');
+  // Keys whose events were compacted arrive through a comparison, not a second copy.
   const fetched = [...syncer.output.matchAll(/"fetched":(\d+)/g)].map(([, count]) => Number(count));
   expect(fetched.reduce((sum, count) => sum + count)).toBeLessThan(3_100);
 });
 
-test('a database that breaks off is no copy: the keys are read in pages', async () => {
+test('falls back to paged reads when the database download is interrupted', async () => {
   await using pair = await Pair.start(watched);
   const { source, syncer } = pair;
   await fill({ endpoints: source.endpoints, from: 0, to: 3_000 }, () => 'v'.repeat(1_000));
@@ -94,7 +94,7 @@ test('a database that breaks off is no copy: the keys are read in pages', async 
   expect(files.filter(name => name.includes('receiving'))).toEqual([]);
 });
 
-test('the data directory is lost, and only a role has changed since: that comes, too', async () => {
+test('replicates a role change that was the only change while the data directory was lost', async () => {
   await using pair = await Pair.start(watched);
   const { source, destination, syncer } = pair;
   await source.etcdctl(['put', 'key', 'x']);
@@ -103,11 +103,11 @@ test('the data directory is lost, and only a role has changed since: that comes,
   const isGranted = async (): Promise<boolean> =>
     (await destination.etcdctl(['role', 'get', 'readers'])).includes('key');
   syncer.start();
-  await until(isGranted, 'the right');
+  await until(isGranted, 'the permission to be granted');
   await syncer.caughtUp();
   await syncer.kill();
   rmSync(syncer.dataDir, { recursive: true });
   await source.etcdctl(['role', 'revoke-permission', 'readers', 'key']);
   syncer.start();
-  await until(async () => !(await isGranted()), 'the end of the right');
+  await until(async () => !(await isGranted()), 'the permission to be revoked');
 });

@@ -9,10 +9,10 @@ import { Folder } from '../../storage/snapshot/file.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const both = { source: release, destination: release, isWatched: true };
 
-test('copies what there is, then follows', async () => {
+test('copies existing data, then follows changes', async () => {
   await using pair = await Pair.start(both);
   await pair.source.etcdctl(['put', 'before', 'the start']);
   await using load = new Load({ endpoints: pair.source.endpoints, seed: 1, pauseMs: PAUSE_MS });
@@ -39,7 +39,7 @@ test('copies what there is, then follows', async () => {
   expect(ofSource.length).toBeGreaterThan(4);
 });
 
-test('check counts revisions as the watch does, and finds a lease that is missing for certain', async () => {
+test('check uses watch revisions as positions, and confirms a missing lease', async () => {
   await using pair = await Pair.start(both);
   await pair.source.etcdctl(['put', 'key', 'x']);
   const lease = /lease (\w+) granted/.exec(
@@ -52,7 +52,7 @@ test('check counts revisions as the watch does, and finds a lease that is missin
   expect([code, report.first]).toMatchObject([1, [{ kind: 'lease-missing' }]]);
 });
 
-test('a lease that is granted anew under its ID gets its new TTL, with keys and without', async () => {
+test('updates the TTL of a lease that is granted again with the same ID, with or without keys', async () => {
   await using pair = await Pair.start(both);
   const client = new Etcd3({ hosts: [...pair.source.endpoints] });
   const grant = (ID: number, TTL: number) => client.leaseClient.leaseGrant({ ID, TTL });
@@ -61,7 +61,7 @@ test('a lease that is granted anew under its ID gets its new TTL, with keys and 
   await put();
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  // Frozen, it can't see that the leases were gone for a moment.
+  // While frozen, the syncer cannot see that the leases were briefly gone.
   process.kill(pair.syncer.pid, 'SIGSTOP');
   for (const ID of [1, 2]) {
     await client.leaseClient.leaseRevoke({ ID });
@@ -78,7 +78,7 @@ test('a lease that is granted anew under its ID gets its new TTL, with keys and 
   expect(await pair.settledDifferences()).toEqual([]);
 });
 
-test('a lease that a killed process has left too short is made anew', async () => {
+test('replaces a lease that a killed process left with too short a TTL', async () => {
   await using pair = await Pair.start(both);
   const { source, destination, syncer } = pair;
   syncer.start();
@@ -100,7 +100,7 @@ test('a lease that a killed process has left too short is made anew', async () =
   expect(await pair.settledDifferences()).toEqual([]);
 });
 
-test('an old backup does not take back what a watch has written', async () => {
+test('refuses to bootstrap from a backup older than what the watch has replicated', async () => {
   using folder = new Folder();
   await using pair = await Pair.start(both);
   const { source, destination, syncer } = pair;

@@ -16,38 +16,39 @@ test.each([
   ['a lower revision', seen(999, 1_300), 'had already reached 1000'],
   ['a lower term', seen(2_000, undefined, 2), 'raft term 2'],
   ['a revision bump', seen(1e9, 6), 'restored'],
-  ['a bump that the raft index has overtaken since', seen(1e9, 50_000), 'restored'],
-  ['a restore without a bump that has passed our revision', seen(1_100, 210), 'restored'],
-  ['a restore at our very revision', seen(1_000, 6), 'restored'],
-])('%s is another history', (_, observation, reason) => {
+  ['a bump that the raft index has since overtaken', seen(1e9, 50_000), 'restored'],
+  ['a restore without a bump that has passed the known revision', seen(1_100, 210), 'restored'],
+  ['a restore at exactly the known revision', seen(1_000, 6), 'restored'],
+])('%s indicates a different history', (_, observation, reason) => {
   expect(contradiction(known, observation)).toContain(reason);
 });
 
 test.each([
   ['a long gap', seen(1e9, 1e9 + 200)],
-  ['an older term of another member', seen(1_000, 1_200, 4, 'b')],
+  ['an older term from another member', seen(1_000, 1_200, 4, 'b')],
   ['the status of a lagging member', { ...seen(1_100, 0), raft: { revision: 900, index: 950 } }],
   [
-    'a member that lags by entries without a revision',
+    'a member that lags only by entries that create no revision',
     { ...seen(1_000, 0), raft: { revision: 1_000, index: 1_190, memberId: 'b' } },
   ],
   [
-    'a lower index from /metrics, which may be of such a member',
+    'a lower index from /metrics, which may come from a lagging member',
     { ...seen(1_000, 0), raft: { revision: 1_000, index: 1_190 } },
   ],
   ['a source that hides its raft index', seen(1e9, undefined)],
-])('%s is not', (_, observation) => {
+])('%s does not indicate a different history', (_, observation) => {
   expect(contradiction(known, observation)).toBeUndefined();
 });
 
-test("without a record, the destination's revision shows a bump, but not an earlier one", () => {
+test("without a record, the destination's revision reveals a new bump but not an earlier one", () => {
   const bumped = seen(1e9 + 100, 120);
   expect(contradiction({ record: undefined, revisions: [0, 500] }, bumped)).toContain('restored');
   expect(contradiction({ record: undefined, revisions: [0, 1e9 + 50] }, bumped)).toBeUndefined();
 });
 
 test('no two observations of one history contradict each other', () => {
-  // Each entry writes a revision or not. Requests see the log at increasing indexes.
+  // Each entry may or may not create a revision. Successive requests see the log at increasing
+  // indexes.
   const log = fc.array(fc.boolean(), { minLength: 1, maxLength: 40 });
   const moments = fc.array(fc.nat(40), { minLength: 5, maxLength: 5 });
   const property = fc.property(fc.nat(1e9), log, moments, (base, writes, unsorted) => {

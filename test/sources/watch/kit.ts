@@ -6,17 +6,19 @@ import type { WatchStream } from '../../../src/etcd/client/etcd-client.ts';
 const proto = join(import.meta.dirname, '../../..', 'proto', 'rpc.proto');
 const definitions = loadSync(proto, { longs: Number, defaults: true, keepCase: true });
 
-/** The bytes of a message of etcd, put together from its definition and not by our codecs. */
+/**
+ * Encodes an etcd message from its .proto definition, independently of the project's own codecs.
+ */
 export function bytesOf(name: string, message: object): Uint8Array {
   const type = definitions[`etcdserverpb.${name}`] as MessageTypeDefinition<object, object>;
   return type.serialize(message);
 }
 
-/** An event as a source tells it. A deleted key has nothing but its revision. */
+/** A watch event. A delete carries only its key and revision. */
 export interface TestEvent {
   readonly key: string;
   readonly revision: number;
-  /** 0 = it was deleted. */
+  /** 0 means that the key was deleted. */
   readonly version: number;
   readonly created?: number;
   readonly value?: string;

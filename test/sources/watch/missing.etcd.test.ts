@@ -8,7 +8,7 @@ import { until } from '../../kit/until.ts';
 
 const releases = await availableReleases();
 
-/** Revision of the source behind the last write. */
+/** The source's current revision. */
 async function revisionOf({ source }: Pair): Promise<number> {
   const printed = await source.etcdctl(['get', 'any', '-w', 'fields']);
   return Number(/"Revision" : (\d+)/.exec(printed)?.[1]);
@@ -19,11 +19,11 @@ async function comparisons({ syncer }: Pair): Promise<number> {
   return Number(/^etcd_syncer_source_comparisons_total (\d+)/m.exec(text)?.[1]);
 }
 
-/** Those that lose events without a word, and one that does not. */
+/** Versions that silently lose events, and one that does not. */
 const lossy = releases.filter(({ version }) => ['3.4.23', '3.5.16', '3.5.30'].includes(version));
 
 test.each(lossy)(
-  '$version: the source compacts at the very revision of a delete while we are away',
+  '$version: replicates a delete whose exact revision was compacted while the syncer was down',
   async release => {
     await using pair = await Pair.start({ source: release, destination: release, isWatched: true });
     const { source, syncer } = pair;
@@ -35,15 +35,16 @@ test.each(lossy)(
     await source.etcdctl(['compact', String(await revisionOf(pair))]);
     syncer.start();
     await syncer.caughtUp();
-    // Keys are compared behind all that has come: where the delete did come after all, at the next write.
+    // The comparison runs after all received events. If the delete did arrive, it runs at the next
+    // write.
     expect(await pair.settledDifferences()).toEqual([]);
     await syncer.until(({ watch }) => release.version === '3.5.30' || watch?.comparisons === 1);
   },
 );
 
-test('what the source has compacted while we were away is found by a comparison, not by a copy', async () => {
+test('recovers changes compacted during downtime by a comparison, not a full copy', async () => {
   const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-  if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+  if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
   await using pair = await Pair.start({ source: release, destination: release, isWatched: true });
   const { source, syncer } = pair;
   for (let i = 0; i < 50; i += 1) await source.etcdctl(['put', `key/${i}`, 'x']);
@@ -63,7 +64,7 @@ test('what the source has compacted while we were away is found by a comparison,
 
 const losing = lossy.filter(({ version }) => version !== '3.5.30');
 
-test.each(losing)('$version: a compaction overtakes our watch, again and again', async release => {
+test.each(losing)('$version: recovers each time a compaction overtakes the watch', async release => {
   await using pair = await Pair.start({ source: release, destination: release, isWatched: true });
   const { source, syncer } = pair;
   syncer.start();
@@ -71,7 +72,8 @@ test.each(losing)('$version: a compaction overtakes our watch, again and again',
   for (let round = 0; round < 2; round += 1) {
     const before = await comparisons(pair);
     syncer.signal('SIGSTOP');
-    // More than sockets and the member's channel hold: the rest is to be read from its history.
+    // More than the sockets and the member's channel can buffer, so the rest must come from its
+    // history.
     await forEachKey({ endpoints: source.endpoints, from: 0, to: 1_800 }, (client, i) =>
       i % 7 === round
         ? client
@@ -91,7 +93,7 @@ test.each(losing)('$version: a compaction overtakes our watch, again and again',
   expect(syncer.output).toContain('SOURCE_EVENTS_LOST');
 });
 
-test('a delete that was lost just before the source came to rest does not survive a cut-over', async () => {
+test('a key whose delete was lost just before the source went idle does not survive promotion', async () => {
   const release = await binariesFor('3.4');
   await using setup = await PromotePair.start({
     source: release,
@@ -109,8 +111,8 @@ test('a delete that was lost just before the source came to rest does not surviv
   await source.etcdctl(['compact', '--physical', String(await revisionOf(setup.pair))]);
   await source.etcdctl(['put', 'last', 'x']);
   syncer.signal('SIGCONT');
-  await until(async () => (await destination.etcdctl(['get', 'last'])) !== '', 'the last write');
-  // The loss is mended at once only where it was noticed before the last write came.
+  await until(async () => (await destination.etcdctl(['get', 'last'])) !== '', 'the last write to be replicated');
+  // The loss is repaired immediately only if it was detected before the last write arrived.
   const { code, status } = await setup.promote(['--source=watch']);
   if (code !== 0) {
     expect(JSON.stringify(status)).toContain('PROMOTE_BEHIND');
@@ -122,7 +124,7 @@ test('a delete that was lost just before the source came to rest does not surviv
   expect(await destination.etcdctl(['get', 'goes'])).toBe('');
 });
 
-test('a compaction that has lost nothing does not hold up the cut-over of a source at rest', async () => {
+test('a compaction that lost no events does not block promotion from an idle source', async () => {
   const release = await binariesFor('3.4');
   await using setup = await PromotePair.start({
     source: release,
@@ -141,7 +143,7 @@ test('a compaction that has lost nothing does not hold up the cut-over of a sour
 });
 
 test.each(releases.slice(-2))(
-  '$version: a prefix at rest does not hold up another one',
+  '$version: an idle prefix does not block a busy one',
   async release => {
     const syncerArgs = ['--prefix=busy/', '--prefix=quiet/'];
     await using pair = await Pair.start({
@@ -152,7 +154,7 @@ test.each(releases.slice(-2))(
     });
     const { source, destination, syncer } = pair;
     for (let round = 0; round < 4; round += 1) {
-      // A watch that begins in the past is not told its progress until it has caught up.
+      // A watch that starts in the past gets no progress notification until it has caught up.
       await source.etcdctl(['put', 'busy/a', `value ${round}`]);
       syncer.start();
       await syncer.caughtUp();

@@ -11,10 +11,10 @@ import { EtcdRegistry } from '../../mirror/source/registries.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const watched = { source: release, destination: release, isWatched: true };
 
-test('a source behind grpc-proxy', async () => {
+test('follows a source behind grpc-proxy', async () => {
   await using pair = await Pair.start(watched);
   const { source, syncer } = pair;
   await using proxy = await GrpcProxy.start({ programs: release, endpoints: source.endpoints });
@@ -27,7 +27,7 @@ test('a source behind grpc-proxy', async () => {
   expect(await pair.settledDifferences()).toEqual([]);
 });
 
-test('checkpoints that the source holds are not replicated, ours among them', async () => {
+test("does not replicate checkpoint keys stored in the source, including this pair's", async () => {
   await using pair = await Pair.start(watched);
   const { source, destination, syncer } = pair;
   syncer.start();
@@ -46,7 +46,7 @@ test('checkpoints that the source holds are not replicated, ours among them', as
   await syncer.caughtUp();
 });
 
-test('the destination is away for longer than the log has room: nothing is lost', async () => {
+test('loses nothing when a destination outage outlasts the log size limit', async () => {
   await using pair = await Pair.start(watched);
   const { source, destination, syncer } = pair;
   syncer.start(['--log-max-size=1MiB']);
@@ -63,7 +63,7 @@ test('the destination is away for longer than the log has room: nothing is lost'
   expect(await pair.settledDifferences()).toEqual([]);
 });
 
-test('a source that was put back is refused, though we have lost what we knew of it', async () => {
+test('refuses a restored source even after the data directory was lost', async () => {
   await using registry = await EtcdRegistry.start(release, 'watch');
   await using destination = await EtcdCluster.start({ programs: release });
   const endpoints = `--dest-endpoints=${destination.endpoints.join(',')}`;
@@ -86,7 +86,7 @@ test('a source that was put back is refused, though we have lost what we knew of
   expect(await destination.etcdctl(['get', '/lost', '--print-value-only'])).toBe('19\n');
 });
 
-test('a transaction that deletes what it has put is no sign of another history', async () => {
+test('does not mistake a transaction that deletes its own put for a different history', async () => {
   await using pair = await Pair.start({ source: release, destination: release, isWatched: true });
   const { source, syncer } = pair;
   syncer.start();

@@ -47,13 +47,13 @@ async function restore({ source }: Pair, backup: string, flags = BUMP, token?: s
 }
 
 async function expectStopped({ syncer, destination }: Pair, text: string): Promise<void> {
-  await until(() => !syncer.isRunning, 'the exit');
+  await until(() => !syncer.isRunning, 'the syncer to exit');
   expect(await syncer.exited()).toBe(3);
   expect(syncer.output).toContain(text);
   expect(await keysOf(destination, 'k/')).toEqual(['k/new', 'k/old']);
 }
 
-test('another cluster at the address, further on and compacted, is refused until the address is corrected', async () => {
+test('refuses a different cluster that is ahead and compacted, until the address is corrected', async () => {
   await using pair = await Pair.start(watched);
   await using other = await EtcdCluster.start({ programs: release });
   await using link = await FaultLink.start(pair.source.endpoints[0]);
@@ -69,7 +69,7 @@ test('another cluster at the address, further on and compacted, is refused until
 });
 
 describe('a source that was restored with a revision bump', () => {
-  test('stops replication for good, until `resync`', async () => {
+  test('stops replication until `resync` is run', async () => {
     await using pair = await Pair.start(watched);
     const { source, destination, syncer } = pair;
     await restore(pair, await replicateBeyondBackup(pair));
@@ -86,7 +86,7 @@ describe('a source that was restored with a revision bump', () => {
     syncer.start();
     await syncer.caughtUp();
     expect(await keysOf(destination, 'k/')).toEqual(['k/old']);
-    // The bump is now part of the history that is followed.
+    // The bump is now part of the accepted history.
     await syncer.kill();
     await putAll(source, 'k/a', 'k/b');
     await compactAll(source);
@@ -94,14 +94,14 @@ describe('a source that was restored with a revision bump', () => {
     await hasKey(destination, 'k/b');
   });
 
-  test('with a new token is another cluster', async () => {
+  test('counts as a different cluster if it has a new token', async () => {
     await using pair = await Pair.start(watched);
     await restore(pair, await replicateBeyondBackup(pair), BUMP, 'new');
     await expectStopped(pair, 'SOURCE_CLUSTER_MISMATCH');
   });
 
   test.each([[[]], [['--prefix=k/']]])(
-    'is recognized without our data directory: %j',
+    'is recognized without the data directory: %j',
     async flags => {
       await using pair = await Pair.start(watched);
       const backup = await replicateBeyondBackup(pair, flags);
@@ -121,7 +121,7 @@ describe('a source that was restored with a revision bump', () => {
   });
 });
 
-test('a plain restore that has passed our revision and compacted it is recognized', async () => {
+test('recognizes a plain restore that has passed and compacted the replicated revision', async () => {
   await using pair = await Pair.start(watched);
   await putAll(pair.source, ...Array.from({ length: 12 }, () => 'k/old'));
   const backup = await replicateBeyondBackup(pair);
@@ -150,7 +150,7 @@ test('without the raft index, a gap is closed only if that deletes no key', asyn
   await using pair = await Pair.start(watched);
   const { source, destination, syncer } = pair;
   await addReader(source);
-  // It passes gRPC on, but not /metrics.
+  // The balancer forwards gRPC but not /metrics.
   using balancer = await Balancer.start(source.endpoints[0]);
   const flags = [...READER, `--source-endpoints=${balancer.url}`];
   const whileStopped = async (work: () => Promise<unknown>): Promise<void> => {
@@ -183,7 +183,7 @@ test('without the raft index, a data directory that is behind the destination de
   await syncer.caughtUp();
   await syncer.kill('SIGTERM');
   const backup = await backUp(source);
-  // What a passive instance has that was down meanwhile.
+  // The data directory of a passive instance that was down in the meantime.
   const outdated = `${backup}.data`;
   cpSync(syncer.dataDir, outdated, { recursive: true });
   syncer.start(flags);

@@ -6,10 +6,10 @@ import { until } from '../../kit/until.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const both = { source: release, destination: release };
 
-test('a learner becomes a watch without a copy, and a learner again by a comparison', async () => {
+test('switches from learner to watch without a copy, and back with a comparison', async () => {
   await using pair = await Pair.start(both);
   const { source, syncer } = pair;
   for (let i = 0; i < 20; i += 1) await source.etcdctl(['put', `key/${i}`, 'x']);
@@ -34,14 +34,14 @@ test('a learner becomes a watch without a copy, and a learner again by a compari
   expect(await pair.settledDifferences(100_000)).toEqual([]);
 });
 
-test('other prefixes: what is new comes, what is there stays as it is', async () => {
+test('copies an added prefix and leaves existing data untouched', async () => {
   await using pair = await Pair.start({ ...both, isWatched: true, syncerArgs: ['--prefix=/a/'] });
   const { source, destination, syncer } = pair;
   for (const key of ['/a/1', '/b/1', '/c/1']) await source.etcdctl(['put', key, 'x']);
   await source.etcdctl(['role', 'add', 'readers']);
   syncer.start();
   await syncer.caughtUp();
-  await until(async () => (await destination.etcdctl(['role', 'list'])) !== '', 'the role');
+  await until(async () => (await destination.etcdctl(['role', 'list'])) !== '', 'the role to be replicated');
   const authStatus = await destination.etcdctl(['auth', 'status']);
   await syncer.kill();
   syncer.start(['--prefix=/a/,/b/', '--on-nonempty=merge']);
@@ -51,6 +51,6 @@ test('other prefixes: what is new comes, what is there stays as it is', async ()
     await destination.etcdctl(['get', '/', '--prefix', '--keys-only']);
   await syncer.until(({ lag, positions }) => lag.entries === 0 && positions.confirmed >= 5);
   expect((await keys()).split('\n').filter(line => line !== '')).toEqual(['/a/1', '/b/1', '/b/2']);
-  // Its revision would tell of a role that was deleted and added again.
+  // The auth revision would change if a role were deleted and added again.
   expect(await destination.etcdctl(['auth', 'status'])).toBe(authStatus);
 });

@@ -6,7 +6,7 @@ function permission(permType: number, key: string, rangeEnd: string) {
   return { permType, key: key as ByteString, rangeEnd: rangeEnd as ByteString };
 }
 
-test('prefixes are found among the rights of a user', () => {
+test("derives prefixes from a user's permissions", () => {
   const found = prefixesIn([
     permission(0, '/b/', '/b0'),
     permission(2, '/a/', '/a0'),
@@ -18,7 +18,7 @@ test('prefixes are found among the rights of a user', () => {
   expect(found).toEqual({ prefixes: ['/a/', '/b/'], others: ['single', 'from'] });
 });
 
-test('who may read all keys has one prefix: the empty one', () => {
+test('gives a user who may read all keys only the empty prefix', () => {
   const all = permission(0, '\0', '\0');
   expect(prefixesIn([permission(0, '/a/', '/a0'), all]).prefixes).toEqual(['']);
 });

@@ -6,7 +6,7 @@ import { RUNS_ALL_LINES } from '../../kit/releases.ts';
 
 const KEYS = RUNS_ALL_LINES ? 10_000_000 : 500_000;
 
-test('a first copy takes no more memory for more keys', async () => {
+test('keeps memory bounded during an initial copy of many keys', async () => {
   const tsx = join(import.meta.dirname, '../../..', 'node_modules', '.bin', 'tsx');
   const program = join(import.meta.dirname, 'copy-pages.ts');
   const { stdout } = await promisify(execFile)(tsx, [program, String(KEYS)]);

@@ -5,18 +5,18 @@ import { PromotePair } from '../../kit/promote-pair.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const watched = { source: release, destination: release, isWatched: true };
-/** Longer than an answer of the source counts as fresh. */
+/** Longer than a response from the source counts as fresh. */
 const STALE_MS = 13_000;
 
-test('planned: all is here, and what is written after it is none of our business', async () => {
+test('a switchover replicates all earlier writes and no later ones', async () => {
   await using setup = await PromotePair.start(watched);
   const { source, destination, syncer } = setup.pair;
   syncer.start();
   await syncer.caughtUp();
   for (let i = 0; i < 20; i += 1) await source.etcdctl(['put', `key/${i}`, 'x']);
-  // No event tells of these.
+  // These changes produce no watch events.
   await source.etcdctl(['user', 'add', 'last:secret']);
   await source.etcdctl(['lease', 'grant', '3600']);
   const { code, status } = await setup.promote(['--source=watch']);
@@ -33,7 +33,7 @@ test('planned: all is here, and what is written after it is none of our business
   expect(syncer.output).toContain('DEST_PROMOTED');
 });
 
-test('a promotion that takes long, as with --check, finds a source at rest still at rest', async () => {
+test('a slow promotion, as with --check, still sees an idle source as idle', async () => {
   await using setup = await PromotePair.start(watched);
   const { source, destination, syncer } = setup.pair;
   await source.etcdctl(['put', 'key', 'x']);
@@ -48,9 +48,9 @@ test('a promotion that takes long, as with --check, finds a source at rest still
 });
 
 test.each([
-  ['by the running process', true],
-  ['by the command alone, with what had come', false],
-])('the source is dead: %s', async (_, isRunning) => {
+  ['through the running process', true],
+  ['offline, from the data already received', false],
+])('fails over from a dead source %s', async (_, isRunning) => {
   await using setup = await PromotePair.start(watched);
   const { source, destination, syncer } = setup.pair;
   syncer.start();

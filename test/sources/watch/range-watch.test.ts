@@ -54,7 +54,7 @@ test('no fragments are requested, since a large delete would cost the source qua
   expect(requests).toEqual([expect.not.objectContaining({ fragment: true })]);
 });
 
-test('events that arrive together with the confirmation are not used when the history is another', async () => {
+test('discards events that arrive with the confirmation if the history has diverged', async () => {
   const diverged = new SyncerError('SOURCE_HISTORY_DIVERGED', 'restored');
   const revisions: number[] = [];
   const open = (listener: StreamListener) => {

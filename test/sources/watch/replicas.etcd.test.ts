@@ -12,15 +12,18 @@ import type { Syncer } from '../../kit/syncer.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
-if (release === undefined) throw new Error('no etcd could be had: see `npm run etcd`');
+if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const watched = { source: release, destination: release, syncerArgs: ['--source=watch'] };
 const ROUNDS = 4;
-/** A first copy of 20 MB takes ten seconds. */
+/** Makes an initial copy of 20 MB take ten seconds. */
 const SLOW_BYTES = 2_000_000;
-/** A lease that a killed process granted, and that has ended since, is known for ours after two looks of LeaseSweep. */
+/**
+ * `LeaseSweep` needs two passes to claim a lease that a killed process granted and that has since
+ * expired at the source.
+ */
 const SWEPT_MS = 100_000;
 
-/** One that writes, and one that stands by. */
+/** Starts an active and a passive instance. */
 async function startBoth(replicas: Replicas): Promise<readonly [Syncer, Syncer]> {
   const writer = await replicas.startWriter(0);
   const standby = replicas.at(1);
@@ -29,7 +32,7 @@ async function startBoth(replicas: Replicas): Promise<readonly [Syncer, Syncer]>
   return [writer, standby];
 }
 
-test('killed under load, one after the other: nothing is lost, and nothing comes twice', async () => {
+test('loses and duplicates nothing when the instances are killed in turn under load', async () => {
   await using replicas = await Replicas.start(watched);
   await using watch = await CheckpointWatch.start(replicas.destination.endpoints);
   const { source, destination } = replicas;
@@ -47,19 +50,20 @@ test('killed under load, one after the other: nothing is lost, and nothing comes
   await watch.complete();
   expect(watch.faults()).toEqual([]);
   expect(watch.writers).toBe(ROUNDS + 1);
-  // A key that is deleted and put again within one batch keeps counting; keys that are only put must not.
+  // A key deleted and recreated within one batch keeps its version count. Keys that are only put
+  // must never exceed the source's version.
   const onlyPut = Buffer.from('/registry/').toString('hex');
   const versions = await readVersions(source.endpoints);
   for (const [key, version] of await readVersions(destination.endpoints)) {
     if (key.startsWith(onlyPut)) expect(version).toBeLessThanOrEqual(versions.get(key) ?? 0);
   }
-  // Each read the keys once in its life, and none for a takeover.
+  // Each process read all keys once, and never because of a takeover.
   for (const { output } of replicas.syncers) {
     expect(output.match(/read all keys of the source/g)).toHaveLength(1);
   }
 }, 300_000);
 
-test('told to stop, it hands over at once', async () => {
+test('the passive instance takes over immediately when the active one gets SIGTERM', async () => {
   await using replicas = await Replicas.start({
     ...watched,
     syncerArgs: [...watched.syncerArgs, '--ha-lease-ttl=60s'],
@@ -67,12 +71,12 @@ test('told to stop, it hands over at once', async () => {
   const [writer, standby] = await startBoth(replicas);
   expect(await writer.kill('SIGTERM')).toBe(0);
   await replicas.source.etcdctl(['put', 'after', 'x']);
-  // The lease would have lasted for longer than this waits.
+  // Shorter than the lease TTL, so the takeover cannot be due to expiry.
   await standby.until(isWriting, 30_000);
   expect(await replicas.settledDifferences()).toEqual([]);
 });
 
-test('frozen for a while, it changes nothing when it is back, and stands by', async () => {
+test('an active instance that was frozen writes nothing when it resumes, and becomes passive', async () => {
   await using replicas = await Replicas.start(watched);
   await using watch = await CheckpointWatch.start(replicas.destination.endpoints);
   const { endpoints } = replicas.source;
@@ -91,7 +95,7 @@ test('frozen for a while, it changes nothing when it is back, and stands by', as
   expect(writer.output).toContain('standing by again');
 }, 300_000);
 
-test('killed in the middle of the first copy: what was deleted meanwhile does not come back', async () => {
+test('keys deleted after the active instance was killed during the initial copy do not reappear', async () => {
   await using replicas = await Replicas.start(watched);
   const { source, destination } = replicas;
   const { endpoints } = source;
@@ -105,7 +109,7 @@ test('killed in the middle of the first copy: what was deleted meanwhile does no
   await standby.until(({ ha }) => ha?.role === 'standby');
   expect(await writer.status()).toMatchObject({ phase: 'bootstrapping' });
   await writer.kill('SIGKILL');
-  // Of those that are there and of those that are not.
+  // Delete both keys that were already copied and keys that were not.
   const client = new Etcd3({ hosts: endpoints });
   for (const [from, to] of [
     [500, 700],
@@ -120,7 +124,7 @@ test('killed in the middle of the first copy: what was deleted meanwhile does no
   expect(await replicas.settledDifferences()).toEqual([]);
 }, 300_000);
 
-test('promoted, the one that writes does it, and the other one ends', async () => {
+test('the active instance performs the promotion, and the passive one exits', async () => {
   await using replicas = await Replicas.start(watched);
   const [writer, standby] = await startBoth(replicas);
   const token = `--http-token-file=${replicas.tokenFile}`;

@@ -5,7 +5,7 @@ import { Lanes } from '../../../src/sources/watch/lanes.ts';
 import { type RevisionPart, readWatchMessage } from '../../../src/sources/watch/messages.ts';
 import { type TestEvent, watchResponse } from './kit.ts';
 
-/** "5: a b-, 6: c": the revisions with their keys, deleted ones with a minus. */
+/** Formats revisions and their keys as "5: a b-, 6: c", where a minus marks a delete. */
 function describeParts(parts: readonly RevisionPart[]): string {
   return parts
     .map(({ revision, bytes }) => {
@@ -25,7 +25,7 @@ function put(key: string, revision: number): TestEvent {
   return { key, revision, version: 1 };
 }
 
-test('a message is taken apart by revisions, and not further', () => {
+test('splits a message into one part per revision', () => {
   const message = readWatchMessage(
     watchResponse([put('a', 5), { key: 'b', revision: 5, version: 0 }, put('c', 6)]),
   );
@@ -33,14 +33,14 @@ test('a message is taken apart by revisions, and not further', () => {
   expect(message.header).toEqual({ clusterId: 1n, memberId: 2n, revision: 1_000 });
 });
 
-test('what a source says of the watch itself', () => {
+test('decodes the created and canceled fields of a watch response', () => {
   const bytes = watchResponse([], { canceled: true, compact_revision: 77, cancel_reason: 'gone' });
   const message = readWatchMessage(bytes);
   expect(message).toMatchObject({ isCanceled: true, compactRevision: 77, cancelReason: 'gone' });
   expect(readWatchMessage(watchResponse([], { created: true })).isCreated).toBe(true);
 });
 
-test('revisions that go back are no message of etcd', () => {
+test('rejects a message whose revisions decrease', () => {
   expect(() => readWatchMessage(watchResponse([put('a', 6), put('b', 5)]))).toThrow('behind 6');
 });
 
@@ -56,7 +56,7 @@ test('events up to a revision that a read has covered are dropped', () => {
   expect(lanes.take()).toMatchObject({ whole: [{ revision: 8 }], late: [] });
 });
 
-test('a revision of several ranges waits until every watch has shown as much', () => {
+test('holds back a revision until the watch of every range has reached it', () => {
   const lanes = new Lanes(2, 4);
   lanes.add(1, partsOf(['q', 5], ['q', 7]));
   expect(describeParts(lanes.take().whole)).toBe('');
@@ -68,7 +68,7 @@ test('a revision of several ranges waits until every watch has shown as much', (
   expect(lanes.released).toBe(7);
 });
 
-test('what comes after its revision went on without it is told apart', () => {
+test('returns events that arrive after their revision was released as late', () => {
   const lanes = new Lanes(2, 4);
   lanes.add(0, partsOf(['p', 5]));
   expect(describeParts(lanes.take(lanes.highest).whole)).toBe('5: p');

@@ -17,7 +17,7 @@ import {
 const releases = await availableReleases();
 const READER_PASSWORD = 'pw-of-the-reader-51ac';
 
-/** A source with auth on, whose user `reader` may read two prefixes. */
+/** Starts a source with auth enabled, whose user `reader` may read two prefixes. */
 async function startPair(
   release: EtcdBinaries,
   user: string,
@@ -56,7 +56,7 @@ async function startPair(
 }
 
 test.each(releases)(
-  '$version: who may read two prefixes has them, with their leases',
+  '$version: replicates the two prefixes that the user may read, with their leases',
   async release => {
     await using pair = await startPair(release, 'reader', ['--prefix=auto']);
     const { source, destination, syncer } = pair;
@@ -103,39 +103,40 @@ test.each(releases)(
     await lease.revoke();
     await unseen.revoke();
     root.close();
-    await until(async () => (await keys()).length === 2, 'the end of the lease');
+    await until(async () => (await keys()).length === 2, 'the leased key to be deleted');
     await until(
       async () => (await readContents(destination.endpoints)).leases.size === 0,
-      'no lease',
+      'the lease to be revoked',
     );
   },
 );
 
 test.each(releases.filter(({ line }) => line !== '3.4'))(
-  '$version: as root, users and roles come with their passwords',
+  '$version: as root, replicates users with their passwords, and roles',
   async release => {
     await using pair = await startPair(release, 'root', []);
     const { source, destination, syncer } = pair;
     syncer.start();
     await syncer.caughtUp();
     const auth = { username: 'syncer', password: OUR_PASSWORD };
-    await until(async () => (await syncer.status()).auth_held.length === 0, 'nothing held');
+    await until(async () => (await syncer.status()).auth_held.length === 0, 'no auth change to be held');
     const there = new Etcd3({ hosts: destination.endpoints, auth });
     const here = new Etcd3({
       hosts: source.endpoints,
       auth: { username: 'root', password: ROOT_PASSWORD },
     });
-    await until(async () => await canLogIn(there, 'reader', READER_PASSWORD), 'the reader');
+    await until(async () => await canLogIn(there, 'reader', READER_PASSWORD), 'the reader to be able to log in');
     await source.etcdctl(['user', 'passwd', 'reader', '--interactive=false'], 'another');
     await source.etcdctl(['role', 'revoke-permission', 'some', '/a/', '--prefix']);
-    // The next database is fetched after fifty times what the first one took, which is seconds on a busy machine.
+    // The next database download waits 50 times as long as the first one took, and that can take
+    // seconds on a busy machine.
     await until(
       async () => await canLogIn(there, 'reader', 'another'),
-      'the new password',
+      'the new password to be replicated',
       200_000,
     );
     expect(await canLogIn(there, 'reader', READER_PASSWORD)).toBe(false);
-    // The role was changed after the password, and may come with a later look at the source.
+    // The role changed after the password, so it may arrive with a later poll.
     await expect
       .poll(() => readUsers(there, ['syncer']), { timeout: 200_000 })
       .toEqual(await readUsers(here));

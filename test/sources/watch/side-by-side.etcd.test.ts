@@ -16,10 +16,13 @@ const OPERATIONS = RUNS_ALL_LINES ? 6_000 : 1_200;
 const KILLS = RUNS_ALL_LINES ? 6 : 2;
 const WORKERS = 8;
 const SEED = 41_007;
-/** What a killed process granted is known for ours after two looks of LeaseSweep. */
+/** `LeaseSweep` needs two passes to claim the leases that a killed process granted. */
 const SETTLE_MS = 100_000;
 
-/** The oracle's random load without users and alarms: keys, transactions, leases and compactions of whoever comes. */
+/**
+ * The oracle's random load without auth and alarms: anonymous key, transaction, lease and
+ * compaction requests.
+ */
 class OpenLoad implements Requests {
   readonly #random: Generator;
 
@@ -37,7 +40,7 @@ class OpenLoad implements Requests {
 }
 
 test.each(releases)(
-  '$version: a learner and a watch of one source have the same under a hostile load',
+  '$version: a learner and a watch on the same source produce the same data under a hostile load',
   async release => {
     await using learner = await Pair.start({ source: release, destination: release });
     const { source } = learner;
@@ -63,7 +66,7 @@ test.each(releases)(
     load.close();
     expect(load.answers.count('txn', 'ok')).toBeGreaterThan(100);
     await source.etcdctl(['put', 'settled', 'x']);
-    // Leases end while both are read.
+    // Retry, because leases expire while the clusters are being read.
     let found: string[] = [];
     await until(
       async () => {
@@ -79,12 +82,13 @@ test.each(releases)(
         ];
         return found.length === 0;
       },
-      'both to be equal',
+      'both destinations to match the source',
       SETTLE_MS,
     ).catch(() => undefined);
     expect(found).toEqual([]);
     expect((await checkPair(learner)).report.differences).toBe(0);
-    // A lease without keys that was granted anew under its ID gets its TTL at one of the next listings.
+    // An empty lease that was granted again with the same ID gets its new TTL at a later lease
+    // listing.
     await expect
       .poll(async () => (await checkPair({ source, destination, syncer: watch })).report.first, {
         timeout: SETTLE_MS,

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
 import { Silence } from '../../../src/sources/watch/silence.ts';
 
-/** The actions other than waiting, by second, of a stream that has received `bytes` by then. */
+/**
+ * Lists the actions other than waiting, each with its second. `bytes` gives the stream's total
+ * received bytes at each second.
+ */
 function actions(
   seconds: number,
   answersProgress: boolean,
@@ -33,7 +36,7 @@ test('a large message that arrives slowly is not silence', () => {
   expect(actions(300, true, second => second)).toEqual([]);
 });
 
-test('a stream that is caught up or paused may be silent for ever', () => {
+test('a stream that is caught up or paused may stay silent indefinitely', () => {
   expect(actions(300, false, () => undefined)).toEqual([]);
 });
 

@@ -19,7 +19,7 @@ function putLarge({ source }: Pair, prefix: string, count: number, bytes: number
   );
 }
 
-test.concurrent('behind grpc-proxy, a quiet prefix holds up neither another one nor a planned promotion', async () => {
+test.concurrent('behind grpc-proxy, a quiet prefix blocks neither another prefix nor a switchover', async () => {
   await using setup = await PromotePair.start({ ...watched, syncerArgs: ['--prefix=a/,b/'] });
   const { source, destination, syncer } = setup.pair;
   await using proxy = await GrpcProxy.start({ programs: release, endpoints: source.endpoints });
@@ -53,14 +53,15 @@ test.concurrent.each([[[]], [['--prefix=k/']]])(
     await syncer.caughtUp();
     await putAll(source, 'k/before');
     await hasKey(destination, 'k/before');
-    // The restarted member has forgotten the token of the proxy's own watch. Frozen, we miss the outage.
+    // The restarted member has forgotten the token of the proxy's own watch. The frozen syncer
+    // misses the outage.
     syncer.signal('SIGSTOP');
     await source.members[0]?.stop('SIGKILL');
     source.members[0]?.start();
     await source.ready();
     await until(
       async () => (await source.etcdctl(['get', 'k/before'], undefined, [proxy.url])) !== '',
-      'the proxy',
+      'the proxy to reconnect',
     );
     syncer.signal('SIGCONT');
     await putAll(source, 'k/after');
@@ -86,7 +87,7 @@ test.concurrent('a watch that delivers nothing is reopened, and reported as a st
   await hasKey(destination, 'k/key');
 });
 
-test.concurrent('more prefixes than a connection may have streams', async () => {
+test.concurrent('watches more prefixes than the stream limit of one connection', async () => {
   await using pair = await Pair.start(watched);
   const { source, destination, syncer } = pair;
   using balancer = await Balancer.start(source.endpoints[0], 128);
@@ -98,7 +99,7 @@ test.concurrent('more prefixes than a connection may have streams', async () => 
   expect((await syncer.status()).last_errors).toEqual([]);
 });
 
-test.concurrent('a value that takes longer than the timeout to cross the link arrives', async () => {
+test.concurrent('replicates a value that takes longer than the timeout to cross the link', async () => {
   await using pair = await Pair.start(watched);
   await using link = await FaultLink.start(pair.source.endpoints[0]);
   await putLarge(pair, 'k/', 1, 1.4 * MB);
@@ -108,7 +109,7 @@ test.concurrent('a value that takes longer than the timeout to cross the link ar
   expect(pair.syncer.output).not.toContain('no response for');
 });
 
-test('a backlog that exceeds one watch response is compared instead', async () => {
+test('falls back to a comparison when the backlog exceeds one watch response', async () => {
   await using pair = await Pair.start(watched);
   const { source, destination, syncer } = pair;
   syncer.start();

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { LeaseBook } from '../../../src/sources/watch/lease-book.ts';
 import { Unwatched, type UnwatchedOptions } from '../../../src/sources/watch/unwatched.ts';
 
-test('no lease is granted before the first copy, which would not revoke one that has ended meanwhile', async () => {
+test('grants no lease before the initial copy, which would not revoke one that expired in the meantime', async () => {
   const client = {
     leases: async () => ({ leases: [{ ID: 7 }] }),
     leaseTimeToLive: async () => ({ grantedTTL: 60 }),

@@ -11,10 +11,13 @@ import { WatchFeed, type WatchFeedOptions } from '../../../src/sources/watch/wat
 import { until } from '../../kit/until.ts';
 import { FakeStream, watchResponse } from './kit.ts';
 
-/** Longer than events may be overtaken by a progress notification. */
+/** Longer than a progress notification can run ahead of earlier events. */
 const OVERTAKEN_MS = 1_200;
 
-/** A feed of these prefixes that begins after revision 10. `first` is what each new stream says first. */
+/**
+ * Starts a feed of these prefixes after revision 10. `first` supplies the first message of each new
+ * stream.
+ */
 async function start(
   prefixes: readonly string[],
   more: Partial<WatchFeedOptions> = {},
@@ -67,50 +70,50 @@ async function start(
   return { feed, log, streams, ended };
 }
 
-test('a progress that may have overtaken events counts only while its stream lives on, and stays quiet', async () => {
+test('trusts a progress notification that may have overtaken events only if its stream stays open and quiet', async () => {
   const { feed, log, streams } = await start(['a'], { isProgressTrue: () => false });
-  await until(() => feed.isOpen, 'the watch');
-  // It answers once, and hangs.
+  await until(() => feed.isOpen, 'the watch to open');
+  // The stream responds once, then hangs.
   streams[0]?.send(watchResponse([], { header: { revision: 500 } }));
   await sleep(OVERTAKEN_MS);
   streams[0]?.end();
-  await until(() => streams.length === 2 && feed.isOpen, 'another stream');
+  await until(() => streams.length === 2 && feed.isOpen, 'a second stream to open');
   expect([streams[1]?.from, log.last]).toEqual([11, 10]);
   (streams[1] as FakeStream).progress = 500;
   await feed.kept(500);
 });
 
-test('a range at rest is not asked on and on for a progress that does not count yet', async () => {
+test('does not keep requesting progress from an idle range while that progress cannot be trusted yet', async () => {
   let most = 10;
   let heldBack = 0;
   const onHeldBack = (): void => {
     heldBack += 1;
   };
   const { feed, streams } = await start(['a', 'b'], { mostProgress: () => most, onHeldBack });
-  await until(() => feed.isOpen, 'the watches');
+  await until(() => feed.isOpen, 'the watches to open');
   const [busy, quiet] = streams as [FakeStream, FakeStream];
   quiet.progress = 11;
   busy.put('a', 11);
-  await until(() => heldBack > 0, 'the wish for a look');
+  await until(() => heldBack > 0, 'the feed to request a poll');
   expect(quiet.asked).toBe(0);
   most = 11;
-  await until(() => feed.released === 11, 'the event');
+  await until(() => feed.released === 11, 'the event to be released');
 });
 
-test('a range that is far ahead of another one is not read until that has caught up', async () => {
+test('pauses a range that is far ahead until the other range catches up', async () => {
   const { feed, streams } = await start(['a', 'b']);
-  await until(() => feed.isOpen, 'the watches');
+  await until(() => feed.isOpen, 'the watches to open');
   const [fast, slow] = streams as [FakeStream, FakeStream];
   for (let revision = 11; revision <= 40; revision += 1) {
     fast.put('a', revision, 'v'.repeat(1024 * 1024));
   }
-  await until(() => fast.isPaused, 'a pause');
+  await until(() => fast.isPaused, 'the fast stream to pause');
   expect([fast.queued.length > 0, slow.isPaused]).toEqual([true, false]);
   slow.progress = 40;
   await feed.kept(40);
 });
 
-test('a read that finds a range unchanged does not count when an event arrived meanwhile', async () => {
+test('ignores a read that finds a range unchanged if an event arrived in the meantime', async () => {
   const reads: number[][] = [];
   const { feed, streams } = await start(['a'], {
     answersProgress: () => false,
@@ -135,9 +138,9 @@ test('a read that finds a range unchanged does not count when an event arrived m
   ]);
 });
 
-test('what comes during an fsync gets one of its own', async () => {
+test('starts another fsync for events that arrive during one', async () => {
   const { feed, log, streams } = await start(['a']);
-  await until(() => feed.isOpen, 'the watch');
+  await until(() => feed.isOpen, 'the watch to open');
   const sync = log.sync.bind(log);
   log.sync = async () => {
     await sync();
@@ -146,13 +149,13 @@ test('what comes during an fsync gets one of its own', async () => {
     await feed.kept(12);
   };
   streams[0]?.put('a', 11);
-  await until(() => log.durable === 12, 'the second revision on disk');
+  await until(() => log.durable === 12, 'the second revision to be durable');
 });
 
-test('"permission denied" is believed only of a new token', async () => {
+test('treats "permission denied" as final only with a fresh token', async () => {
   const refusal = { created: true, canceled: true, cancel_reason: 'etcdserver: permission denied' };
   const forgotten = await start(['a'], {}, logins => (logins === 0 ? refusal : { created: true }));
-  await until(() => forgotten.feed.isOpen, 'the watch');
+  await until(() => forgotten.feed.isOpen, 'the watch to open');
   const forbidden = await start(['a'], {}, () => refusal);
   expect(await forbidden.ended).toMatchObject({ code: 'SOURCE_PERMISSION' });
 });

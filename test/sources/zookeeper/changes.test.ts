@@ -18,7 +18,7 @@ const filter = new KeyFilter({
 
 test.each<[string, Partial<Transaction>]>([
   ['a delete', { operations: [{ kind: 'delete', path }] }],
-  ['a second end of the session', { closes: { paths: [path] } }],
+  ['a second close of the session', { closes: { paths: [path] } }],
 ])('a node that outlived its session has no lease, and is removed by %s', (_, removal) => {
   const state = new MemoryState();
   const apply = (zxid: number, body: Partial<Transaction>): unknown => {
@@ -30,7 +30,7 @@ test.each<[string, Partial<Transaction>]>([
   };
   const node = { path, data, owner: ENDED_SESSION, parentVersion: -1, isOpen: true };
   expect(apply(1, { operations: [{ kind: 'create', ...node }] })).toMatchObject([{ lease: 0n }]);
-  // The comparison of histories recognizes an ephemeral key by this.
+  // The history comparison recognizes an ephemeral key by its lease.
   expect(state.getKey('/stale' as ByteString)?.lease).toBe(ENDED_SESSION);
   expect(apply(2, removal)).toEqual([{ kind: 'delete', key: '/stale', was: 0n }]);
 });

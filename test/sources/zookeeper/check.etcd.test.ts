@@ -35,7 +35,10 @@ async function check(
   return { code, report: JSON.parse(program.stdout) as Printed };
 }
 
-/** As if a replicator said that it has brought everything: for a destination that nobody corrects meanwhile. */
+/**
+ * Runs the check as if the syncer had reported being caught up, for a destination that no running
+ * syncer updates.
+ */
 async function checkAtRest({ args, ensemble, destination }: RegistryPair): Promise<CheckReport> {
   const given = Object.fromEntries(
     args.map(arg => {
@@ -71,7 +74,7 @@ async function checkAtRest({ args, ensemble, destination }: RegistryPair): Promi
 }
 
 describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooKeeper', () => {
-  test('finds nothing under load, what was changed, and that nobody replicates', async () => {
+  test('reports no differences under load, finds tampered keys, and notices stopped replication', async () => {
     using token = new OperatorToken();
     await using pair = await RegistryPair.start({ tickTime: 500, args: [token.flag] });
     const { syncer, ensemble, destination } = pair;
@@ -102,7 +105,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooK
     expect(await check(pair, '--wait=1')).toMatchObject({ code: 3, report: { stale: true } });
   });
 
-  test('knows dead providers from those that somebody else has registered', async () => {
+  test('distinguishes dead providers from those that another writer registered', async () => {
     await using pair = await RegistryPair.start({ tickTime: 500 });
     const { syncer, ensemble, destination } = pair;
     await write(ensemble, 100, { seed: 12 });
@@ -125,10 +128,10 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooK
     await destination.etcdctl(['put', '/dubbo/value', 'other', ours]);
     await destination.etcdctl(['put', '/dubbo/binding', 'here']);
     await destination.etcdctl(['del', '/dubbo/missing']);
-    // Whoever registers at both sides has his own leases.
+    // A provider that registers on both sides uses its own leases.
     await destination.etcdctl(['put', '/dubbo/theirs', 'there', lease]);
     await destination.etcdctl(['put', '/dubbo/new', 'there', lease]);
-    // What comes with a checkpoint was written by us.
+    // A key written in the same transaction as a checkpoint counts as replicated.
     const [key = '', checkpoint = ''] = (
       await destination.etcdctl(['get', '__etcd_syncer__/', '--prefix'])
     ).split('\n');
@@ -144,7 +147,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooK
     expect([total, foreignKeys]).toEqual([4, 2]);
   });
 
-  test('a probe times the arrival, and leaves nothing behind', async () => {
+  test('probe measures replication lag and leaves no nodes behind', async () => {
     await using pair = await RegistryPair.start({ tickTime: 500 });
     const { syncer, ensemble } = pair;
     await write(ensemble, 50, { seed: 13 });
@@ -164,13 +167,13 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooK
     const isThere = async (): Promise<boolean> =>
       [...(await pair.keys()).keys()].some(key => key.includes('probe'));
     expect(await isThere()).toBe(false);
-    // The session of one that is killed takes its nodes along.
+    // The nodes of a killed probe are deleted when its session expires.
     await using killed = probe('--duration=1h');
-    await until(isThere, 'keys of the probe');
+    await until(isThere, "the probe's keys");
     await killed.kill();
     await until(
       async () => ![...(await pair.keys()).keys()].some(key => /probe__-\w+\//.test(key)),
-      'the end of its session',
+      "the probe's session to expire",
     );
   });
 });

@@ -18,8 +18,8 @@ async function run(...args: readonly string[]): Promise<string> {
   return program.stdout;
 }
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('as a client of ZooKeeper', () => {
-  test('from preflight to the cut-over, and status says that it is the lesser way', async () => {
+describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('following ZooKeeper as a client', () => {
+  test('works from preflight to promotion, and status shows that it follows as a client', async () => {
     using token = new OperatorToken();
     const args = [
       token.flag,
@@ -36,21 +36,21 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('as a client of 
     syncer.start();
     await syncer.caughtUp();
     await shell.run('multi a create:/dubbo2:1 create:/dubbo2/x:1 create:/dubbo/config/x:1');
-    // The lease of a session goes with its last node, and comes again with the next.
+    // A session's lease is revoked with its last node and granted again with the next.
     for (let round = 0; round < 2; round += 1) {
       await shell.run('create a EPHEMERAL /dubbo/p 1');
       await holds(pair, '/dubbo', '/dubbo/p', '/dubbo2', '/dubbo2/x');
       expect(await run('check', ...pair.args, http)).toContain('Nothing differs');
       await shell.run('delete a /dubbo/p');
       const leases = (): Promise<string> => destination.etcdctl(['lease', 'list']);
-      await until(async () => (await leases()).includes('found 0'), 'no lease');
+      await until(async () => (await leases()).includes('found 0'), 'the lease to be revoked');
     }
     expect(await run('status', http, token.flag)).toContain('followed as a client');
     await run('promote', ...all);
     await holds(pair, '/dubbo', '/dubbo2', '/dubbo2/x');
   });
 
-  test('other prefixes, the other port and a deleted root are no other history', async () => {
+  test('does not mistake new prefixes, a switch of ports or a deleted root for a different history', async () => {
     await using pair = await RegistryPair.start(AS_CLIENT);
     const { syncer, ensemble } = pair;
     await using shell = await shellWith(ensemble, '/a', '/b', '/b/old', '/c');
@@ -71,7 +71,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('as a client of 
     expect(provider).toContain('"Version" : 1\n');
   });
 
-  test('a prefix with only ephemeral children may be recreated while we are stopped', async () => {
+  test('a prefix with only ephemeral children may be recreated while the syncer is stopped', async () => {
     await using pair = await RegistryPair.start({ ...AS_CLIENT, args: ['--prefix=/services/a'] });
     const { syncer, ensemble } = pair;
     await using shell = await shellWith(ensemble, '/services');
@@ -87,7 +87,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('as a client of 
     await holds(pair, '/services/a', '/services/a/new');
   });
 
-  test('a node that we may not read stops it, and no key goes', async () => {
+  test('stops on an unreadable node without deleting any key', async () => {
     await using pair = await RegistryPair.start(AS_CLIENT);
     const { syncer } = pair;
     await using shell = await shellWith(pair.ensemble, '/a', '/a/x');
@@ -101,7 +101,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('as a client of 
     await holds(pair, '/a', '/a/x');
   });
 
-  test('without the data directory the same ensemble is followed, and another one is not', async () => {
+  test('without the data directory, follows the same ensemble and refuses a different one', async () => {
     await using pair = await RegistryPair.start(AS_CLIENT);
     await using other = await Ensemble.start();
     const { syncer } = pair;
@@ -119,7 +119,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('as a client of 
     await holds(pair, '/a', '/a/x');
   });
 
-  longTest('3.5 has no recursive watches, and is told the way out', async () => {
+  longTest('fails with ZOOKEEPER_NO_WATCH on 3.5, which has no recursive watches', async () => {
     await using pair = await RegistryPair.start({ ...AS_CLIENT, version: '3.5.10' });
     pair.syncer.start();
     expect(await pair.syncer.exited()).toBe(3);

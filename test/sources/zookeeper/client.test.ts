@@ -8,15 +8,15 @@ vi.mock('node:dns/promises', () => ({
   lookup: async () => ['127.0.0.2', '127.0.0.1'].map(address => ({ address, family: 4 })),
 }));
 
-/** What a server grants: version 0, 30 seconds, session 7, a password of 16 bytes, not read-only. */
+/** A connect response: version 0, 30 s timeout, session 7, a 16-byte password, not read-only. */
 const GRANTED = Buffer.from(
   `0000002500000000000075300000000000000007${'00000010'}${'00'.repeat(16)}00`,
   'hex',
 );
-/** An answer to question 1: zxid 5, no error. */
+/** The reply header for request 1: zxid 5, no error. */
 const ANSWERED = '00000001000000000000000500000000';
 
-/** A server for what a real one can't be made to say. */
+/** Starts a fake server, for responses that a real one cannot be made to send. */
 async function serve(
   onConnection: (socket: Socket) => void,
   host = '127.0.0.1',
@@ -38,7 +38,7 @@ async function serve(
   return { host, port: (server.address() as AddressInfo).port, tls: undefined };
 }
 
-/** Says these bytes to whoever says something, one after the other. */
+/** Sends the next reply each time data arrives, and drops the connection when none is left. */
 function answering(...answers: readonly Buffer[]): (socket: Socket) => void {
   return socket => {
     const left = [...answers];
@@ -70,19 +70,19 @@ function frame(hex: string): Buffer {
 
 const PATH = '/a' as ByteString;
 
-test('another service behind the address is named, and not taken for ZooKeeper', async () => {
+test('reports a service that is not ZooKeeper at the address', async () => {
   const web = await serve(answering(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n')));
   await expect(open(web)).rejects.toMatchObject({ code: 'ZOOKEEPER_CLIENT_PORT' });
 });
 
-test('a server that serves nobody is passed over', async () => {
+test('skips a server that is not serving clients', async () => {
   const idle = await serve(socket => socket.destroy());
   await expect(open(idle)).rejects.toMatchObject({ code: 'SOURCE_UNREACHABLE' });
   const other = await serve(answering(GRANTED, frame(`${ANSWERED}ffffffff`)));
   expect(await (await open(idle, other)).children(PATH)).toEqual([]);
 });
 
-test('a connection that breaks off answers nothing: no node is missing by that', async () => {
+test('fails requests on a dropped connection instead of reporting missing nodes', async () => {
   const client = await open(await serve(answering(GRANTED)));
   const questions = [client.read(PATH), client.children(PATH)];
   for (const question of questions) {
@@ -92,16 +92,16 @@ test('a connection that breaks off answers nothing: no node is missing by that',
 });
 
 test.each([
-  ['is cut off', `${ANSWERED}00000005aa`],
+  ['is truncated', `${ANSWERED}00000005aa`],
   ['has more names than bytes', `${ANSWERED}03ffffff`],
-  ['belongs to no question', '000000090000000000000005000000000000000000'],
-  ['has no head', '00'],
-])('an answer that %s is an error', async (_, answer) => {
+  ['matches no request', '000000090000000000000005000000000000000000'],
+  ['has no header', '00'],
+])('rejects a reply that %s', async (_, answer) => {
   const client = await open(await serve(answering(GRANTED, frame(answer))));
   await expect(client.children(PATH)).rejects.toMatchObject({ code: 'ZOOKEEPER_CLIENT_PORT' });
 });
 
-test('an ACL that keeps us out is no missing node', async () => {
+test('reports an ACL denial as a permission error, not a missing node', async () => {
   // -102, NoAuth.
   const client = await open(
     await serve(answering(GRANTED, frame('000000010000000000000005ffffff9a'))),
@@ -177,7 +177,7 @@ test('the server of a failed session is tried last', async () => {
   expect(servers).toEqual([first, second, first]);
 });
 
-test('a server that hangs is given up, though it takes our pings', async () => {
+test('times out on a hung server that still accepts pings', async () => {
   const address = await serve(socket => socket.once('data', () => socket.write(GRANTED)));
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());

@@ -3,7 +3,7 @@ import { DigestPolicy } from '../../../src/sources/zookeeper/digest-policy.ts';
 
 const HOUR_MS = 3_600_000;
 
-test('a lasting mismatch costs one snapshot and one report', () => {
+test('a persistent mismatch causes one snapshot and one report', () => {
   const policy = new DigestPolicy();
   const actions = [0, 10_000, 20_000, 5 * HOUR_MS].map(nowMs => policy.decide(true, true, nowMs));
   expect(actions).toEqual(['snapshot', 'report', 'none', 'none']);
@@ -17,7 +17,7 @@ test('the snapshot waits until the previous one is processed', () => {
   ]);
 });
 
-test('a mismatch that comes and goes costs one snapshot an hour', () => {
+test('an intermittent mismatch causes one snapshot per hour', () => {
   const policy = new DigestPolicy();
   const actions = [0, 20_000, 40_000, HOUR_MS].map(nowMs => {
     expect(policy.decide(false, true, nowMs)).toBe('none');

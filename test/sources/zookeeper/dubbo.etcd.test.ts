@@ -14,10 +14,10 @@ const SOURCE = fileURLToPath(new URL('kit/Dubbo.java', import.meta.url));
 const SERVICE = 'com.example.Greeter';
 const PROVIDER = `dubbo://10.0.0.5:20880/${SERVICE}?application=demo&dynamic=true&interface=${SERVICE}&side=provider&tag=a~b*c d`;
 const CONSUMER = `consumer://10.0.0.9/${SERVICE}?application=c&interface=${SERVICE}&category=providers&side=consumer&check=false`;
-/** Longer than a consumer needs to hear of anything. */
+/** Longer than any change takes to reach a consumer. */
 const QUIET_MS = 5_000;
 
-/** A provider or a consumer of Dubbo 2.7, as far as its registry goes. */
+/** The registry client of a Dubbo 2.7 provider or consumer. */
 class DubboProcess implements AsyncDisposable {
   readonly #child: ChildProcess;
   readonly #ended: Promise<unknown>;
@@ -40,10 +40,10 @@ class DubboProcess implements AsyncDisposable {
   }
 
   async says(text: string): Promise<void> {
-    await until(() => this.output.includes(text), `Dubbo to say "${text}"`);
+    await until(() => this.output.includes(text), `Dubbo to print "${text}"`);
   }
 
-  /** Ends it in order. */
+  /** Shuts the process down gracefully. */
   async leave(): Promise<void> {
     this.#child.stdin?.end();
     await this.#ended;
@@ -56,7 +56,7 @@ class DubboProcess implements AsyncDisposable {
 }
 
 test.runIf(RUNS_ALL_LINES && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
-  'a consumer of Dubbo on etcd finds a provider on ZooKeeper, keeps him while that is away, sees him go, and can move back',
+  'a Dubbo consumer on etcd finds a ZooKeeper provider, keeps it through a ZooKeeper outage, sees it leave, and can move back',
   async () => {
     const jars = await dubboJars();
     await using pair = await RegistryPair.start({ args: ['--prefix=/dubbo'], tickTime: 1_000 });

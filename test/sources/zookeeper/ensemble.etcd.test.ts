@@ -6,7 +6,7 @@ import { Churn, write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('an ensemble of three', () => {
-  test('its leader is followed from one to the next, and its quorum is its own', async () => {
+  test('is followed across leader changes, without its quorum being affected', async () => {
     await using pair = await RegistryPair.start({ size: 3, tickTime: 500 });
     const { syncer, ensemble } = pair;
     syncer.start();
@@ -14,7 +14,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('an ensemble of 
     await churn.wrote(200);
     await syncer.caughtUp();
     const first = await ensemble.leader();
-    // An observer, and no follower that could lead or vote.
+    // The syncer counts as an observer, not as a follower that could vote or lead.
     expect(await first.ask('mntr')).toMatch(/zk_synced_observers\t1(\.0)?\n/);
     expect(await first.ask('mntr')).toMatch(/zk_synced_followers\t2(\.0)?\n/);
     await first.stop();
@@ -22,11 +22,11 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('an ensemble of 
     await churn.end();
     await syncer.caughtUp();
     expect(await pair.differences()).toEqual([]);
-    // One of two that are left: with us there would be two.
+    // Stop one of the two remaining servers. If the syncer had a vote, the quorum would survive.
     const second = await ensemble.leader();
     const follower = ensemble.servers.find(server => server.isRunning && server !== second);
     await follower?.stop();
-    await until(async () => (await second.mode()) === '', 'the end of the quorum');
+    await until(async () => (await second.mode()) === '', 'the quorum to be lost');
     await follower?.start();
     await ensemble.ready();
     await write(ensemble, 20, { seed: 12 });
@@ -34,7 +34,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('an ensemble of 
     expect(await pair.differences()).toEqual([]);
   });
 
-  test('a follower serves us where it has a port for observers', async () => {
+  test('is followed through a follower that has an observer port', async () => {
     await using pair = await RegistryPair.start({ size: 3, tickTime: 500, followersServe: true });
     const { syncer, ensemble } = pair;
     const ports = ensemble.servers.map(({ observerPort }) => `127.0.0.1:${observerPort}`);
@@ -50,7 +50,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('an ensemble of 
 describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
   'mutual TLS between servers',
   () => {
-    test('lets in who shows a certificate of their CA, and says why not', async () => {
+    test("connects with a certificate from the ensemble's CA, and reports why it fails without one", async () => {
       using folder = new CertificateFolder();
       const authority = await Authority.create('ensemble');
       const own = await authority.issue({ name: 'zookeeper' });

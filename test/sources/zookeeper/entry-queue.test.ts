@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { ZooKeeperStep } from '../../../src/sources/zookeeper/entries.ts';
 import { StepQueue } from '../../../src/sources/zookeeper/entry-queue.ts';
 
-test('writes that are at the destination already do not pass for none', () => {
+test('reports the write count as unknown, not zero, once those writes were dropped from the queue', () => {
   const queue = new StepQueue();
   for (const index of [1, 2, 3, 4]) {
     queue.push({ index, bytes: 1, isWrite: index % 2 === 0 } as ZooKeeperStep);
@@ -16,7 +16,7 @@ test('writes that are at the destination already do not pass for none', () => {
   expect(queue.writesAfter(4)).toBe(0);
 });
 
-test('the beginning of an epoch is reached, though no transaction stands there', () => {
+test('reaches the start of an epoch although no transaction has that zxid', () => {
   const queue = new StepQueue();
   const epoch = 2 * 2 ** 32;
   queue.push({ index: epoch + 1, bytes: 1 } as ZooKeeperStep);

@@ -17,8 +17,8 @@ function promote(pair: RegistryPair, ...args: string[]): Program {
   ]);
 }
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a cut-over from ZooKeeper', () => {
-  test('ends replication, and each session has its own lifetime from then on', async () => {
+describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion with a ZooKeeper source', () => {
+  test("ends replication and gives each lease its session's timeout", async () => {
     using folder = new CertificateFolder();
     const token = folder.write('token', `${'0123456789abcdef'.repeat(2)}\n`);
     await using pair = await RegistryPair.start({
@@ -40,15 +40,15 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a cut-over from
     expect(await dryRun.exited(), dryRun.stdout + dryRun.stderr).toBe(0);
     await using program = promote(pair);
     expect(await program.exited(), program.stdout + program.stderr).toBe(0);
-    // Zxids are no revisions that clients could know.
+    // Clients never see zxids as revisions, so the revision warning does not apply.
     expect(dryRun.stdout + program.stdout).not.toContain('DEST_REVISION_LOW');
-    // Nobody refreshes it at the destination.
-    await until(async () => !(await pair.keys()).has('/dubbo/provider'), 'the end of the provider');
+    // No client keeps the lease alive at the destination.
+    await until(async () => !(await pair.keys()).has('/dubbo/provider'), 'the provider to expire');
     await shell.run('create a PERSISTENT /late 1');
     expect((await pair.keys()).has('/late')).toBe(false);
   });
 
-  test('works without the ensemble, with what is there', async () => {
+  test('works with the data already replicated when the ensemble is down', async () => {
     await using pair = await RegistryPair.start({ tickTime: 500 });
     const { syncer, ensemble } = pair;
     await write(ensemble, 100);
@@ -72,7 +72,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a cut-over from
     const after = await pair.keys();
     expect(lasting.length).toBeGreaterThan(20);
     for (const [key, row] of lasting) expect([key, after.get(key)]).toEqual([key, row]);
-    // Nobody replicates into it any more.
+    // The promoted destination refuses further replication.
     await ensemble.servers[0]?.start();
     syncer.start();
     expect(await syncer.exited()).not.toBe(0);

@@ -4,7 +4,7 @@ import { Churn, write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a ZooKeeper ensemble', () => {
-  test('arrives in etcd: first a snapshot, then each transaction with the digest of its leader', async () => {
+  test("is replicated as a snapshot followed by transactions, each matching the leader's digest", async () => {
     await using pair = await RegistryPair.start({
       properties: ['znode.container.checkIntervalMs=500'],
     });

@@ -7,8 +7,8 @@ import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { Churn, write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('histories of ZooKeeper', () => {
-  test('all is there after both sides of a killed process, and nothing goes while the ensemble is away', async () => {
+describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('ZooKeeper history', () => {
+  test('loses nothing across SIGKILLs, and deletes nothing while the ensemble is down', async () => {
     await using pair = await RegistryPair.start({ tickTime: 500 });
     const { syncer, ensemble } = pair;
     syncer.start();
@@ -28,7 +28,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('histories of Zo
     await syncer.until(({ last_errors }) =>
       last_errors.some(({ code }) => code === 'SOURCE_UNREACHABLE'),
     );
-    // Neither who was connected nor who begins without an ensemble believes that anything has gone.
+    // Neither a process that was connected nor one that starts during the outage deletes anything.
     expect(await pair.keys()).toEqual(before);
     await syncer.kill('SIGTERM');
     syncer.start();
@@ -60,7 +60,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('histories of Zo
     server?.restore(backup);
     server?.start();
     await ensemble.ready();
-    // As many transactions as before: their numbers alone would tell nothing.
+    // At least as many transactions as before, so zxids alone cannot reveal the restore.
     await write(ensemble, 400, { seed: 6 });
     expect(await syncer.exited()).not.toBe(0);
     expect(syncer.output).toContain('SOURCE_HISTORY_DIVERGED');
@@ -68,7 +68,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('histories of Zo
     syncer.start();
     expect(await syncer.exited()).not.toBe(0);
     expect(await pair.keys()).toEqual(before);
-    // Until somebody says so.
+    // Replication resumes only after an operator runs `resync`.
     await using resync = new Program(['resync', `--data-dir=${syncer.dataDir}`, ...pair.args]);
     expect(await resync.exited(), resync.stderr).toBe(0);
     syncer.start();
@@ -76,7 +76,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('histories of Zo
     expect(await pair.differences()).toEqual([]);
   });
 
-  test('without its data directory it goes on with the same ensemble, and with no other', async () => {
+  test('without the data directory, resumes with the same ensemble and refuses a different one', async () => {
     await using pair = await RegistryPair.start({ tickTime: 500 });
     const { syncer, ensemble } = pair;
     await write(ensemble, 200, { seed: 7 });
@@ -92,7 +92,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('histories of Zo
     await syncer.kill('SIGKILL');
     rmSync(syncer.dataDir, { recursive: true });
     await using other = await Ensemble.start({ tickTime: 500 });
-    // More transactions than the first one had.
+    // More transactions than the first ensemble had.
     await write(other, 1_000, { seed: 9 });
     syncer.start([`--source-endpoints=${other.quorum}`]);
     expect(await syncer.exited()).not.toBe(0);

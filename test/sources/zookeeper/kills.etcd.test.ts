@@ -17,7 +17,10 @@ const CASES = [
   ),
 ];
 
-/** Values of the load count up: returns those that the destination got twice, or behind a later one of their key. */
+/**
+ * The load writes increasing values. Returns those that the destination received twice, or after a
+ * later value for the same key.
+ */
 async function outOfOrder({ destination }: RegistryPair): Promise<string[]> {
   const client = new Etcd3({ hosts: destination.endpoints });
   const last = new Map<string, number>();
@@ -37,7 +40,7 @@ async function outOfOrder({ destination }: RegistryPair): Promise<string[]> {
 
 describe.each(CASES)('ZooKeeper %s under hostile load, as its %s', (version, way) => {
   test.skipIf(whyNoZooKeeper(version) !== undefined)(
-    'every node is there after leaders, we and the destination were killed',
+    'replicates every node although leaders, the syncer and the destination are killed',
     async () => {
       await using pair = await RegistryPair.start({
         version,
@@ -69,7 +72,7 @@ describe.each(CASES)('ZooKeeper %s under hostile load, as its %s', (version, way
       const written = await churn.end();
       await syncer.caughtUp();
       await pair.equal();
-      // What the clients were told last of a node is what is there, unless its session has ended.
+      // Each node holds the last write acknowledged to a client, unless its session has expired.
       const keys = await pair.keys();
       const last = new Map<string, string>();
       for (const line of written) last.set(line.split(' ')[1] ?? '', line);
@@ -83,7 +86,7 @@ describe.each(CASES)('ZooKeeper %s under hostile load, as its %s', (version, way
       expect(await outOfOrder(pair)).toEqual([]);
       expect(syncer.output).not.toContain('ZOOKEEPER_COPY');
       const { zookeeper } = await syncer.status();
-      // The first release has none, and does not name the nodes of a session that ends.
+      // 3.5 sends no digests, and does not list the nodes of a closing session.
       expect(zookeeper?.[version.startsWith('3.5.') ? 'digests_equal' : 'without_digest']).toBe(0);
     },
   );

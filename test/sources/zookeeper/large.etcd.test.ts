@@ -6,11 +6,11 @@ import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 const SESSIONS = 2_000;
-/** Beside the state, which is a mapped file. */
+/** Excludes the local state, which is a memory-mapped file. */
 const MEMORY_BYTES = 300 * 1000 * 1000;
 
 test.runIf(RUNS_ALL_LINES && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
-  'a registry of 200,000 nodes in 2,000 sessions takes little memory',
+  'replicates 200,000 nodes in 2,000 sessions within the memory limit',
   async () => {
     await using pair = await RegistryPair.start({
       ...BIG_ENSEMBLE,

@@ -15,16 +15,16 @@ import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshot
 import { until } from '../../kit/until.ts';
 import { FakeLeader, recorded } from './kit/fake-leader.ts';
 
-/** Of a destination that was never written to. */
+/** The checkpoint of a destination that was never written to. */
 const NEW = { clusterId: 1n, index: 0, term: 0, revision: 1, writer: '', partsDone: 0 };
-/** Longer than any pause before another attempt, but for those that spare the ensemble. */
+/** Longer than any retry delay, except the backoffs that protect the ensemble. */
 const LONG_ENOUGH_MS = 1_000;
 
 const logger = createLogger({ level: 'silent', format: 'json' });
 
 const addressOf = ({ port }: FakeLeader): Address => ({ host: '127.0.0.1', port, tls: undefined });
 
-/** Follows a leader, as long as `work` takes, for a destination that was never written to. */
+/** Follows a leader for an empty destination while `work` runs. */
 async function follow(
   leader: FakeLeader,
   waitingBytes: () => number,
@@ -68,26 +68,26 @@ async function follow(
   }
 }
 
-test('an ensemble that breaks off behind a snapshot is not asked for one after the other', async () => {
+test('does not request snapshots back to back from an ensemble that disconnects after each one', async () => {
   await using leader = await FakeLeader.start(recorded('3.9.6'));
   await follow(
     leader,
     () => 0,
     async (link, errors) => {
-      await until(() => errors.recent.length > 0, 'the end of the connection');
+      await until(() => errors.recent.length > 0, 'the connection to close');
       await sleep(LONG_ENOUGH_MS);
       expect([leader.connections, link.snapshots]).toEqual([1, 1]);
     },
   );
 });
 
-test('a snapshot that breaks off anywhere is none, and one that is whole is one', async () => {
+test('discards a snapshot that is truncated at any point, and accepts a complete one', async () => {
   const bytes = recorded('3.9.6');
   const pictures: number[] = [];
   const begin = async (length: number): Promise<void> => {
     await using leader = await FakeLeader.start(bytes.subarray(0, length));
     const ended = (_: EnsembleLink, errors: ErrorLog): Promise<void> =>
-      until(() => errors.recent.length > 0, 'the end of the connection');
+      until(() => errors.recent.length > 0, 'the connection to close');
     await follow(
       leader,
       () => 0,
@@ -95,7 +95,7 @@ test('a snapshot that breaks off anywhere is none, and one that is whole is one'
       index => pictures.push(index),
     );
   };
-  // NEWLEADER tells that all has come which was under way.
+  // The snapshot is complete only at NEWLEADER, which follows the transactions that were in flight.
   const whole = bytes.indexOf(Buffer.from('BenWasHere')) + 10;
   for (let part = 0; part <= 20; part += 1) await begin(Math.floor((whole * part) / 20));
   expect(pictures).toEqual([]);
@@ -103,18 +103,18 @@ test('a snapshot that breaks off anywhere is none, and one that is whole is one'
   expect(pictures.length).toBe(1);
 });
 
-test('a snapshot that is behind our state, and whose connection ends, is not gone on from', async () => {
+test('does not resume from a snapshot older than the local state after its connection closes', async () => {
   await using leader = await FakeLeader.start(recorded('3.9.6'));
   const ended = async (link: EnsembleLink, errors: ErrorLog): Promise<void> => {
-    await until(() => errors.recent.length > 0, 'the end of the connection');
-    // From its zxid the next leader would send a difference, and nobody would ask whose history that is.
-    await until(() => link.history.zxid === 0, 'the tree to be forgotten', 5_000);
+    await until(() => errors.recent.length > 0, 'the connection to close');
+    // The next leader would send a DIFF from that zxid, and its history would never be verified.
+    await until(() => link.history.zxid === 0, 'the tree to be discarded', 5_000);
   };
   await follow(leader, () => 0, ended, undefined, [], 2 ** 40);
 });
 
-test('whatever else answers at an address does not keep us from the leader', async () => {
-  // A proxy takes connections for servers that do not listen.
+test('finds the leader although other services answer at other addresses', async () => {
+  // A proxy accepts connections even for servers that are not listening.
   await using proxy = await FakeLeader.start(Buffer.alloc(0));
   await using web = await FakeLeader.start(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'));
   await using leader = await FakeLeader.start(recorded('3.9.6'), { stays: true });
@@ -124,11 +124,11 @@ test('whatever else answers at an address does not keep us from the leader', asy
   await follow(leader, () => 0, joined, undefined, others);
 });
 
-test('it is left while too much waits for the destination, and followed again when there is room', async () => {
+test('stays disconnected while the backlog for the destination is too large, and connects when there is room', async () => {
   await using leader = await FakeLeader.start(recorded('3.9.6').subarray(0, 100));
   let waiting = 1_000_000_000;
   let isDurable = false;
-  // The state becomes durable without a word: the link has to look.
+  // Nothing signals that the state became durable, so the link has to poll.
   const makeRoom = (): void => {
     if (isDurable) waiting = 0;
   };
@@ -142,17 +142,17 @@ test('it is left while too much waits for the destination, and followed again wh
   await follow(leader, () => waiting, work, undefined, [], 0, makeRoom);
 });
 
-test('it is left when too much has come that waits for the destination', async () => {
+test('disconnects when the backlog for the destination grows too large', async () => {
   await using leader = await FakeLeader.start(recorded('3.9.6'), { stays: true });
   let asked = 0;
-  // There is room until transactions come.
+  // There is room until transactions arrive.
   const waitingBytes = (): number => {
     asked += 1;
     return asked > 1 ? 1_000_000_000 : 0;
   };
   await follow(leader, waitingBytes, async (link, errors) => {
-    await until(() => errors.recent.some(({ code }) => code === 'ZOOKEEPER_LEFT'), 'to be told');
-    await until(() => link.server === undefined, 'the end of the connection');
+    await until(() => errors.recent.some(({ code }) => code === 'ZOOKEEPER_LEFT'), 'ZOOKEEPER_LEFT to be reported');
+    await until(() => link.server === undefined, 'the connection to close');
   });
 });
 
@@ -172,7 +172,7 @@ test('a leader that drops the connection after the handshake is retried with a b
 });
 
 test('a complete snapshot is applied although the digests after it differ', async () => {
-  // Renames a node in the snapshot, so that our tree never has the leader's digest.
+  // Rename a node in the snapshot, so that the local tree never matches the leader's digest.
   const bytes = Buffer.from(recorded('3.9.6'));
   bytes.write('X', bytes.indexOf('/zookeeper') + 1);
   await using leader = await FakeLeader.start(bytes, { stays: true });
@@ -189,7 +189,7 @@ test('a complete snapshot is applied although the digests after it differ', asyn
   );
 });
 
-test('its ports are no client URLs of an etcd: nobody speaks gRPC to them', () => {
+test("does not treat the ensemble's addresses as etcd client URLs", () => {
   const given = { source: 'zookeeper', sourceEndpoints: 'zk1:2888,https://zk2:2888' };
   const { ensemble, sourceEndpoints, auth } = loadConfig(given, {});
   expect({ ensemble, sourceEndpoints, auth }).toEqual({

@@ -34,13 +34,13 @@ test('voters are read in all forms, and observers are skipped', () => {
 });
 
 test.each([
-  ['one is left out', ['zk1'], ['zk1', 'zk2'], ['server.2=zk2:2888']],
+  ['one is omitted', ['zk1'], ['zk1', 'zk2'], ['server.2=zk2:2888']],
   ['one was replaced', ['zk1', 'zk2'], ['zk1', 'zk3'], ['server.2=zk3:2888']],
   ['they are listed by IP address', ['10.0.0.1', '10.0.0.2'], ['zk1', 'zk2'], []],
-  ['one name stands for all', ['all'], ['zk1', 'zk2'], []],
+  ['one name resolves to all of them', ['all'], ['zk1', 'zk2'], []],
   ['the leader lists itself under a wildcard', ['zk1', 'zk2'], ['0.0.0.0', 'zk2'], []],
   ['all are behind NAT', ['nat1', 'nat2'], ['zk1', 'zk2'], []],
-])('unlisted servers when %s', async (_, endpoints, hosts, missing) => {
+])('reports exactly the unlisted servers when %s', async (_, endpoints, hosts, missing) => {
   expect(await listing(...endpoints).findMissing(votersAt(...hosts), signal)).toEqual(missing);
 });
 

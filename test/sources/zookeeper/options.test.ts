@@ -25,7 +25,7 @@ describe('addresses', () => {
       'zk1:2888,zk2:2888',
     ],
     ['zookeeper://zk1:2889?backup=zk2', 'zk1:2889,zk2:2888'],
-  ])('quorum ports %s', (given, expected) => {
+  ])('parse as quorum ports: %s', (given, expected) => {
     expect(configOf({ sourceEndpoints: given }).ensemble.join()).toBe(expected);
   });
 
@@ -39,7 +39,7 @@ describe('addresses', () => {
       'server.1=zk1:2888:3888;0.0.0.0:2182,server.2=zk2:2888:3888;public:2183',
       'zk1:2182,public:2183',
     ],
-  ])('client ports %s', (given, expected) => {
+  ])('parse as client ports: %s', (given, expected) => {
     expect(configOf({ sourceClientEndpoints: given }).sourceClientEndpoints.join()).toBe(expected);
   });
 
@@ -93,14 +93,17 @@ describe('addresses', () => {
 
 describe('prefixes', () => {
   const FOO = '/dubbo/Foo' as ByteString;
-  /** Decides as a start does, for a destination with this filter hash. No request is needed when there is a checkpoint. */
+  /**
+   * Makes the startup decision for a destination with this filter hash. With a checkpoint, that
+   * needs no request.
+   */
   const resume = (flags: GivenFlags, filter: string, mode: 'refuse' | 'merge' | 'prune') => {
     const position = { index: 1, term: 1, revision: 1, partsDone: 0 };
     const checkpoint = { clusterId: 1n, writer: 'w', ...position, filter };
     return neededSeeding(checkpoint, {} as EtcdClient, filterOf(flags), mode);
   };
 
-  // The hashes are those that the first release stored for these options.
+  // These hashes are already stored in checkpoints for these options, so they must not change.
   test.each<[GivenFlags, string, string]>([
     [{ prefix: '/dubbo' }, '/dubbo/Foo', 'ed4a4990179bcd66'],
     [{ prefix: '/dubbo/', excludePrefix: '/dubbo/config/' }, '/dubbo/Foo', '9232ddbeedce8202'],
@@ -119,7 +122,7 @@ describe('prefixes', () => {
     [{ prefix: '/dubbo', destPrefix: '/new/' }, '/new/Foo', 'a323f2ef8525f077'],
     [{ prefix: '/', destPrefix: '/zk' }, '/zk/dubbo/Foo', '341bba3e8faeec12'],
     [{ destPrefix: '/zk/' }, '/zk/dubbo/Foo', '578ce63a99246290'],
-  ])('%j is joined as paths, and never beside concatenated keys', async (flags, key, stored) => {
+  ])('%j is joined as paths, and refuses a destination whose keys were concatenated', async (flags, key, stored) => {
     const filter = filterOf(flags);
     expect(filter.map(FOO)).toBe(key);
     expect(filter.unmap(key as ByteString)).toBe(FOO);
@@ -135,7 +138,7 @@ describe('prefixes', () => {
     expect(filterOf({ prefix: '/dubbo', destPrefix: '/' }).map(FOO)).toBe('/Foo');
   });
 
-  test('keys beside the destination prefix are not ours to prune', () => {
+  test('keys outside the destination prefix are never pruned', () => {
     const filter = filterOf({ destPrefix: '/zk' });
     const keys = ['/zk/a', '/zk2/a', '/zk'] as ByteString[];
     expect(keys.filter(key => filter.isTarget(key))).toEqual(['/zk/a']);

@@ -46,8 +46,8 @@ describe("the leader's position", () => {
 
   test.each([
     ['a dead connection', false, 5_000],
-    ['a server that sends everything but pings', true, 180_000],
-  ])('is given up for %s', async (_, isResponsive, afterMs) => {
+    ['a server that sends everything except pings', true, 180_000],
+  ])('times out on %s', async (_, isResponsive, afterMs) => {
     const barrier = standWith(isResponsive).next(5_000, signal);
     await vi.advanceTimersByTimeAsync(afterMs);
     expect(await barrier).toBeUndefined();

@@ -53,7 +53,7 @@ QuorumLearner { ${module} username="test" password="test"; };`;
   };
 }
 
-test('a proxy that closes every connection is not taken for a wrong port', async () => {
+test('a proxy that closes every connection is not mistaken for a wrong port', async () => {
   await using proxy = createServer(socket => socket.destroy()).listen(0, '127.0.0.1');
   await once(proxy, 'listening');
   expect(await kindOf((proxy.address() as AddressInfo).port, 'quorum')).toBe('unknown');
@@ -62,7 +62,7 @@ test('a proxy that closes every connection is not taken for a wrong port', async
 describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
   'setting up a ZooKeeper source',
   () => {
-    test('wrong ports are refused by name without disturbing the ensemble; a missing leader is awaited', async () => {
+    test('identifies and refuses wrong ports without disturbing the ensemble, and waits for a missing leader', async () => {
       await using pair = await RegistryPair.start({ size: 3 });
       const { ensemble, syncer } = pair;
       await write(ensemble, 1);
@@ -102,7 +102,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
         ZooKeeperServer,
       ];
       await Promise.all([leader.stop(), stopped.stop()]);
-      await until(async () => (await looking.mode()) === '', 'the loss of the quorum');
+      await until(async () => (await looking.mode()) === '', 'the quorum to be lost');
       expect(await kindOf(looking.clientPort, 'quorum')).toBe('client');
       expect(await kindOf(looking.electionPort, 'quorum')).toBe('election');
       expect(await command(pair, 'preflight', `--source-endpoints=${ensemble.quorum}`)).toEqual(
@@ -118,7 +118,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)(
       await syncer.caughtUp();
     });
 
-    test('required quorum SASL is refused by name, and optional SASL is not', async () => {
+    test('refuses required quorum SASL with a specific error, and accepts optional SASL', async () => {
       using folder = new CertificateFolder();
       await using pair = await RegistryPair.start(withSasl(folder, true));
       const [server] = pair.ensemble.servers as [ZooKeeperServer];

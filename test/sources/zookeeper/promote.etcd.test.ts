@@ -24,7 +24,7 @@ async function promote(pair: RegistryPair, ...args: readonly string[]): Promise<
 }
 
 describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from ZooKeeper', () => {
-  longTest('a planned promotion waits for the pings of a long tickTime', async () => {
+  longTest('a switchover waits for pings when tickTime is long', async () => {
     await using pair = await RegistryPair.start({ tickTime: 12_000 });
     await using _ = await shellWith(pair.ensemble, '/a');
     pair.syncer.start();

@@ -1,5 +1,6 @@
-// Records what a leader of each release sends to an observer under load, for the tests without Java:
-// npx tsx test/sources/zookeeper/record.ts
+// Records what a leader of each release sends to an observer under load, for tests that run without
+// Java.
+// Usage: npx tsx test/sources/zookeeper/record.ts
 import { writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -21,7 +21,7 @@ interface Replay {
   readonly error: unknown;
 }
 
-/** Observes a leader that sends these bytes, up to the end of the connection or the first error. */
+/** Observes a leader that sends these bytes, until the connection closes or an error occurs. */
 async function observe(
   bytes: Buffer,
   { pieces = bytes.length, serverId = SERVER_ID, history = new History() } = {},
@@ -50,11 +50,11 @@ async function observe(
   return { history, sent: leader.packets(), configurations, error };
 }
 
-describe.each(RELEASES)('what a leader of %s has sent to an observer under load', release => {
+describe.each(RELEASES)('a recording of a %s leader under load', release => {
   const bytes = recorded(release);
   const hasDigest = !release.startsWith('3.5.');
 
-  test('each transaction leaves the tree that the leader has, however the bytes are cut', async () => {
+  test("reproduces the leader's tree after each transaction, however the bytes are chunked", async () => {
     const { history, error } = await observe(bytes);
     expect(error).toMatchObject({ code: 'SOURCE_UNREACHABLE' });
     expect(history.isSettled).toBe(true);
@@ -66,22 +66,24 @@ describe.each(RELEASES)('what a leader of %s has sent to an observer under load'
     expect([again.tree.digest, again.zxid]).toEqual([history.tree.digest, history.zxid]);
   });
 
-  test('it is told who observes, that a start has ended, that we live, and nothing else', async () => {
+  test('makes the observer send only its ID, the handshake acknowledgements and pings', async () => {
     const { sent } = await observe(bytes);
     const [info, epoch, newLeader, upToDate, ...others] = sent;
     expect(info).toMatchObject({ type: OBSERVER_INFO, zxid: 0n });
-    // Neither the epoch that a new leader would have to exceed, nor one that counts when it settles on its own.
+    // The observer sends neither an epoch that a new leader would have to exceed, nor one that
+    // counts when the leader establishes its own.
     expect(info?.data?.readBigInt64BE(0)).toBe(SERVER_ID);
     expect(epoch).toMatchObject({ type: ACK_EPOCH, data: Buffer.from([255, 255, 255, 255]) });
     expect([newLeader?.type, upToDate?.type]).toEqual([ACK, ACK]);
     expect(upToDate?.zxid).toBe((newLeader?.zxid ?? 0n) & ~0xffff_ffffn);
     expect(others.length).toBeGreaterThan(0);
-    // Null in place of nothing would end the leader's thread for us.
+    // A null buffer instead of an empty one would kill the leader's handler thread for this
+    // observer.
     for (const packet of others)
       expect(packet).toMatchObject({ type: PING, data: Buffer.alloc(0) });
   });
 
-  test('an ID of its configuration is not taken: what we acknowledge would count for the quorum', async () => {
+  test("refuses a server ID from the ensemble's configuration, whose acknowledgements would count toward the quorum", async () => {
     const { sent, error } = await observe(bytes, { serverId: 1n });
     expect(error).toMatchObject({ code: 'ZOOKEEPER_SERVER_ID' });
     expect(sent.filter(({ type }) => type === ACK)).toEqual([]);
@@ -96,7 +98,7 @@ function packet(type: number, data: Buffer = Buffer.alloc(0), zxid = 0): Buffer 
   return Buffer.concat([head, data, Buffer.from([255, 255, 255, 255])]);
 }
 
-/** In the first epoch. */
+/** Encodes a transaction in the first epoch. */
 function transaction(zxid: number, type: number, body: Buffer = Buffer.alloc(0)): Buffer {
   const head = Buffer.alloc(32);
   head.writeUInt32BE(1, 12);
@@ -105,7 +107,7 @@ function transaction(zxid: number, type: number, body: Buffer = Buffer.alloc(0))
   return Buffer.concat([head, body]);
 }
 
-test('what a leader sends before the ensemble follows it may be lost with it', async () => {
+test('does not count transactions as committed before UPTODATE, since they may be lost with the leader', async () => {
   const [first, session] = [2 ** 32 + 1, Buffer.alloc(4)];
   const begun = [
     ...[packet(17, Buffer.from([0, 1, 0, 0]), 2 ** 32), packet(13)],
@@ -127,7 +129,7 @@ test('the configuration is reported at the start and after a reconfig', async ()
   expect(configurations).toEqual([expect.stringContaining('server.1='), added]);
 });
 
-describe('after a reconnect, which may lead to another ensemble', () => {
+describe('after a reconnect, possibly to another ensemble', () => {
   const leaderInfo = packet(17, Buffer.from([0, 1, 0, 0]), 2 ** 32);
 
   test.each([
@@ -158,21 +160,21 @@ test.each([
   ['a digest of version 1', '000000010000000000000009', undefined],
   ['a digest of version 3', '000000030000000000000009', undefined],
   ['one path of the same size', '00000001000000042f616263', ['/abc']],
-])('the end of a session is decoded with %s', (_, body, paths) => {
+])('decodes a closeSession transaction with %s', (_, body, paths) => {
   const { closes } = decodeTransaction(transaction(1, -11, Buffer.from(body, 'hex')));
   expect(closes).toEqual({ paths: paths?.map(path => Buffer.from(path)) });
 });
 
-describe('what no release known to us sends', () => {
+describe('input that no known release sends', () => {
   const bytes = recorded('3.9.6');
 
   test.each([
-    ['a packet', packet(20, Buffer.alloc(0)), 'packet of type 20'],
-    ['a transaction', packet(8, transaction(0, 22)), 'a transaction of type 22'],
-    ['a record that is longer', packet(8, transaction(0, -10, Buffer.alloc(30))), 'too many'],
-    ['a record that is shorter', packet(8, transaction(0, 1)), 'cut off'],
-    ['a length', Buffer.from('00000008000000000000000040000000', 'hex'), 'impossible length'],
-  ])('%s ends it, and nothing is passed over', async (_, strange, text) => {
+    ['an unknown packet type', packet(20, Buffer.alloc(0)), 'packet of type 20'],
+    ['an unknown transaction type', packet(8, transaction(0, 22)), 'a transaction of type 22'],
+    ['a record with trailing bytes', packet(8, transaction(0, -10, Buffer.alloc(30))), 'too many'],
+    ['a truncated record', packet(8, transaction(0, 1)), 'cut off'],
+    ['an impossible length', Buffer.from('00000008000000000000000040000000', 'hex'), 'impossible length'],
+  ])('%s stops the observer instead of being skipped', async (_, strange, text) => {
     const { error, history } = await observe(Buffer.concat([bytes, strange]));
     expect(error).toMatchObject({
       code: 'ZOOKEEPER_UNKNOWN',
@@ -181,7 +183,7 @@ describe('what no release known to us sends', () => {
     expect(history.zxid).toBe((await observe(bytes)).history.zxid);
   });
 
-  test('a gap in the transactions is no history', async () => {
+  test('a gap between zxids is rejected', async () => {
     const { zxid } = (await observe(bytes)).history;
     const late = packet(8, transaction((zxid + 2) % 2 ** 32, -1, Buffer.alloc(4)));
     const { error } = await observe(Buffer.concat([bytes, late]));

@@ -7,15 +7,15 @@ import { RegistryPair } from './kit/registry-pair.ts';
 
 const value = (text: string): string => Buffer.from(text).toString('base64');
 
-/** The ID of a lease that was granted, in hexadecimal. */
+/** Grants a lease at the destination and returns its ID in hexadecimal. */
 async function grant({ destination }: RegistryPair, seconds: number): Promise<string> {
   const printed = await destination.etcdctl(['lease', 'grant', String(seconds)]);
-  // Without leading zeros, as RegistryPair.keys has it.
+  // Strip leading zeros to match `RegistryPair.keys`.
   return /lease 0*([0-9a-f]+) granted/.exec(printed)?.[1] ?? '';
 }
 
 describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in ZooKeeper', () => {
-  test('sessions are leases, and all kinds of nodes are keys', async () => {
+  test('maps sessions to leases and every kind of node to a key', async () => {
     await using pair = await RegistryPair.start({
       properties: ['znode.container.checkIntervalMs=500'],
       args: ['--lease-ttl-floor=0'],
@@ -43,7 +43,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     expect(keys.get('/s/kept')).toEqual({ value: value('4'), lease: '0' });
     const ttl = await destination.etcdctl(['lease', 'timetolive', lease(first)]);
     expect(ttl).toContain(`granted with TTL(${Number(timeoutMs) / 1_000}s)`);
-    // Its server deletes the one that has lost its child, or its time.
+    // The server deletes the container once it is empty, and the TTL node once it expires.
     await shell.run('create b PERSISTENT /s/container/child');
     await shell.run('delete b /s/container/child');
     await until(async () => {
@@ -51,15 +51,15 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
       return !now.has('/s/container') && !now.has('/s/ttl');
     }, 'the server to delete them');
     await shell.run('close b');
-    await until(async () => !(await pair.keys()).has(sequential), 'the end of the session');
+    await until(async () => !(await pair.keys()).has(sequential), "the session's node to be deleted");
     await until(async () => {
       const leases = await destination.etcdctl(['lease', 'list']);
       return leases.includes(lease(first)) && !leases.includes(lease(second));
-    }, 'the end of its lease');
+    }, "the session's lease to be revoked");
     expect(await pair.differences()).toEqual([]);
   });
 
-  test('a transaction of several nodes is one of several keys', async () => {
+  test('applies a multi as one etcd transaction', async () => {
     await using pair = await RegistryPair.start();
     const { syncer, destination } = pair;
     await using shell = new Shell(pair.ensemble);
@@ -78,7 +78,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     expect(await pair.differences()).toEqual([]);
   });
 
-  test('prefixes are whole paths, with a name of their own at the destination', async () => {
+  test('matches prefixes as whole path segments and rewrites them at the destination', async () => {
     await using pair = await RegistryPair.start({
       args: ['--prefix=/dubbo', '--exclude-prefix=/dubbo/config', '--dest-prefix=/zk/dubbo'],
     });
@@ -110,7 +110,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     ]);
   });
 
-  test('beside others, and without a data directory, a node that has gone takes its key along', async () => {
+  test("deletes a removed node's key in a shared destination, even after the data directory was lost", async () => {
     await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });
     const { syncer } = pair;
     await using shell = new Shell(pair.ensemble);
@@ -123,11 +123,11 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     rmSync(syncer.dataDir, { recursive: true });
     await shell.run('delete a /goes');
     syncer.start();
-    await until(async () => !(await pair.keys()).has('/goes'), 'the key to go', 30_000);
+    await until(async () => !(await pair.keys()).has('/goes'), 'the key to be deleted', 30_000);
     expect([...(await pair.keys()).keys()]).toEqual(['/stays']);
   });
 
-  test('who is registered in both keeps his keys', async () => {
+  test('leaves alone the keys of a provider that registers on both sides', async () => {
     await using pair = await RegistryPair.start({ args: ['--on-nonempty=merge'] });
     const { syncer, destination } = pair;
     await using shell = new Shell(pair.ensemble);
@@ -137,7 +137,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     const register = async (key: string): Promise<void> => {
       await destination.etcdctl(['put', key, 'theirs', `--lease=${theirs}`]);
     };
-    // Before the first copy, before the node, and after it.
+    // The provider registers before the initial copy, before its node is created, and after it.
     await register('/p/first');
     await shell.run('create a EPHEMERAL /p/first ours');
     syncer.start();
@@ -145,30 +145,31 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in Z
     await register('/p/second');
     await shell.run('create a EPHEMERAL /p/second ours');
     await shell.run('create a EPHEMERAL /p/third ours');
-    await until(async () => (await pair.keys()).has('/p/third'), 'the third');
+    await until(async () => (await pair.keys()).has('/p/third'), 'the third node');
     await register('/p/third');
     await shell.run('create a EPHEMERAL /p/fourth ours');
     await shell.run('set a /p/third again');
     await shell.run('create a PERSISTENT /p/last');
-    await until(async () => (await pair.keys()).has('/p/last'), 'the last');
+    await until(async () => (await pair.keys()).has('/p/last'), 'the last node');
     const held = { value: value('theirs'), lease: theirs };
     const mine = ['/p/first', '/p/second', '/p/third'];
     const before = await pair.keys();
     for (const key of mine) expect(before.get(key)).toEqual(held);
     expect(before.get('/p/fourth')?.value).toBe(value('ours'));
-    // Whoever leaves the destination alone leaves the key of his node.
+    // If a provider leaves only the destination, the key for its node is restored.
     const brief = await grant(pair, 600);
     await destination.etcdctl(['put', '/p/fourth', 'theirs', `--lease=${brief}`]);
     await destination.etcdctl(['lease', 'revoke', brief]);
     await until(
       async () => (await pair.keys()).get('/p/fourth')?.value === value('ours'),
-      'the key to come back',
+      'the key to be restored',
     );
     await shell.run('close a');
-    await until(async () => !(await pair.keys()).has('/p/fourth'), 'the end of the session');
+    await until(async () => !(await pair.keys()).has('/p/fourth'), "the session's node to be deleted");
     const after = await pair.keys();
     for (const key of mine) expect(after.get(key)).toEqual(held);
-    // A restart compares, knows whose they are, and brings back what somebody has taken meanwhile.
+    // After a restart, the comparison keeps other writers' keys and restores a replicated key that
+    // was deleted in the meantime.
     await syncer.kill('SIGTERM');
     await destination.etcdctl(['put', '/p/foreign', 'theirs']);
     await destination.etcdctl(['del', '/p/last']);

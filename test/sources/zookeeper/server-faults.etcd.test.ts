@@ -9,7 +9,7 @@ import { RegistryPair } from './kit/registry-pair.ts';
 
 const WAYS = ['observer', 'client'] as const;
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('faults of ZooKeeper', () => {
+describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('ZooKeeper server faults', () => {
   test('a digest that keeps differing is reported, and replication continues', async () => {
     const properties = ['file.encoding=US-ASCII'];
     await using pair = await RegistryPair.start({ tickTime: 1_000, properties });
@@ -26,14 +26,14 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('faults of ZooKe
       last_errors.some(({ code }) => code === 'ZOOKEEPER_DIGEST_MISMATCH'),
     );
     await syncer.until(({ verdict }) => verdict?.detail.includes('not proven') === true);
-    // The proof resumes without a snapshot when the cause is gone.
+    // Digest verification resumes without a snapshot once the cause is gone.
     await shell.run('delete a /订单');
     await holds(pair, '/a', '/b');
     const { zookeeper } = await syncer.status();
     expect(zookeeper).toMatchObject({ digest_differs: false, snapshots: 2, closed_nodes: 0 });
   });
 
-  test.each(WAYS)('a stale ephemeral node may appear and vanish for the %s', async way => {
+  test.each(WAYS)('handles a stale ephemeral node that appears and vanishes (as %s)', async way => {
     await using pair = await RegistryPair.start({
       way,
       size: 3,
@@ -65,7 +65,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('faults of ZooKe
     }
   });
 
-  test('a voting server that --source-endpoints lacks is named at the start', async () => {
+  test('reports at startup a voter that is missing from --source-endpoints', async () => {
     await using pair = await RegistryPair.start({ size: 2, tickTime: 500 });
     const { syncer, ensemble } = pair;
     const leader = await ensemble.leader();
@@ -76,7 +76,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('faults of ZooKe
     );
   });
 
-  test.each(WAYS)('another ensemble with higher zxids is not followed by the %s', async way => {
+  test.each(WAYS)('refuses a different ensemble with higher zxids (as %s)', async way => {
     await using pair = await RegistryPair.start({ way, tickTime: 500 });
     const { syncer } = pair;
     // All transactions of the other ensemble are in its second epoch, so none contradicts one of the first.
@@ -95,7 +95,7 @@ describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('faults of ZooKe
     await holds(pair, '/a', '/a/ours');
   });
 
-  test('another ensemble with the same paths and zxids is told by its values', async () => {
+  test('detects a different ensemble with the same paths and zxids by its values', async () => {
     await using pair = await RegistryPair.start({ tickTime: 500 });
     const { syncer } = pair;
     await using other = await Ensemble.start({ tickTime: 500 });

@@ -11,7 +11,10 @@ import { PendingSnapshots } from '../../../src/storage/snapshot/pending-snapshot
 
 const AT_FIVE = { clusterId: 1n, index: 5, term: 0, revision: 1, writer: '', partsDone: 0 };
 
-/** Takes pictures of an ensemble while the destination is away, until it `comes`. */
+/**
+ * Runs `work` while the destination is unreachable, until `work` calls `connectDestination` with
+ * its checkpoint.
+ */
 async function whileAway(
   work: (
     intake: PictureIntake,
@@ -54,7 +57,7 @@ async function take(intake: PictureIntake, history: History, zxid: number): Prom
   intake.settle();
 }
 
-test('a newer snapshot takes the place of one that waits: a leader is not kept waiting', async () => {
+test('replaces a pending snapshot with a newer one instead of blocking the leader', async () => {
   const { pictures, failed } = await whileAway(async (intake, history, comes) => {
     await take(intake, history, 7);
     await take(intake, history, 8);
@@ -63,7 +66,7 @@ test('a newer snapshot takes the place of one that waits: a leader is not kept w
   expect([pictures, failed]).toEqual([[8], []]);
 });
 
-test('what is not believed any more proves no other history', async () => {
+test('does not treat an abandoned snapshot as evidence of a different history', async () => {
   const { pictures, failed } = await whileAway(async (intake, history, comes) => {
     await take(intake, history, 7);
     history.forget();
@@ -73,7 +76,7 @@ test('what is not believed any more proves no other history', async () => {
   expect([pictures, failed]).toEqual([[], []]);
 });
 
-test('nothing behind a picture of another history may be read', async () => {
+test('blocks reading past a snapshot from a different history', async () => {
   const { failed } = await whileAway(async (intake, history, comes) => {
     comes(AT_FIVE);
     await take(intake, history, 7);

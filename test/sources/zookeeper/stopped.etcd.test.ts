@@ -11,7 +11,10 @@ import { RegistryPair } from './kit/registry-pair.ts';
 const FLOOR = 10;
 const PROVIDER = '/provider';
 
-/** Replicates a provider, restores the ensemble from a backup without it, and waits for longer than its lease lasts. */
+/**
+ * Replicates a provider, restores the ensemble from a backup without it, and waits longer than the
+ * provider's lease TTL.
+ */
 async function stopWithProvider(pair: RegistryPair): Promise<void> {
   const { syncer, ensemble } = pair;
   const [server] = ensemble.servers;
@@ -78,7 +81,7 @@ describe.skipIf(noZooKeeper)('a diverged ensemble', () => {
     const options = pair.args.filter(arg => arg !== '--ha');
     await using decision = new Program([...command, ...running, ...options]);
     expect(await decision.exited(), decision.stdout + decision.stderr).toBe(0);
-    await until(async () => !(await pair.keys()).has(PROVIDER), 'the provider to go');
+    await until(async () => !(await pair.keys()).has(PROVIDER), 'the provider to be deleted');
     const isResync = command[0] === 'resync';
     await syncer.until(({ phase }) => phase === (isResync ? 'replicating' : 'promoted'));
     expect((await pair.keys()).has('/service')).toBe(!isResync);

@@ -20,9 +20,10 @@ const later = (zxid: number, transaction: Partial<Transaction>): Transaction => 
 });
 
 /**
- * A snapshot of some ephemeral nodes of the first session, and transactions behind it.
+ * Writes a snapshot of ephemeral nodes owned by the first session, applies `transactions` to it,
+ * and reads it back.
  *
- * @param after comes while the picture is written, and is none of it
+ * @param after a transaction that arrives while the snapshot is being written and is not part of it
  */
 async function picture(
   transactions: readonly Partial<Transaction>[],
@@ -71,9 +72,9 @@ const create = (path: string, owner: bigint): Operation => ({
   ...{ parentVersion: -1, isOpen: true },
 });
 
-test('each node is there once, as it is when all has come', async () => {
+test('contains each node once, in its final state', async () => {
   expect(await pictured()).toEqual(['/a 7', '/b 7', '/c 7']);
-  // A row that says that a key has gone could not tell what it was bound to.
+  // A deletion row could not record which lease the key was attached to.
   expect(
     await pictured(
       { operations: [remove('/a')] },
@@ -82,13 +83,13 @@ test('each node is there once, as it is when all has come', async () => {
   ).toEqual(['/b 8', '/c 7']);
 });
 
-test('nodes go with their session, whether its end names them or not', async () => {
+test("drops a closed session's nodes whether or not the close lists them", async () => {
   const paths = ['/a', '/b', '/c'].map(path => Buffer.from(path));
   expect(await pictured({ closes: { paths } })).toEqual([]);
   expect(await pictured({ closes: { paths: undefined } })).toEqual([]);
 });
 
-test('a session that ends while it is written still has its nodes there: they go with what comes next', async () => {
+test('keeps the nodes of a session that closes during the write, for the next entry to delete', async () => {
   const { keys, leases } = await picture([{ operations: [remove('/a')] }], {
     closes: { paths: [] },
   });

@@ -18,7 +18,7 @@ async function inDataDir(work: (dataDir: string) => Promise<void>): Promise<void
   }
 }
 
-/** Everything that a replica writes there, and something of its administrator's. */
+/** Creates every file that an instance writes, plus two entries that it does not own. */
 async function fill(dataDir: string): Promise<void> {
   await closeStorage(await openStorage(new DataDir(dataDir), 0xabcn, 1 << 30, () => undefined));
   await new DataDir(dataDir).identity.write({ clusterId: 0xabcn, memberId: 5n, peerUrls: [] });
@@ -28,7 +28,7 @@ async function fill(dataDir: string): Promise<void> {
   mkdirSync(join(dataDir, 'lost+found'));
 }
 
-test('a directory of a former history is emptied of all that is ours, and tells of its state until that is of no use', async () => {
+test("emptying the directory removes only etcd-syncer's files, and keeps the former state until it is dropped", async () => {
   await inDataDir(async dataDir => {
     await fill(dataDir);
     await emptyDataDir(new DataDir(dataDir));
@@ -43,10 +43,10 @@ test('a directory of a former history is emptied of all that is ours, and tells 
   });
 });
 
-test('broken off at any step, it is still known to be of its source, or empty', async () => {
+test('a directory whose emptying is interrupted at any step still identifies its source, or is empty', async () => {
   await inDataDir(async dataDir => {
     await fill(dataDir);
-    // As if all but the two that tell had gone.
+    // Remove everything except the two entries that hold the cluster ID.
     for (const name of readdirSync(dataDir)) {
       if (name !== 'log' && name !== 'identity.json') {
         rmSync(join(dataDir, name), { recursive: true });
@@ -59,7 +59,7 @@ test('broken off at any step, it is still known to be of its source, or empty', 
   });
 });
 
-test('a directory that names no history is of the first one; one that cannot be read is refused', async () => {
+test('a missing history file means the first history, and an unreadable one is an error', async () => {
   await inDataDir(async dataDir => {
     const { history } = new DataDir(dataDir);
     expect(await history.read()).toBeUndefined();

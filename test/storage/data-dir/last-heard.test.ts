@@ -15,10 +15,10 @@ afterEach(() => {
 });
 
 test.each([
-  ['went on for an hour', 3_600_000, 3_600_000],
-  ['was put right by a second', -1_000, 0],
-  ['was set back by an hour: nothing is known', -3_600_000, undefined],
-])('how long ago the source was heard when the clock %s', async (_, passedMs, expected) => {
+  ['advanced by an hour', 3_600_000, 3_600_000],
+  ['was set back by a second', -1_000, 0],
+  ['was set back by an hour (unknown)', -3_600_000, undefined],
+])('reports the time since the last contact with the source when the clock %s', async (_, passedMs, expected) => {
   new DataDir(dataDir).sourceHeard.note();
   await vi.waitFor(async () =>
     expect(await new DataDir(dataDir).sourceHeard.sinceMs()).toBeDefined(),

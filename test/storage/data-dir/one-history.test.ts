@@ -15,18 +15,18 @@ import { closing } from '../../../src/storage/data-dir/storage.ts';
 vi.mock('../../../src/base/util/pause.ts', () => ({ pause: async () => undefined }));
 
 test.each([
-  ['says less twice', [12, 13], 'SOURCE_HISTORY_DIVERGED'],
+  ['reports a lower index twice', [12, 13], 'SOURCE_HISTORY_DIVERGED'],
   ['has just started', [12, 1_000], undefined],
-  ['has what the destination has', [1_000], undefined],
+  ['has reached the checkpoint', [1_000], undefined],
   ['never answers', [undefined], undefined],
-])('a source that %s, and a checkpoint at entry 1000: %j, %s', async (_, answers, code) => {
+])('validates a checkpoint at entry 1000 against a source that %s: %j, %s', async (_, answers, code) => {
   const told = [...answers];
   const { signal } = new AbortController();
   const lost = await historyLost(1_000, async () => told.shift(), signal);
   expect([lost?.code, told]).toEqual([code, []]);
 });
 
-test('a source that went back is not followed again, and a standby can tell before it leads', async () => {
+test('a divergence is stored, stops later replication, and can be read before an instance becomes active', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-history-'));
   try {
     const told: string[] = [];
@@ -43,14 +43,15 @@ test('a source that went back is not followed again, and a standby can tell befo
     await expect(inOneHistory(new DataDir(dataDir), follow, tell)).rejects.toMatchObject({
       code: diverged.code,
     });
-    // Only when it was found: a directory that comes back weeks later must not stop those that go on.
+    // Reported only on detection: a data directory that returns weeks later must not stop the
+    // instances that are replicating.
     expect(told).toEqual(['entry 5 differs from ours']);
   } finally {
     rmSync(dataDir, { recursive: true });
   }
 });
 
-test('it is noted also when the disk fails the closing of the storage behind it', async () => {
+test('a divergence is stored even if closing the storage then fails with a disk error', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-history-'));
   const logger = createLogger({ level: 'silent', format: 'json' });
   const diverged = new SyncerError('SOURCE_HISTORY_DIVERGED', 'entry 5 differs from ours');

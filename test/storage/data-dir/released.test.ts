@@ -8,18 +8,18 @@ import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage
 import { Folder } from '../snapshot/file.ts';
 
 /**
- * What `run --ha` of commit 719d9bc has left after k1 to k21 and a key with a lease were written at a source of 3.5.30, and
- * `leave` after it.
+ * The data directory that commit 719d9bc wrote: `run --ha` replicated k1 to k21 and one leased key
+ * from a 3.5.30 source, followed by `leave`.
  */
 const RELEASED = join(import.meta.dirname, '../../../testdata/data-dir');
 
-test('a data directory of an earlier release is whole: seat, replica, versions, log and state', async () => {
+test('reads the learner, instance ID, versions, log and state from the data directory of an earlier release', async () => {
   using folder = new Folder();
   cpSync(RELEASED, folder.dir, { recursive: true });
   const dataDir = new DataDir(folder.dir);
   const lock = await dataDir.lock();
   const identity = await dataDir.identity.read();
-  if (identity === undefined) throw new Error('it has no identity');
+  if (identity === undefined) throw new Error('the data directory has no identity');
   expect(identity).toMatchObject({
     memberId: 0x6fd549d7a21820bn,
     peerUrls: ['http://127.0.0.1:31390'],

@@ -12,7 +12,10 @@ function open({ dir }: Folder): Promise<Storage> {
   return openStorage(new DataDir(dir), 5n, 1 << 20, () => undefined);
 }
 
-/** The log's last entry after a restart, where it held five and the state stood at the third, of `term`. */
+/**
+ * Returns the log's last index after a restart, given five entries in the log and a state at index
+ * 3 and `term`.
+ */
 async function lastAfterRestart(term: number): Promise<number> {
   using folder = new Folder();
   const before = await open(folder);
@@ -29,16 +32,16 @@ async function lastAfterRestart(term: number): Promise<number> {
   return lastIndex;
 }
 
-test('a log that has what the state has is kept, also where a 3.4 file did not tell the term', async () => {
+test('keeps a log that matches the state, even if a 3.4 snapshot did not record the term', async () => {
   expect(await lastAfterRestart(TERM)).toBe(5);
   expect(await lastAfterRestart(0)).toBe(5);
 });
 
-test('one that has another entry there begins anew behind the state', async () => {
+test("resets the log to the state's position if their terms differ there", async () => {
   expect(await lastAfterRestart(TERM + 1)).toBe(3);
 });
 
-test('what was on its way when a crash came is gone before anything is written', async () => {
+test('locking the data directory removes the incomplete files that a crash left', async () => {
   using folder = new Folder();
   const record = JSON.stringify({ index: 10, term: 2, members: null });
   for (const name of ['state-copy', 'state-received', 'snapshot']) mkdirSync(folder.path(name));

@@ -30,7 +30,7 @@ function open(dir: string): Promise<SegmentedLog> {
   return SegmentedLog.open({ dir, clusterId: 5n, segmentBytes: 300 });
 }
 
-/** Terms of the entries behind `index`, as they are read from the disk. */
+/** Reads the terms of the entries after `index` from disk. */
 async function termsAfter(log: SegmentedLog, index: number): Promise<number[]> {
   const terms: number[] = [];
   while (index + terms.length < log.lastIndex) {
@@ -40,7 +40,7 @@ async function termsAfter(log: SegmentedLog, index: number): Promise<number[]> {
   return terms;
 }
 
-/** Does `work`; returns a copy of the log as it was before each file that this removed. */
+/** Runs `work` and returns a copy of the log directory from just before each file removal. */
 async function crashesIn(work: () => Promise<void>): Promise<string[]> {
   const crashes: string[] = [];
   const remove = vi.mocked(rm).getMockImplementation() as typeof rm;
@@ -58,7 +58,9 @@ async function crashesIn(work: () => Promise<void>): Promise<string[]> {
   return crashes;
 }
 
-/** Appends of one leader each, which replace entries of the one before, also across segments. */
+/**
+ * One append per leader. Each may overwrite entries of the previous leader, even across segments.
+ */
 const leaders = fc.array(
   fc.record({ back: fc.constantFrom(0, 0, 0, 1, 10, 30), count: fc.integer({ min: 1, max: 40 }) }),
   { minLength: 6, maxLength: 15 },
@@ -77,7 +79,7 @@ async function fill(log: SegmentedLog, appends: readonly { back: number; count: 
   }
 }
 
-test('a crash at any point of a trim leaves a log that holds all that was to stay', async () => {
+test('a crash at any point of a trim keeps every entry after the trim index', async () => {
   let count = 0;
   await fc.assert(
     fc.asyncProperty(leaders, fc.integer({ min: 50, max: 100 }), async (appends, percent) => {
@@ -103,7 +105,7 @@ test('a crash at any point of a trim leaves a log that holds all that was to sta
   expect(count).toBeGreaterThan(0);
 });
 
-test('a crash at any point of a reset leaves the new beginning', async () => {
+test('a crash at any point of a reset leaves the log at its new base', async () => {
   await fc.assert(
     fc.asyncProperty(leaders, async appends => {
       const log = await open(folder());

@@ -52,7 +52,7 @@ function segments(dir: string): string[] {
 }
 
 describe('the raft log', () => {
-  test('knows roughly what the entries behind an index take, and that none take nothing', async () => {
+  test('estimates the size of the entries after an index, and returns 0 if there are none', async () => {
     const log = await open(folder(), 40_000);
     for (let index = 1; index <= 3_000; index += 1) {
       log.append([entry(index, 1)]);
@@ -73,7 +73,7 @@ describe('the raft log', () => {
     await log.close();
   });
 
-  test('holds what was synced over a restart, across segments and overwritten tails', async () => {
+  test('keeps synced entries after a restart, across segments and overwritten tails', async () => {
     const dir = folder();
     const log = await open(dir);
     for (let index = 1; index <= 200; index += 1) {
@@ -100,7 +100,7 @@ describe('the raft log', () => {
     await again.close();
   });
 
-  test('any appends and overwritten tails read like a plain list, from memory, from disk and after a restart', async () => {
+  test('matches a plain list for any appends and overwrites, from memory, from disk and after a restart', async () => {
     const append = fc.record({
       back: fc.integer({ min: 0, max: 12 }),
       sizes: fc.array(fc.constantFrom(0, 1, 30, 400), { minLength: 1, maxLength: 30 }),
@@ -141,12 +141,13 @@ describe('the raft log', () => {
     );
   });
 
-  test('a read that begins on disk ends where the rest is not written yet', async () => {
+  test('reads a range that starts on disk and ends with entries that are not written yet', async () => {
     const dir = folder();
     const before = await open(dir);
     for (let index = 1; index <= 20; index += 1) before.append([entry(index, 1)]);
     await before.close();
-    // The leader commits without us: what it tells is committed may still wait to be written here.
+    // The leader does not wait for a learner, so a committed entry may not be on the local disk
+    // yet.
     const log = await open(dir);
     for (let index = 21; index <= 40; index += 1) log.append([entry(index, 1)]);
     const read: number[] = [];
@@ -158,7 +159,7 @@ describe('the raft log', () => {
     await log.close();
   });
 
-  test('a read from disk skips nothing when segments before it are given back meanwhile', async () => {
+  test('skips no entries when earlier segments are trimmed during a read from disk', async () => {
     const log = await open(folder());
     for (let index = 1; index <= 400; index += 1) {
       log.append([entry(index, 1)]);
@@ -173,7 +174,7 @@ describe('the raft log', () => {
     await log.close();
   });
 
-  test('gives segments back behind what is confirmed, and starts anew behind a checkpoint', async () => {
+  test('trims confirmed segments, and can be reset to a checkpoint', async () => {
     const dir = folder();
     const log = await open(dir);
     for (let index = 1; index <= 200; index += 1) {
@@ -194,7 +195,7 @@ describe('the raft log', () => {
     await again.close();
   });
 
-  test('segments that a crash left before a new beginning go at the next start, term and vote stay', async () => {
+  test('removes old segments at startup after a crash during a reset, and keeps the term and vote', async () => {
     const dir = folder();
     const log = await open(dir, 1_000);
     log.append(Array.from({ length: 50 }, (_, i) => entry(i + 1, 1)));
@@ -214,7 +215,7 @@ describe('the raft log', () => {
     await again.close();
   });
 
-  test('a full segment is left when all of it is confirmed, though nothing more is written', async () => {
+  test('trims a full segment once all of it is confirmed, even without further appends', async () => {
     const dir = folder();
     const log = await open(dir, 1_000);
     log.append(Array.from({ length: 100 }, (_, i) => entry(i + 1, 1)));
@@ -232,14 +233,14 @@ describe('the raft log', () => {
     await again.close();
   });
 
-  test('what a new segment takes over stays until that one is on disk, whoever trims meanwhile', async () => {
+  test('keeps the old segment until its successor is on disk, even during a trim', async () => {
     const dir = folder();
     const log = await open(dir, 1_000);
     log.append(Array.from({ length: 100 }, (_, i) => entry(i + 1, 1)));
     const hardState = { term: 3, vote: 7n, commit: 100 };
     log.setHardState(hardState);
     await log.sync();
-    // It begins a segment, of which nothing is written yet.
+    // This append starts a new segment, which is not on disk yet.
     log.append([entry(101, 3)]);
     await log.trim(100);
     const crashed = folder();
@@ -253,14 +254,14 @@ describe('the raft log', () => {
     await log.close();
   });
 
-  test('a leader replaces entries on both sides of a segment border: what is trimmed later can be opened', async () => {
+  test('reopens after a trim when a leader has overwritten entries across a segment boundary', async () => {
     const dir = folder();
     const log = await open(dir, 1_000);
     log.append(Array.from({ length: 50 }, (_, i) => entry(i + 1, 1)));
     await log.sync();
     log.append([entry(51, 1)]);
     await log.sync();
-    // The second segment begins behind entry 50, which is another one now.
+    // The second segment starts after entry 50, which this append replaces.
     log.append([48, 49, 50, 51, 52, 53].map(index => entry(index, 2)));
     await log.sync();
     await log.trim(52);
@@ -274,7 +275,7 @@ describe('the raft log', () => {
     await again.close();
   });
 
-  test('a power cut during the first write of a segment: its size may be there without its beginning, or only that', async () => {
+  test('recovers when a power failure leaves a new segment with only its first block, or without it', async () => {
     const dir = folder();
     const log = await open(dir, 1_000);
     log.append(Array.from({ length: 50 }, (_, i) => entry(i + 1, 1)));
@@ -290,7 +291,8 @@ describe('the raft log', () => {
     const whole = readFileSync(path);
     writeFileSync(path, whole.subarray(0, 512));
     const cut = await open(crashed, 1_000);
-    // Term and vote end a write: until the next one they are in the segment before it alone.
+    // The term and vote come last in a write, so until the next write only the previous segment has
+    // them.
     await cut.trim(50);
     writeFileSync(path, Buffer.concat([Buffer.alloc(512), whole.subarray(512)]));
     const again = await open(crashed, 1_000);
@@ -299,7 +301,7 @@ describe('the raft log', () => {
     await cut.close();
   });
 
-  test('a write that was cut off is repaired at any byte; nothing synced before it is lost', async () => {
+  test('repairs a write that was torn at any byte, without losing earlier synced entries', async () => {
     const dir = folder();
     const log = await open(dir, 1_000_000);
     log.append([entry(1, 1), entry(2, 1)]);
@@ -320,7 +322,7 @@ describe('the raft log', () => {
     await log.close();
   });
 
-  test('what a killed process had written, but not synced, is on disk before it counts as durable', async () => {
+  test('syncs the writes of a killed process before reporting them as durable', async () => {
     const dir = folder();
     const killed = await open(dir, 1_000_000);
     killed.append([entry(1, 1), entry(2, 1)]);
@@ -336,7 +338,7 @@ describe('the raft log', () => {
     await killed.close();
   });
 
-  test('a commit index that no write follows is on disk a second later, and costs one write', async () => {
+  test('writes a commit index after one second if no append follows, in a single write', async () => {
     const dir = folder();
     const log = await open(dir);
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
@@ -364,7 +366,7 @@ describe('the raft log', () => {
     await log.close();
   });
 
-  test('a commit index that cannot be written ends the log as any write does', async () => {
+  test('fails permanently if the commit index cannot be written, as for any other write', async () => {
     const dir = folder();
     const log = await open(dir);
     log.append([entry(1, 1)]);
@@ -386,7 +388,7 @@ describe('the raft log', () => {
     await log.close();
   });
 
-  test('a changed byte before the last write is refused, with file and offset', async () => {
+  test('reports a corrupt byte before the last write as LOG_DAMAGED', async () => {
     const dir = folder();
     const log = await open(dir, 1_000_000);
     for (let index = 1; index <= 20; index += 1) {
@@ -412,7 +414,7 @@ describe('the raft log', () => {
     );
   });
 
-  test('another cluster and another format are refused', async () => {
+  test('refuses a log from another cluster or in another format', async () => {
     const dir = folder();
     const log = await open(dir);
     log.append([entry(1, 1)]);
@@ -425,7 +427,7 @@ describe('the raft log', () => {
     await expect(open(dir)).rejects.toMatchObject({ code: 'LOG_FORMAT' });
   });
 
-  test('says which cluster it is of before it is opened, also after a crash while a segment was made', async () => {
+  test('reports its cluster ID without being opened, even after a crash while creating a segment', async () => {
     const dir = folder();
     expect(await readLogCluster(dir)).toBeUndefined();
     const log = await open(dir);
@@ -435,7 +437,7 @@ describe('the raft log', () => {
     expect(await readLogCluster(dir)).toBe(CLUSTER);
   });
 
-  test('files are for their owner only', async () => {
+  test('creates files that only the owner can access', async () => {
     const dir = folder();
     const log = await open(dir);
     log.append([entry(1, 1)]);
@@ -443,7 +445,7 @@ describe('the raft log', () => {
     expect(statSync(segments(dir)[0] as string).mode & 0o777).toBe(0o600);
   });
 
-  test('a segment that a crash left empty is no damage', async () => {
+  test('opens after a crash that left an incomplete segment header', async () => {
     const dir = folder();
     const log = await open(dir, 100);
     log.append([entry(1, 1)]);
@@ -458,7 +460,7 @@ describe('the raft log', () => {
   });
 });
 
-test('one process at a time; a lock whose owner died is taken over', async () => {
+test('the directory lock is exclusive, and can be acquired again after its release', async () => {
   const dir = folder();
   const lock = await lockDirectory(dir);
   await expect(lockDirectory(dir)).rejects.toMatchObject({ code: 'LOG_LOCKED' });
@@ -468,7 +470,7 @@ test('one process at a time; a lock whose owner died is taken over', async () =>
 });
 
 test.each(['linux', 'darwin'])(
-  '%s: a long path hides no lock, whatever it is reached by',
+  '%s: the lock on a directory with a long path is seen through any path to it',
   async platform => {
     const short = folder();
     const long = join(short, 'd'.repeat(100));
@@ -482,7 +484,7 @@ test.each(['linux', 'darwin'])(
       expect(readdirSync(long)).toEqual(['lock']);
       vi.stubEnv('TMPDIR', short);
       await expect(lockDirectory(long)).rejects.toMatchObject({ code: 'LOG_LOCKED' });
-      // As a mount of it elsewhere.
+      // The rename simulates mounting the directory at another path.
       renameSync(long, join(short, 'd'));
       await expect(lockDirectory(join(short, 'd'))).rejects.toMatchObject({ code: 'LOG_LOCKED' });
       renameSync(join(short, 'd'), long);
@@ -495,7 +497,7 @@ test.each(['linux', 'darwin'])(
   },
 );
 
-test('a socket that a killed process left at the end of a long path is taken over', async () => {
+test('a stale lock socket in a directory with a long path is replaced', async () => {
   const dir = join(folder(), 'd'.repeat(100));
   mkdirSync(dir);
   const held =
@@ -507,13 +509,13 @@ test('a socket that a killed process left at the end of a long path is taken ove
   expect(readdirSync(dir)).toEqual([]);
 });
 
-test('what root does in the directory of a service neither takes its files away nor hides the lock', async () => {
+test("running as root in a service's directory keeps the files and the lock accessible to the service", async () => {
   const dir = folder();
-  // Others can't give files away: there the directory is their own.
+  // Only root can change a file's owner. For other users, the directory stays their own.
   if (process.getuid?.() === 0) chownSync(dir, 65_534, 65_534);
   const owner = statSync(dir).uid;
   const lock = await lockDirectory(dir);
-  // A socket is connected to by those who may write it.
+  // Connecting to a Unix socket requires write permission.
   expect(statSync(join(dir, 'lock')).mode & 0o222).toBe(0o222);
   const log = await open(join(dir, 'log'));
   await log.close();

@@ -3,7 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { BLOCK_BYTES, BlockFile } from '../../../src/etcd/bbolt/block-file.ts';
 import { seededRandom } from '../../kit/load.ts';
 
-/** A file of numbered words that gives at most some bytes a time, and counts what it is asked for. */
+/**
+ * A fake file of numbered 32-bit words that returns at most `atMost` bytes per read, and counts
+ * reads and bytes.
+ */
 class SlowFile {
   readonly data: Buffer;
   readonly #atMost: number;
@@ -36,9 +39,9 @@ class SlowFile {
   }
 }
 
-describe('a file in blocks', () => {
+describe('a block file', () => {
   test.each([1_000, 100_000, Number.MAX_SAFE_INTEGER])(
-    'gives the right bytes in any order, when a read gives at most %i',
+    'returns the right bytes in any order when each read returns at most %i bytes',
     async atMost => {
       const slow = new SlowFile(20.5, atMost);
       const file = slow.blockFile();
@@ -59,7 +62,7 @@ describe('a file in blocks', () => {
   test.each([
     ['forwards', (i: number, last: number) => Math.min(i, last)],
     ['backwards', (i: number, last: number) => last - i],
-  ])('read %s, it is read once and in large pieces', async (_, blockOf) => {
+  ])('reads each block once, in large chunks, when scanned %s', async (_, blockOf) => {
     const blocks = 64;
     const slow = new SlowFile(blocks, Number.MAX_SAFE_INTEGER);
     const file = slow.blockFile();
@@ -68,7 +71,7 @@ describe('a file in blocks', () => {
     expect(slow.reads).toBeLessThan(8);
   });
 
-  test('blocks that were not used for long are let go', async () => {
+  test('evicts the least recently used blocks', async () => {
     const slow = new SlowFile(300, Number.MAX_SAFE_INTEGER);
     const file = slow.blockFile();
     for (let block = 0; block < 300; block += 1) await file.read(block * BLOCK_BYTES, 1);
@@ -76,7 +79,7 @@ describe('a file in blocks', () => {
     expect(file.cached(299 * BLOCK_BYTES, 1)).toBeDefined();
   });
 
-  test('nothing behind its end is read, and an end that came earlier is damage', async () => {
+  test('reports a read past the end, and a truncated file, as SNAPSHOT_DAMAGED', async () => {
     const slow = new SlowFile(2, Number.MAX_SAFE_INTEGER);
     await expect(slow.blockFile(5_000).read(4_990, 11)).rejects.toMatchObject({
       code: 'SNAPSHOT_DAMAGED',
@@ -87,7 +90,7 @@ describe('a file in blocks', () => {
     });
   });
 
-  test('what the file system says comes with a code', async () => {
+  test('reports a file system error as SNAPSHOT_READ', async () => {
     const failing = { readv: () => Promise.reject(new Error('EIO: i/o error')) };
     const file = new BlockFile('bad', failing as unknown as FileHandle, 100);
     await expect(file.read(0, 10)).rejects.toMatchObject({ code: 'SNAPSHOT_READ' });

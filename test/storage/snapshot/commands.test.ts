@@ -60,7 +60,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-/** Runs `etcd-syncer snapshot ...` in this process; returns what it printed. */
+/** Runs `etcd-syncer snapshot ...` in this process and returns its output. */
 async function run(...args: readonly string[]): Promise<string> {
   let printed = '';
   vi.spyOn(process.stdout, 'write').mockImplementation(chunk => {
@@ -78,7 +78,7 @@ async function run(...args: readonly string[]): Promise<string> {
 }
 
 describe('snapshot inspect', () => {
-  test('for machines: 64-bit numbers as strings, bytes escaped, no value and no hash', async () => {
+  test('prints JSON with 64-bit numbers as strings and escaped bytes, without values or password hashes', async () => {
     using folder = new Folder();
     const path = folder.write(withTrailer(database));
     const printed = await run('inspect', path, '--json');
@@ -132,7 +132,7 @@ describe('snapshot inspect', () => {
     expect(printed).not.toContain('secret');
   });
 
-  test('for people: the same, with nothing that moves the cursor', async () => {
+  test('prints the same facts as text, without control characters', async () => {
     using folder = new Folder();
     const printed = await run('inspect', folder.write(database), '--prefix-depth=2');
     expect(printed).not.toContain('secret');
@@ -153,7 +153,7 @@ describe('snapshot inspect', () => {
     }
   });
 
-  test('more prefixes than are shown are summed up', async () => {
+  test('sums up the prefixes that it does not list', async () => {
     using folder = new Folder();
     const rows = Array.from({ length: 25 }, (_, i) =>
       row(i + 2, `p${String(i).padStart(2, '0')}/x`),
@@ -165,7 +165,7 @@ describe('snapshot inspect', () => {
     expect(await run('inspect', path)).toMatch(/^ {2}\(others\) +5$/m);
   });
 
-  test('what is wrong with the file ends it', async () => {
+  test('fails on a damaged file or an invalid prefix depth', async () => {
     using folder = new Folder();
     const damaged = Buffer.from(database).fill(0, 2 * 4_096, 3 * 4_096);
     await expect(run('inspect', folder.write(damaged))).rejects.toMatchObject({
@@ -179,7 +179,7 @@ describe('snapshot inspect', () => {
 });
 
 describe('snapshot export', () => {
-  test('the database with its SHA-256, for its owner only', async () => {
+  test('writes the database and its SHA-256 to a file that only the owner can access', async () => {
     using folder = new Folder();
     const out = folder.path('out.db');
     const printed = await run('export', `--snapshot=${folder.write(database)}`, `--out=${out}`);
@@ -189,14 +189,14 @@ describe('snapshot export', () => {
     expect(readdirSync(folder.dir).sort()).toEqual(['file.db', 'out.db']);
   });
 
-  test('one that has its hash already keeps it', async () => {
+  test('keeps an existing hash', async () => {
     using folder = new Folder();
     const source = folder.write(withTrailer(database));
     await run('export', `--snapshot=${source}`, `--out=${folder.path('out.db')}`);
     expect(readFileSync(folder.path('out.db')).equals(readFileSync(source))).toBe(true);
   });
 
-  test('a file that is there is left alone', async () => {
+  test('does not overwrite an existing file', async () => {
     using folder = new Folder();
     const source = folder.write(database);
     const out = folder.write(Buffer.from('mine'), 'out.db');
@@ -204,16 +204,16 @@ describe('snapshot export', () => {
       code: 'SNAPSHOT_WRITE',
     });
     expect(readFileSync(out, 'utf8')).toBe('mine');
-    // Said before the database is gone through.
+    // The output path is checked before the database is read.
     await expect(
       run('export', `--snapshot=${folder.path('missing')}`, `--out=${out}`),
     ).rejects.toMatchObject({ code: 'SNAPSHOT_WRITE' });
   });
 
-  test('a name that is taken only when the file is whole is left alone as well', async () => {
+  test('does not overwrite a path that turns out to be taken only after the copy is complete', async () => {
     using folder = new Folder();
     const out = folder.path('out.db');
-    // Nothing is found behind it, and yet the name is taken.
+    // A dangling symlink looks like a missing file, but its name is taken.
     symlinkSync(folder.path('nowhere'), out);
     await expect(
       run('export', `--snapshot=${folder.write(database)}`, `--out=${out}`),
@@ -221,14 +221,14 @@ describe('snapshot export', () => {
     expect(readdirSync(folder.dir).sort()).toEqual(['file.db', 'out.db']);
   });
 
-  test('the database of a member that runs is refused: its copy would not fit together', async () => {
+  test('refuses the database of a running member, because the copy would be inconsistent', async () => {
     using folder = new Folder();
     const path = folder.write(database);
     await using file = await SnapshotFile.open(path);
     await file.verify();
     const chunks = file.chunks();
     expect((await chunks.next()).value).toEqual(database);
-    // The next transaction of a member, as far as it shows at once.
+    // Simulate the member's next transaction by writing its meta page.
     const meta = { pageSize: 4_096, root: 2n, highWater: 4n, transaction: 8n };
     folder.write(Buffer.concat([metaPage(0, meta), database.subarray(META_BYTES)]));
     const refused = { code: 'SNAPSHOT_DAMAGED', message: expect.stringContaining('member runs') };
@@ -239,7 +239,7 @@ describe('snapshot export', () => {
     await expect(rows.next()).rejects.toMatchObject(refused);
   });
 
-  test('nothing is left of a damaged one, or when it cannot be written', async () => {
+  test('leaves no file if the snapshot is damaged or the output cannot be written', async () => {
     using folder = new Folder();
     const damaged = Buffer.from(database).fill(0xff, 3 * 4_096, 4 * 4_096);
     const source = folder.write(damaged);
@@ -252,7 +252,7 @@ describe('snapshot export', () => {
     expect(readdirSync(folder.dir)).toEqual(['file.db']);
   });
 
-  test('the newest one of a data directory that is all there', async () => {
+  test('exports the newest complete snapshot in a data directory', async () => {
     using folder = new Folder();
     const dir = folder.path('snapshot');
     mkdirSync(dir);
@@ -265,14 +265,14 @@ describe('snapshot export', () => {
       writeFileSync(join(dir, name), data);
       utimesSync(join(dir, name), time, time);
     }
-    // The source died while it sent it.
+    // The source failed while sending this snapshot.
     writeFileSync(join(dir, `${RECEIVING}1.db`), 'half of it');
     const out = folder.path('out.db');
     expect(await run('export', `--data-dir=${folder.dir}`, `--out=${out}`)).toContain('a.db');
     expect(JSON.parse(await run('inspect', out, '--json')).revision).toBe('7');
   });
 
-  test('the configuration file names the data directory, and --snapshot overrides it', async () => {
+  test('reads the data directory from the configuration file, unless --snapshot is given', async () => {
     using folder = new Folder();
     mkdirSync(folder.path('snapshot'));
     const received = folder.write(database, 'snapshot/received.db');
@@ -284,13 +284,13 @@ describe('snapshot export', () => {
     ).toContain(`from ${other}`);
   });
 
-  test('--snapshot conflicts with the flag --data-dir', async () => {
+  test('rejects --snapshot together with the --data-dir flag', async () => {
     await expect(run('export', '--snapshot=x', '--data-dir=y', '--out=z')).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
     });
   });
 
-  test('a data directory without one', async () => {
+  test('fails if the data directory has no snapshot', async () => {
     using folder = new Folder();
     const args = [`--data-dir=${folder.dir}`, `--out=${folder.path('z')}`];
     await expect(run('export', ...args)).rejects.toMatchObject({ code: 'SNAPSHOT_READ' });

@@ -7,7 +7,7 @@ import type { Everything } from './file.ts';
 
 type PlainRecord = Omit<KeyRecord, 'value'> & { readonly value: string };
 
-/** A state in plain values, the same for every way that leads to it. */
+/** A state as plain values, so that states from a snapshot and from the log can be compared. */
 export interface PlainState {
   readonly revision: number;
   readonly compactRevision: number;
@@ -24,14 +24,14 @@ const plain = ({ value, ...record }: KeyRecord): PlainRecord => ({
   value: digest(value),
 });
 
-/** Short, for readable differences. */
+/** Shortens a value to keep test diffs readable. */
 const digest = (value: Uint8Array): string =>
   `${value.length} bytes, ${createHash('sha256').update(value).digest('hex').slice(0, 12)}`;
 
 const byKey = <K extends string | bigint, V>(entries: Iterable<readonly [K, V]>): Map<K, V> =>
   new Map([...entries].sort(([a], [b]) => (a < b ? -1 : 1)));
 
-/** The state that the rows of a file lead to, each in turn. */
+/** Builds the state by applying a snapshot's rows in order. */
 export function stateOfFile({ meta, rows, leases }: Everything): PlainState {
   const keys = new Map<ByteString, PlainRecord>();
   for (const { key, record } of rows) {
@@ -57,7 +57,7 @@ export function stateOfFile({ meta, rows, leases }: Everything): PlainState {
   };
 }
 
-/** The state that the log led to. */
+/** Converts a state that was built by replaying the log. */
 export function stateOfLog(state: MemoryState): PlainState {
   const attachments = new Map<bigint, readonly ByteString[]>();
   for (const [id] of state.leases()) {
@@ -78,7 +78,10 @@ export function stateOfLog(state: MemoryState): PlainState {
   };
 }
 
-/** A 3.4 log does not have what its members store as passwords, which a user without a password may have as well. */
+/**
+ * Masks passwords, because a 3.4 log does not contain the hashes that members store. Even a user
+ * without a password may have one.
+ */
 export function withoutPasswords(state: PlainState): PlainState {
   const users = [...state.auth.users].map(
     ([name, user]) =>
@@ -101,7 +104,7 @@ function alarmText({ memberId, type }: { readonly memberId: bigint; readonly typ
   return `${memberId.toString(16)} ${type}`;
 }
 
-/** All keys with all their fields, read by an independent client. */
+/** Reads all keys and their fields with an independent client. */
 export async function keysOf(client: Etcd3): Promise<Map<ByteString, PlainRecord>> {
   const { kvs } = await client.getAll().exec();
   return new Map(

@@ -4,7 +4,9 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   return rest;
 });
 
-/** CRC-32C of pieces one behind the other; begin with 0. */
+/**
+ * Computes CRC-32C incrementally. Pass 0 for the first chunk, and the previous result after that.
+ */
 export function crc32c(before: number, bytes: Uint8Array): number {
   let crc = ~before >>> 0;
   for (const byte of bytes) crc = (crc >>> 8) ^ (TABLE[(crc ^ byte) & 0xff] as number);

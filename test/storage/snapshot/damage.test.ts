@@ -14,14 +14,14 @@ import {
 import { metaPage } from './image.ts';
 
 const SEED = 0x0e7cd;
-/** Of each kind. */
+/** Rounds for each kind of damage. */
 const ROUNDS = Number(process.env.DAMAGE_ROUNDS ?? 150);
-/** Far more than it takes: what ends it is a walk without an end. */
+/** Far longer than the tests need. It only catches an endless tree traversal. */
 const TIMEOUT_MS = 600_000;
 const PAGE = 4_096;
 const CODES = /^SNAPSHOT_(DAMAGED|HASH|NOT_BBOLT): /;
 
-/** Saved by etcd itself, without the hash behind it. */
+/** A snapshot saved by etcd, without its trailing hash. */
 const saved = gunzipSync(readFileSync(SAVED_BY_ETCD)).subarray(0, -32);
 
 type Damage = (data: Buffer, random: (below: number) => number) => Buffer;
@@ -72,7 +72,7 @@ const DAMAGES: Readonly<Record<string, Damage>> = {
   },
 };
 
-/** What of a file no damage to a value could change. */
+/** The structure of a snapshot, which a corrupt value cannot change. */
 const shapeOf = ({ rows, leases, counts }: Everything) => ({
   rows: rows.map(({ revision, record }) => `${revision}${record === undefined ? ' t' : ''}`),
   leases: leases.length,
@@ -80,7 +80,7 @@ const shapeOf = ({ rows, leases, counts }: Everything) => ({
 });
 
 describe.each(Object.entries(DAMAGES))('%s', (name, damage) => {
-  test('an error with a code, or all that the file held', { timeout: TIMEOUT_MS }, async () => {
+  test('fails with an error code or reads the whole snapshot', { timeout: TIMEOUT_MS }, async () => {
     using folder = new Folder();
     const random = seededRandom(SEED + name.length);
     const below = (limit: number): number => Math.floor(random() * limit);
@@ -97,7 +97,7 @@ describe.each(Object.entries(DAMAGES))('%s', (name, damage) => {
   });
 });
 
-test('with the hash behind it no damage goes through', { timeout: TIMEOUT_MS }, async () => {
+test('detects every flipped bit when the file has a trailing hash', { timeout: TIMEOUT_MS }, async () => {
   using folder = new Folder();
   const random = seededRandom(SEED);
   const sealed = withTrailer(saved);

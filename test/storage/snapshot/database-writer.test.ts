@@ -10,7 +10,7 @@ import { Folder } from './file.ts';
 
 type Buckets = Readonly<Record<string, readonly (readonly [string, string])[]>>;
 
-/** Writes buckets, in batches, and reads the file with all checks of the reader. */
+/** Writes the buckets in batches, then reads the file back with all of the reader's checks. */
 async function writtenAndRead(buckets: Buckets, batchSize = 1_000) {
   using folder = new Folder();
   const path = folder.write(Buffer.alloc(0));
@@ -55,25 +55,25 @@ async function writtenAndRead(buckets: Buckets, batchSize = 1_000) {
 const numbered = (count: number, value: (i: number) => string): [string, string][] =>
   Array.from({ length: count }, (_, i) => [String(i).padStart(8, '0'), value(i)]);
 
-describe('a database that is written in one go', () => {
-  test('may hold nothing', async () => {
+describe('the database writer', () => {
+  test('writes an empty database and an empty bucket', async () => {
     expect((await writtenAndRead({})).found).toEqual({});
     expect((await writtenAndRead({ a: [] })).found).toEqual({ a: [] });
   });
 
-  test('has buckets in the order of their names, whatever the order they came in', async () => {
+  test('sorts buckets by name', async () => {
     const buckets: Buckets = { b: [['k', 'v']], a: [], c: [['', '']].slice(1) as [] };
     expect(Object.keys((await writtenAndRead(buckets)).found)).toEqual(['a', 'b', 'c']);
   });
 
-  test('has values of any size, each in one piece', async () => {
+  test('stores values of any size contiguously', async () => {
     const sizes = [0, 1, 4_000, 4_047, 4_048, 4_049, 4_096, 8_192, 3_000_000, 10];
     const rows = numbered(sizes.length, i => 'x'.repeat(sizes[i] ?? 0));
     expect((await writtenAndRead({ key: rows })).found).toEqual({ key: rows });
   });
 
-  test('has as many levels as it takes, and no leaf half empty', async () => {
-    // More leaves than two levels of branches lead to.
+  test('builds as many tree levels as needed, with full leaves', async () => {
+    // More leaves than two levels of branches can address.
     const rows = numbered(70_000, i => 'x'.repeat(1_000 + (i % 3)));
     const { found, shapes } = await writtenAndRead({ key: rows });
     expect(found.key).toHaveLength(rows.length);
@@ -81,7 +81,7 @@ describe('a database that is written in one go', () => {
     expect(shapes.key?.leaves).toBe(Math.ceil(rows.length / 3));
   });
 
-  test('has long keys in its branches', async () => {
+  test('stores long keys in branch pages', async () => {
     const rows = numbered(300, () => 'v').map(([k, v]): [string, string] => [
       k + 'k'.repeat(30_000),
       v,
@@ -89,7 +89,7 @@ describe('a database that is written in one go', () => {
     expect((await writtenAndRead({ key: rows }, 7)).found).toEqual({ key: rows });
   });
 
-  test('has all that was given, for any keys and values', async () => {
+  test('round-trips arbitrary keys and values', async () => {
     const row = fc.tuple(
       fc.string({ minLength: 1, maxLength: 40, unit: 'binary-ascii' }),
       fc.nat(6_000).map(length => 'y'.repeat(length)),

@@ -11,7 +11,7 @@ import {
   type SnapshotMeta,
 } from '../../../src/storage/snapshot/snapshot-file.ts';
 
-/** A snapshot saved by etcd 3.5.30; saved.etcd.test.ts writes it anew with REWRITE=1. */
+/** A snapshot saved by etcd 3.5.30. Run saved.etcd.test.ts with REWRITE=1 to regenerate it. */
 export const SAVED_BY_ETCD = join(
   import.meta.dirname,
   '../../..',
@@ -20,7 +20,7 @@ export const SAVED_BY_ETCD = join(
   'saved-3.5.30.db.gz',
 );
 
-/** A folder for the files of a test. */
+/** A temporary directory that is removed on disposal. */
 export class Folder {
   readonly dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-snapshot-'));
 
@@ -39,7 +39,7 @@ export class Folder {
   }
 }
 
-/** The database with its hash behind it, as `etcdctl snapshot save` writes it. */
+/** Appends the SHA-256 of the database, as `etcdctl snapshot save` does. */
 export function withTrailer(database: Buffer): Buffer {
   return Buffer.concat([database, createHash('sha256').update(database).digest()]);
 }
@@ -61,7 +61,7 @@ export async function readAll(path: string): Promise<Everything> {
   return { meta: file.meta, counts, rows, leases };
 }
 
-/** What the file holds, or the code and message that reading it failed with. */
+/** Returns the file's contents, or "CODE: message" if reading it fails. */
 export async function outcome(path: string): Promise<Everything | string> {
   try {
     return await readAll(path);
@@ -71,7 +71,7 @@ export async function outcome(path: string): Promise<Everything | string> {
   }
 }
 
-/** The code and message that reading the whole file fails with. */
+/** Reads the whole file and returns its error as "CODE: message". */
 export async function failure(path: string): Promise<string> {
   const what = await outcome(path);
   return typeof what === 'string' ? what : 'nothing failed';

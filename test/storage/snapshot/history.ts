@@ -3,18 +3,20 @@ import { seededRandom } from '../../kit/load.ts';
 
 const USERS = ['ann', 'bob', 'eve'];
 const ROLES = ['readers', 'writers'];
-/** Those that come and go at random. */
+/** Users that are added and deleted at random. */
 const OTHER_USERS = ['u0', 'u1', 'u2', 'u3'];
 const OTHER_ROLES = ['r0', 'r1', 'r2'];
-/** Of an operation on what is not there, or is already, and of a range that ends before it begins. */
+/** Expected errors: the target is missing or already exists, or a range ends before it starts. */
 const REFUSED = /already exists|not found|is not granted|invalid auth management/;
 export const ROOT_PASSWORD = 'root secret';
 export const ANN_PASSWORD = 'ann secret';
 
 /**
- * Fills a source with a seeded history of everything a snapshot can hold: keys by puts, deletes and
- * transactions, bound to leases, bound elsewhere and freed; leases granted and revoked; compactions, the
- * last one at a revision that is a tombstone; users and roles that come, change and go, auth on at the end.
+ * Fills a source with a seeded random history that covers everything a snapshot can hold:
+ * - keys written by puts, deletes and transactions, attached to leases, reattached and detached
+ * - leases that are granted and revoked
+ * - compactions, the last one at the revision of a tombstone
+ * - users and roles that are added, changed and deleted, with auth enabled at the end
  */
 export class History {
   readonly #endpoints: readonly string[];
@@ -102,7 +104,7 @@ export class History {
     if (id !== undefined) await this.#client.leaseClient.leaseRevoke({ ID: id });
   }
 
-  /** At a revision whose row is a tombstone. */
+  /** Compacts at a revision whose row is a tombstone. */
   async #compact(): Promise<void> {
     const key = Buffer.from('to be gone');
     await this.#put(key, '0');
@@ -120,7 +122,8 @@ export class History {
       });
     await grant('readers', 'Read', 'k', 'l');
     await grant('readers', 'Read', 'k', 'm');
-    // The second of two entries with one key is not found again: it is added once more.
+    // etcd does not find the second of two permissions with the same key, so this grant adds a
+    // third.
     await grant('readers', 'Write', 'k', 'm');
     await grant('writers', 'Readwrite', '\0', '\0');
     await grant('writers', 'Write', 'a');
@@ -141,7 +144,7 @@ export class History {
     this.#client = asUser(this.#endpoints, 'root', ROOT_PASSWORD);
   }
 
-  /** Some are refused, and lie in the log all the same. */
+  /** etcd rejects some of these requests, but they are still in the raft log. */
   async #authOperation(dice: number): Promise<void> {
     try {
       await this.#changeAuth(dice);
@@ -176,7 +179,7 @@ export class History {
     return this.#leases[Math.floor(this.#random() * this.#leases.length)] ?? '0';
   }
 
-  /** Few keys, so that they are written again and again; bytes that are no text. */
+  /** Draws from a few binary keys, so that each is overwritten often. */
   #key(): Buffer {
     const byte = Math.floor(this.#random() * 40);
     return Buffer.from([0x6b, 0x2f, byte * 6, 0x30 + (byte % 10)]);

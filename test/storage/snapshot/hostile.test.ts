@@ -22,7 +22,7 @@ async function failureOf(data: Buffer): Promise<string> {
   return await failure(folder.write(data));
 }
 
-/** An image whose bucket `key` has this one leaf for its tree. */
+/** Builds an image whose `key` bucket consists of the given leaf. */
 function withLeaf(make: (id: number) => Buffer): Buffer {
   const image = new Image();
   const id = image.take();
@@ -31,7 +31,7 @@ function withLeaf(make: (id: number) => Buffer): Buffer {
   return image.build();
 }
 
-/** The same with the bytes of a right leaf changed. */
+/** Like `withLeaf`, with a valid leaf that `change` then corrupts. */
 function withChangedLeaf(change: (page: Buffer) => void, options: PageOptions = {}): Buffer {
   return withLeaf(id => {
     const page = leafPage(id, [row(2, 'a'), row(3, 'b'), row(4, 'c')], options);
@@ -40,7 +40,7 @@ function withChangedLeaf(change: (page: Buffer) => void, options: PageOptions = 
   });
 }
 
-describe('what is no database', () => {
+describe('input that is not a database', () => {
   test.each([
     ['nothing', Buffer.alloc(0)],
     ['text', Buffer.from('not a database\n'.repeat(1_000))],
@@ -54,11 +54,11 @@ describe('what is no database', () => {
     ['it is empty', Buffer.alloc(0)],
     ['packed with gzip: unpack it first, with gunzip', gzipSync(plain().build())],
     ['packed with zip: unpack it first, with unzip', Buffer.from('PK\x03\x04 and so on')],
-  ])('what it is, when that can be told: %s', async (text, data) => {
+  ])('the error identifies a recognizable file: %s', async (text, data) => {
     expect(await failureOf(data)).toContain(text);
   });
 
-  test('a folder, and a path that leads nowhere', async () => {
+  test('rejects a directory and a missing path', async () => {
     using folder = new Folder();
     mkdirSync(folder.path('folder'));
     expect(await failure(folder.path('folder'))).toMatch(/^SNAPSHOT_NOT_BBOLT: /);
@@ -74,23 +74,23 @@ describe('meta pages', () => {
   };
 
   test.each([
-    ['another version', { version: 1 }, 'no meta page is valid'],
-    ['a root behind the end', { root: 1_000_000n }, 'the root should be page 1000000'],
-    ['a root in the metas', { root: 1n }, 'the root should be page 1 '],
+    ['an unknown version', { version: 1 }, 'no meta page is valid'],
+    ['a root past the end', { root: 1_000_000n }, 'the root should be page 1000000'],
+    ['a root that is a meta page', { root: 1n }, 'the root should be page 1 '],
     ['a root beyond 2^53', { root: 2n ** 60n }, 'the root should be page 1152921504606846976'],
-    ['a freelist behind the end', { freelist: 99_999n }, 'the freelist should be page 99999'],
+    ['a freelist past the end', { freelist: 99_999n }, 'the freelist should be page 99999'],
     ['more pages than the file has', { highWater: 5_000n }, '5000 pages should be used'],
     ['no pages', { highWater: 0n }, '0 pages should be used'],
-    ['a page size that is none', { pageSize: 0 }, 'no meta page is valid|pages of 0 bytes'],
-    ['a page size that is huge', { pageSize: 2 ** 31 }, 'pages of 2147483648 bytes'],
-    ['a page size of no power of two', { pageSize: 4_095 }, 'pages of 4095 bytes'],
+    ['a page size of zero', { pageSize: 0 }, 'no meta page is valid|pages of 0 bytes'],
+    ['a huge page size', { pageSize: 2 ** 31 }, 'pages of 2147483648 bytes'],
+    ['a page size that is not a power of two', { pageSize: 4_095 }, 'pages of 4095 bytes'],
   ])('%s', async (_, meta, text) => {
     expect(await failureOf(changed(meta))).toMatch(
       new RegExp(`^SNAPSHOT_DAMAGED: FILE: page 0: (${text})`),
     );
   });
 
-  test('two wrong checksums', async () => {
+  test('rejects a file in which both checksums are wrong', async () => {
     const data = plain().build();
     data.writeUInt8(1, 60);
     data.writeUInt8(1, 4_096 + 60);
@@ -100,7 +100,7 @@ describe('meta pages', () => {
   test.each([
     [8n, 9n, 'second'],
     [9n, 8n, 'first'],
-  ])('of two valid ones the later transaction counts: %i, %i', async (a, b, later) => {
+  ])('uses the later transaction when both are valid: %i, %i', async (a, b, later) => {
     const image = new Image();
     const [first, second] = ['first', 'second'].map((text, i) => {
       etcdBuckets(image, { key: bucketValue(image.leaf([row(i + 2, text)])) });
@@ -118,11 +118,11 @@ describe('meta pages', () => {
 describe('the length of the file', () => {
   test.each([
     ['inside a page', (size: number) => size - 100],
-    ['inside a page by whole blocks', (size: number) => size - 512],
+    ['inside a page, at a block boundary', (size: number) => size - 512],
     ['between two pages', (size: number) => size - 4_096],
-    ['in the second meta', () => 4_096 + 20],
-    ['behind the first meta', () => 4_096],
-  ])('it ends %s', async (_, length) => {
+    ['in the second meta page', () => 4_096 + 20],
+    ['after the first meta page', () => 4_096],
+  ])('rejects a file that ends %s', async (_, length) => {
     const data = plain().build();
     expect(await failureOf(data.subarray(0, length(data.length)))).toMatch(/^SNAPSHOT_DAMAGED: /);
   });
@@ -130,14 +130,14 @@ describe('the length of the file', () => {
   test.each([
     ['a byte of the database', 5_000],
     ['a byte of the hash', -1],
-  ])('the hash is wrong by %s', async (_, at) => {
+  ])('reports a hash mismatch after a change to %s', async (_, at) => {
     const data = withTrailer(plain().build());
     const index = at < 0 ? data.length + at : at;
     data.writeUInt8(data.readUInt8(index) ^ 1, index);
     expect(await failureOf(data)).toMatch(/^SNAPSHOT_HASH: /);
   });
 
-  test('the database is cut and its hash is still there', async () => {
+  test('rejects a truncated database that still has its hash', async () => {
     const data = plain().build();
     const cut = Buffer.concat([
       data.subarray(0, data.length - 4_096),
@@ -146,7 +146,7 @@ describe('the length of the file', () => {
     expect(await failureOf(cut)).toMatch(/^SNAPSHOT_DAMAGED: .* pages should be used/);
   });
 
-  test('it is cut while it is read', async () => {
+  test('rejects a file that is truncated while it is read', async () => {
     using folder = new Folder();
     const rows = Array.from({ length: 3_000 }, (_, i) =>
       row(i + 2, `k${i}`, { value: 'v'.repeat(200) }),
@@ -161,43 +161,43 @@ describe('the length of the file', () => {
 
 describe('pages', () => {
   test.each<[string, PageOptions, string]>([
-    ['another number', { id: 77 }, 'it says that it is page 77'],
-    ['a number beyond 2^53', { id: 2 ** 60 }, 'it says that it is page 11529215'],
+    ['the wrong page ID', { id: 77 }, 'it says that it is page 77'],
+    ['a page ID beyond 2^53', { id: 2 ** 60 }, 'it says that it is page 11529215'],
     ['no flags', { flags: 0 }, 'neither branch nor leaf'],
     ['both flags', { flags: 3 }, 'neither branch nor leaf'],
-    ['a freelist in the tree', { flags: 0x10 }, 'neither branch nor leaf'],
+    ['the freelist flag', { flags: 0x10 }, 'neither branch nor leaf'],
     ['more elements than fit', { count: 60_000 }, '60000 elements do not fit'],
-    ['more elements than there are', { count: 4 }, 'element 0 stands at byte'],
-    ['more pages than there are', { overflow: 9 }, 'it has 9 further pages'],
-    ['endless pages', { overflow: 0xffff_ffff }, 'it has 4294967295 further pages'],
-  ])('a leaf with %s', async (_, options, text) => {
+    ['an element count that is too high', { count: 4 }, 'element 0 stands at byte'],
+    ['overflow pages past the end', { overflow: 9 }, 'it has 9 further pages'],
+    ['the maximum overflow count', { overflow: 0xffff_ffff }, 'it has 4294967295 further pages'],
+  ])('rejects a leaf with %s', async (_, options, text) => {
     expect(await failureOf(withChangedLeaf(() => undefined, options))).toMatch(
       new RegExp(`^SNAPSHOT_DAMAGED: FILE: page 2: ${text}`),
     );
   });
 
-  // Element 1 begins at byte 32: flags, pos, key size, value size.
+  // Element 1 starts at byte 32, with the fields flags, pos, key size and value size.
   test.each<[string, (page: Buffer) => void, string]>([
     [
-      'at a place behind the page',
+      'at an offset past the page',
       page => page.writeUInt32LE(0xffff_ff00, 36),
       'element 1 stands at byte 4294',
     ],
-    ['among the heads', page => page.writeUInt32LE(0, 36), 'element 1 stands at byte 32, not'],
+    ['among the element headers', page => page.writeUInt32LE(0, 36), 'element 1 stands at byte 32, not'],
     [
-      'over another one',
+      'that overlaps another',
       page => page.writeUInt32LE(page.readUInt32LE(36) - 1, 36),
       'element 1 stands at byte',
     ],
-    ['with a long key', page => page.writeUInt32LE(0xffff_ffff, 40), 'element 1 goes past the end'],
+    ['with an oversized key', page => page.writeUInt32LE(0xffff_ffff, 40), 'element 1 goes past the end'],
     [
-      'with a long value',
+      'with an oversized value',
       page => page.writeUInt32LE(0xffff_ffff, 44),
       'element 1 goes past the end',
     ],
     ['without a key', page => page.writeUInt32LE(0, 40), 'element 1 has no key'],
-    ['of no kind', page => page.writeUInt32LE(2, 32), 'element 1 is of no kind'],
-  ])('an element %s', async (_, change, text) => {
+    ['with unknown flags', page => page.writeUInt32LE(2, 32), 'element 1 is of no kind'],
+  ])('rejects an element %s', async (_, change, text) => {
     expect(await failureOf(withChangedLeaf(change))).toMatch(
       new RegExp(`^SNAPSHOT_DAMAGED: FILE: page 2: .*${text}`),
     );
@@ -206,13 +206,13 @@ describe('pages', () => {
   test.each([
     ['descend', [row(3, 'a'), row(2, 'b')]],
     ['repeat', [row(2, 'a'), row(2, 'b')]],
-  ])('keys in a leaf that %s', async (_, rows) => {
+  ])('rejects a leaf whose keys %s', async (_, rows) => {
     expect(await failureOf(withLeaf(id => leafPage(id, rows)))).toBe(
       'SNAPSHOT_DAMAGED: FILE: page 2: key 1 is not above the one before',
     );
   });
 
-  test('a leaf may have large values, a branch is never as large', async () => {
+  test('accepts a very large leaf, but not a branch of that size', async () => {
     using folder = new Folder();
     const size = 80 * 1_024 * 1_024;
     const image = new Image();
@@ -263,7 +263,7 @@ describe('trees', () => {
       'page 2: a key below those of its branch',
     ],
     [
-      'a child with keys below it',
+      'a child whose keys are below its range',
       (a, b) => [
         [revision(3), a],
         [revision(4), b],
@@ -271,7 +271,7 @@ describe('trees', () => {
       'page 2: a key below those of its branch',
     ],
     [
-      'a child with keys of the next',
+      "a child whose keys are in the next child's range",
       (a, b) => [
         [revision(2), a],
         [revision(3), b],
@@ -287,7 +287,7 @@ describe('trees', () => {
       'page 4: key 1 is not above',
     ],
     [
-      'a child behind the end',
+      'a child past the end',
       a => [
         [revision(2), a],
         [revision(4), 4_000],
@@ -295,7 +295,7 @@ describe('trees', () => {
       'page 4000: it is named',
     ],
     [
-      'a meta page as child',
+      'a meta page as a child',
       a => [
         [revision(2), a],
         [revision(4), 1],
@@ -303,7 +303,7 @@ describe('trees', () => {
       'page 1: it is named',
     ],
     [
-      'the root of all as child',
+      'the root page as a child',
       a => [
         [revision(2), a],
         [revision(4), 5],
@@ -311,11 +311,11 @@ describe('trees', () => {
       'page 5: it is used twice',
     ],
     ['no children', () => [], 'page 4: a branch without children'],
-  ])('a branch with %s', async (_, make, text) => {
+  ])('rejects a branch with %s', async (_, make, text) => {
     expect(await failureOf(withBranch(make))).toContain(`SNAPSHOT_DAMAGED: FILE: ${text}`);
   });
 
-  test('a branch with one child twice', async () => {
+  test('rejects a branch that lists a child twice', async () => {
     const image = new Image();
     const leaf = image.leaf([{ key: 'k', value: 'v' }]);
     const top = image.branch([
@@ -326,7 +326,7 @@ describe('trees', () => {
     expect(await failureOf(image.build())).toMatch(/page 2: it is used twice/);
   });
 
-  test('an empty leaf below a branch', async () => {
+  test('rejects an empty leaf below a branch', async () => {
     const image = new Image();
     const full = image.leaf([row(2, 'a')]);
     const top = image.branch([
@@ -337,7 +337,7 @@ describe('trees', () => {
     expect(await failureOf(image.build())).toMatch(/page 3: an empty leaf/);
   });
 
-  test('a branch that goes past the end', async () => {
+  test('rejects a branch whose elements do not fit in the page', async () => {
     expect(
       await failureOf(
         withBranch(
@@ -351,7 +351,7 @@ describe('trees', () => {
     ).toMatch(/page 4: 500 elements do not fit/);
   });
 
-  test('a bound of a branch far above holds below', async () => {
+  test('enforces the key range of a branch on all levels below it', async () => {
     const image = new Image();
     const leaf = image.leaf([row(2, 'a'), row(9, 'b')]);
     const middle = image.branch([[revision(2), leaf]]);
@@ -363,7 +363,7 @@ describe('trees', () => {
     expect(await failureOf(image.build())).toMatch(/page 2: a key that belongs into a later page/);
   });
 
-  test('a chain of branches', async () => {
+  test('rejects a tree that is too deep', async () => {
     const image = new Image();
     let next = image.leaf([row(2, 'a')]);
     for (let i = 0; i < 40; i += 1) next = image.branch([[revision(2), next]]);
@@ -371,14 +371,14 @@ describe('trees', () => {
     expect(await failureOf(image.build())).toMatch(/SNAPSHOT_DAMAGED: .*the tree is too deep/);
   });
 
-  test('two buckets of the same pages', async () => {
+  test('rejects two buckets that share pages', async () => {
     const image = new Image();
     const shared = image.leaf([{ key: 'k', value: 'v' }]);
     etcdBuckets(image, { one: bucketValue(shared), two: bucketValue(shared) });
     expect(await failureOf(image.build())).toMatch(/page 2: it is used twice/);
   });
 
-  test('a freelist among the pages of a bucket, or that is none', async () => {
+  test("rejects a freelist that is a bucket's page or extends past the end", async () => {
     const image = plain();
     image.meta = { freelist: 2n };
     expect(await failureOf(image.build())).toMatch(/page 2: no freelist/);
@@ -389,7 +389,7 @@ describe('trees', () => {
     expect(await failureOf(other.build())).toMatch(/it goes past the end/);
   });
 
-  test('a freelist in its place is taken', async () => {
+  test('accepts a valid freelist', async () => {
     using folder = new Folder();
     const image = plain();
     const id = image.take();
@@ -406,13 +406,13 @@ describe('buckets', () => {
     return image.build();
   };
 
-  test('what is none among them', async () => {
+  test('rejects an element of the root bucket that is not a bucket', async () => {
     const image = new Image();
     image.root = image.leaf([{ key: 'key', value: 'x' }]);
     expect(await failureOf(image.build())).toMatch(/page 2: element 0 is not a bucket/);
   });
 
-  test('one of etcd is missing', async () => {
+  test("rejects a database that lacks one of etcd's buckets", async () => {
     const image = new Image();
     image.buckets({ key: inlineValue([]) });
     expect(await failureOf(image.build())).toMatch(/page 2: the bucket lease is missing/);
@@ -421,32 +421,32 @@ describe('buckets', () => {
   test.each([
     ['has a short value', withBucket(Buffer.alloc(15)), 'bucket 5 has 15 bytes'],
     [
-      'has a short page in its value',
+      'has a truncated inline page',
       withBucket(Buffer.alloc(20)),
       'the page in bucket 5 has 4 bytes',
     ],
-    ['has a root behind the end', withBucket(bucketValue(500)), 'page 500: it is named'],
+    ['has a root past the end', withBucket(bucketValue(500)), 'page 500: it is named'],
     ['has a root beyond 2^53', withBucket(bucketValue(2n ** 63n)), 'it is named'],
     [
-      'has a branch in its value',
+      'has a branch as its inline page',
       withBucket(Buffer.concat([bucketValue(0), branchPage(0, [['a', 2]])])),
       'the page in bucket 5 is a branch',
     ],
     [
-      'has elements past its value',
+      'has more elements than fit in its inline page',
       withBucket(inlineValue([row(2, 'a')], { count: 9 })),
       '9 elements do not fit',
     ],
     [
-      'has a bucket in its value',
+      'has a bucket in its inline page',
       withBucket(inlineValue([{ key: 'a', value: bucketValue(2), isBucket: true }])),
       'bucket 5 has one inside',
     ],
-  ])('one that %s', async (_, data, text) => {
+  ])('rejects a bucket that %s', async (_, data, text) => {
     expect(await failureOf(data)).toMatch(new RegExp(`^SNAPSHOT_DAMAGED: FILE: .*${text}`));
   });
 
-  test('nested too deep', async () => {
+  test('rejects buckets that are nested too deeply', async () => {
     const image = new Image();
     let next = image.leaf([{ key: 'k', value: 'v' }]);
     for (let i = 0; i < 30; i += 1) {
@@ -456,7 +456,7 @@ describe('buckets', () => {
     expect(await failureOf(image.build())).toMatch(/SNAPSHOT_DAMAGED: .*nested too deep/);
   });
 
-  test('users that would fill the memory', async () => {
+  test('rejects user records that would exhaust memory', async () => {
     const image = new Image();
     const large = (name: string): LeafElement => ({
       key: name,
@@ -467,7 +467,7 @@ describe('buckets', () => {
     expect(await failureOf(image.build())).toMatch(/SNAPSHOT_DAMAGED: .*hold more than/);
   });
 
-  test('thousands of buckets', async () => {
+  test('rejects more than 1,000 buckets', async () => {
     const image = new Image();
     const names = Array.from({ length: 1_001 }, (_, i) => [`b${i}`, inlineValue([])] as const);
     etcdBuckets(image, Object.fromEntries(names));
@@ -481,50 +481,50 @@ describe('records', () => {
   test.each<[string, Parameters<typeof etcdImage>[0], string]>([
     ['a row whose key is short', { key: [bad('short', 'x')] }, 'no revision'],
     ['a row whose key has no separator', { key: [bad(Buffer.alloc(17), 'x')] }, 'no revision'],
-    ['a row with another mark', { key: [bad(revision(2, 0, 'x'), field(1, 'k'))] }, 'no revision'],
+    ['a row with an unknown marker', { key: [bad(revision(2, 0, 'x'), field(1, 'k'))] }, 'no revision'],
     ['a row beyond 2^53', { key: [bad(revision(2n ** 60n), field(1, 'k'))] }, 'no revision'],
-    ['a row that is no message', { key: [bad(revision(2), '\xff')] }, 'element 0: '],
-    ['a row with a field of a wrong type', { key: [bad(revision(2), field(1, 5))] }, 'element 0: '],
+    ['a row that is not valid protobuf', { key: [bad(revision(2), '\xff')] }, 'element 0: '],
+    ['a row with a field of the wrong type', { key: [bad(revision(2), field(1, 5))] }, 'element 0: '],
     ['a row without a key', { key: [bad(revision(2), field(3, 2))] }, 'names no key'],
     ['a tombstone without a key', { key: [bad(revision(2, 0, 't'), '')] }, 'names no key'],
-    ['a row of another revision', { key: [row(2, 'k', { mod: 3 })] }, 'it is of revision 3'],
-    ['a row created later', { key: [row(2, 'k', { create: 3 })] }, 'created at 3'],
-    ['a row never created', { key: [row(2, 'k', { create: 0 })] }, 'created at 0'],
-    ['a row of version 0', { key: [row(2, 'k', { version: 0 })] }, 'version 0'],
+    ['a row with a mismatched mod revision', { key: [row(2, 'k', { mod: 3 })] }, 'it is of revision 3'],
+    ['a row created after its mod revision', { key: [row(2, 'k', { create: 3 })] }, 'created at 3'],
+    ['a row with create revision 0', { key: [row(2, 'k', { create: 0 })] }, 'created at 0'],
+    ['a row with version 0', { key: [row(2, 'k', { version: 0 })] }, 'version 0'],
     ['a lease with a short key', { lease: [bad('x', '')] }, 'no ID'],
-    ['a lease with another ID', { lease: [bad(uint64(1), lease(2n, 5).value)] }, 'another ID'],
-    ['a lease that is no message', { lease: [bad(uint64(1), '\x08')] }, 'element 0: '],
+    ['a lease with a mismatched ID', { lease: [bad(uint64(1), lease(2n, 5).value)] }, 'another ID'],
+    ['a lease that is not valid protobuf', { lease: [bad(uint64(1), '\x08')] }, 'element 0: '],
     [
       'a lease with a TTL beyond 2^53',
       { lease: [bad(uint64(1), Buffer.concat([field(1, 1), field(2, 2n ** 60n)]))] },
       'beyond 2\\^53',
     ],
-    ['a user with another name', { authUsers: [bad('a', field(1, 'b'))] }, 'another name'],
-    ['a user that is no message', { authUsers: [bad('a', '\x0a\xff')] }, 'element 0: '],
-    ['a role with another name', { authRoles: [bad('a', field(1, 'b'))] }, 'another name'],
+    ['a user with a mismatched name', { authUsers: [bad('a', field(1, 'b'))] }, 'another name'],
+    ['a user that is not valid protobuf', { authUsers: [bad('a', '\x0a\xff')] }, 'element 0: '],
+    ['a role with a mismatched name', { authRoles: [bad('a', field(1, 'b'))] }, 'another name'],
     [
-      'a role with a broken permission',
+      'a role with a malformed permission',
       { authRoles: [bad('a', Buffer.concat([field(1, 'a'), field(2, '\xff')]))] },
       'element 0: ',
     ],
-    ['an alarm that is no message', { alarm: [bad('\xff', '')] }, 'element 0: '],
+    ['an alarm that is not valid protobuf', { alarm: [bad('\xff', '')] }, 'element 0: '],
     ['a member that is not JSON', { members: [bad('ab', '{')] }, 'not JSON'],
     ['a member that is a list', { members: [bad('ab', '[]')] }, 'not an object'],
     ['a member without an ID', { members: [bad('xyz', '{}')] }, 'no member ID'],
     ['a removed member without an ID', { members_removed: [bad('AB', 'removed')] }, 'no member ID'],
     [
-      'an index that is short',
+      'a truncated index',
       { meta: [bad('consistent_index', 'x')] },
       'consistent_index is no number',
     ],
     ['a term beyond 2^53', { meta: [bad('term', uint64(2n ** 60n))] }, 'term is no number'],
     [
-      'a compaction that is no revision',
+      'a malformed compaction revision',
       { meta: [bad('finishedCompactRev', 'x')] },
       'finishedCompactRev is no revision',
     ],
     [
-      'an auth revision that is short',
+      'a truncated auth revision',
       { auth: [bad('authRevision', 'x')] },
       'authRevision is no number',
     ],
@@ -534,7 +534,7 @@ describe('records', () => {
     );
   });
 
-  test('a bucket in place of a row, a lease, a user', async () => {
+  test('rejects a bucket in place of a row, a lease or a user', async () => {
     for (const name of ['key', 'lease', 'authUsers']) {
       const image = new Image();
       const inner = inlineValue([]);
@@ -546,7 +546,7 @@ describe('records', () => {
     }
   });
 
-  test('no value, password or hash stands in an error', async () => {
+  test('errors never contain a value, password or hash', async () => {
     const secret = 'correct horse battery staple';
     for (const contents of [
       {

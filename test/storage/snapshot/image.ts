@@ -1,6 +1,6 @@
 /*
- * Writes bbolt files from the description of the format, not with the code that reads them. Everything that a
- * hostile file could lie about can be set.
+ * Builds bbolt files from the format's description, independently of the code under test. Every
+ * field that a malformed file could get wrong can be overridden.
  */
 
 const HEADER = 16;
@@ -25,7 +25,7 @@ export interface LeafElement {
 export const bytes = (text: Buffer | string): Buffer =>
   typeof text === 'string' ? Buffer.from(text, 'latin1') : text;
 
-/** The bytes of a leaf without padding. */
+/** Encodes a leaf page, without padding. */
 export function leafPage(
   id: number,
   elements: readonly LeafElement[],
@@ -105,22 +105,22 @@ function checksum(data: Buffer): bigint {
   return hash;
 }
 
-/** The value of a bucket with a tree of its own. */
+/** Encodes a bucket that has its own tree. */
 export function bucketValue(root: number | bigint): Buffer {
   const value = Buffer.alloc(16);
   value.writeBigUInt64LE(BigInt(root), 0);
   return value;
 }
 
-/** The value of a bucket that is small enough to have its page in its value. */
+/** Encodes an inline bucket, whose only page is stored in its value. */
 export function inlineValue(elements: readonly LeafElement[], options: PageOptions = {}): Buffer {
   return Buffer.concat([bucketValue(0), leafPage(0, elements, options)]);
 }
 
-/** A file in the making: pages by number, metas last. */
+/** Builds a bbolt file from numbered pages. The meta pages are written last. */
 export class Image {
   readonly pageSize: number;
-  /** Changes to the metas on top of what the pages ask for. */
+  /** Overrides for the meta fields that are derived from the pages. */
   meta: Partial<MetaFields> = {};
   root = 0;
   readonly #pages = new Map<number, Buffer>();
@@ -130,7 +130,7 @@ export class Image {
     this.pageSize = pageSize;
   }
 
-  /** Takes the next free page numbers. */
+  /** Allocates `count` consecutive page IDs and returns the first. */
   take(count = 1): number {
     const id = this.#next;
     this.#next += count;
@@ -162,7 +162,10 @@ export class Image {
     return this.set(id, branchPage(id, children, options));
   }
 
-  /** A tree with few elements a page, so that small tests have branches; returns its root. */
+  /**
+   * Builds a tree and returns its root. Pages hold few elements, so that even small tests have
+   * branches.
+   */
   tree(elements: readonly LeafElement[], perLeaf = 4, perBranch = 3): number {
     let level: [Buffer | string, number][] = [];
     for (let i = 0; i < elements.length || i === 0; i += perLeaf) {
@@ -180,7 +183,7 @@ export class Image {
     return level[0]?.[1] ?? 0;
   }
 
-  /** Sets the bucket of buckets. */
+  /** Writes the root bucket, which holds all other buckets. */
   buckets(values: Readonly<Record<string, Buffer>>): void {
     const elements = Object.entries(values)
       .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -188,7 +191,7 @@ export class Image {
     this.root = this.leaf(elements);
   }
 
-  /** The file; both metas name the same root. */
+  /** Returns the file's bytes. Both meta pages point to the same root. */
   build(): Buffer {
     const highWater = Math.max(this.#next, 4);
     const file = Buffer.alloc(highWater * this.pageSize);

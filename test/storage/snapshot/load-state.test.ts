@@ -13,7 +13,7 @@ import { Folder, readAll, SAVED_BY_ETCD } from './file.ts';
 const NEVER = new AbortController().signal;
 const saved = (folder: Folder): string => folder.write(gunzipSync(readFileSync(SAVED_BY_ETCD)));
 
-/** The state as a plain map of what the rows did, one after the other. */
+/** Builds the expected state by applying the rows in order to a plain map. */
 async function plain(path: string) {
   const { rows, leases, meta, counts } = await readAll(path);
   const keys = new Map<ByteString, KeyRecord>();
@@ -57,7 +57,7 @@ async function expectEqual(store: Store, path: string): Promise<void> {
   expect(attached).toBe(bound);
 }
 
-test('what is loaded equals a plain map, and a load that broke off shows and is repeated', async () => {
+test('a loaded snapshot matches a plain map, and an interrupted load is detected and repeated', async () => {
   using folder = new Folder();
   const path = saved(folder);
   await using snapshot = await SnapshotFile.open(path);
@@ -93,7 +93,7 @@ test('what is loaded equals a plain map, and a load that broke off shows and is 
   await reopened.close();
 });
 
-test('the members of the message count, where it told them', async () => {
+test('prefers the membership from the snapshot message when it has one', async () => {
   using folder = new Folder();
   await using snapshot = await SnapshotFile.open(saved(folder));
   const store = await Store.open(folder.path('state'), 5n);
@@ -109,7 +109,7 @@ test('the members of the message count, where it told them', async () => {
   await store.close();
 });
 
-test('a database that stands elsewhere than the message says: SNAPSHOT_FOREIGN', async () => {
+test("refuses a snapshot whose index differs from the message's", async () => {
   using folder = new Folder();
   await using snapshot = await SnapshotFile.open(saved(folder));
   const { index, term } = snapshot.meta;

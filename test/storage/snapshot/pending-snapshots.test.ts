@@ -18,7 +18,7 @@ async function add(pending: PendingSnapshots, index: number, term = 2): Promise<
   await pending.add(file, { index, term }, index === 20 ? MEMBERS : undefined, index);
 }
 
-test('what was added is there after a restart, the newest first', async () => {
+test('keeps snapshots across a restart and returns the newest first', async () => {
   using folder = new Folder();
   const pending = await PendingSnapshots.open(folder.dir);
   expect(pending.find()).toBeUndefined();
@@ -37,7 +37,7 @@ test('what was added is there after a restart, the newest first', async () => {
   expect(readdirSync(folder.dir).sort()).toEqual(['20-2.db', '20-2.json']);
 });
 
-test('while none can be installed, the oldest and the newest are kept', async () => {
+test('keeps only the oldest and the newest snapshot while none can be installed', async () => {
   using folder = new Folder();
   const pending = await PendingSnapshots.open(folder.dir);
   for (const index of [10, 20, 30, 40]) await add(pending, index);
@@ -51,14 +51,14 @@ test('while none can be installed, the oldest and the newest are kept', async ()
   ]);
 });
 
-describe('a crash', () => {
-  /** The files that a step leaves, and whether the snapshot counts. */
+describe('recovery from a crash', () => {
+  /** The crash point, the files it leaves, and whether the snapshot is kept. */
   const STEPS: readonly (readonly [string, readonly string[], boolean])[] = [
-    ['while it is received', ['receiving-1.db'], false],
+    ['while the snapshot is received', ['receiving-1.db'], false],
     ['before the record is written', ['10-2.db'], false],
     ['while the record is written', ['10-2.db', '10-2.json.tmp'], false],
-    ['behind the record', ['10-2.db', '10-2.json'], true],
-    ['while it is removed', ['10-2.db'], false],
+    ['after the record is written', ['10-2.db', '10-2.json'], true],
+    ['while the snapshot is removed', ['10-2.db'], false],
   ];
   test.each(STEPS)('%s', async (_, names, counts) => {
     using folder = new Folder();
@@ -70,7 +70,7 @@ describe('a crash', () => {
     expect(readdirSync(folder.dir).sort()).toEqual(counts ? [...names].sort() : []);
   });
 
-  test('a record without its database counts for nothing', async () => {
+  test('discards a record whose snapshot file is missing', async () => {
     using folder = new Folder();
     const pending = await PendingSnapshots.open(folder.dir);
     await add(pending, 10);
@@ -82,7 +82,7 @@ describe('a crash', () => {
   });
 });
 
-test('a record that is damaged: DATA_DIR, and nothing is removed', async () => {
+test('reports a damaged record as DATA_DIR and removes nothing', async () => {
   using folder = new Folder();
   const pending = await PendingSnapshots.open(folder.dir);
   await add(pending, 10);
@@ -91,7 +91,7 @@ test('a record that is damaged: DATA_DIR, and nothing is removed', async () => {
   expect(readdirSync(folder.dir).sort()).toEqual(['10-2.db', '10-2.json']);
 });
 
-test('a database whose record cannot be written does not stay on a disk that may be full', async () => {
+test('removes a snapshot whose record cannot be written, because the disk may be full', async () => {
   using folder = new Folder();
   const pending = await PendingSnapshots.open(folder.dir);
   mkdirSync(join(folder.dir, '20-2.json'));
@@ -100,7 +100,7 @@ test('a database whose record cannot be written does not stay on a disk that may
   expect(existsSync(join(folder.dir, '20-2.db'))).toBe(false);
 });
 
-test('a file that cannot be taken over leaves what was pending', async () => {
+test('keeps the pending snapshots when a new file cannot be added', async () => {
   using folder = new Folder();
   const pending = await PendingSnapshots.open(folder.dir);
   await add(pending, 10);

@@ -11,13 +11,15 @@ import { keysOf, stateOfFile } from './compare.ts';
 import { readAll } from './file.ts';
 
 const releases = await releasesForLongSuites(2);
-if (releases.length === 0) throw new Error('no etcd could be had: see `npm run etcd`');
+if (releases.length === 0) throw new Error('no etcd release is available: see `npm run etcd`');
 
-/** Leaders up to 3.5 keep this many entries behind their snapshot, later ones fewer. */
+/**
+ * Entries that a leader retains after taking a snapshot, up to 3.5. Later versions retain fewer.
+ */
 const CATCH_UP_ENTRIES = 5_000;
 
 describe.each(releases)('etcd $version', programs => {
-  test('what a leader sends to a learner that is late is read, at the index of its message', async () => {
+  test('reads the snapshot that a leader sends to a lagging learner, at the index in the message', async () => {
     await using cluster = await EtcdCluster.start({ programs, flags: ['--snapshot-count=100'] });
     const client = new Etcd3({ hosts: cluster.endpoints });
     try {
@@ -28,11 +30,11 @@ describe.each(releases)('etcd $version', programs => {
       const received: { message: Message; file: string }[] = [];
       await using follower = await takeSeat(cluster, {
         onSnapshot: async (message, file) => {
-          // The file is gone when the follower is.
+          // The file is removed when the follower is disposed.
           received.push({ message, file });
         },
       });
-      await until(() => received.length > 0, 'the leader sends a snapshot');
+      await until(() => received.length > 0, 'the leader to send a snapshot');
       const { message, file } = received[0] ?? expect.unreachable();
       const everything = await readAll(file);
       expect(everything.meta).toMatchObject({ hasHash: false, index: message.snapshot?.index });
@@ -49,7 +51,7 @@ describe.each(releases)('etcd $version', programs => {
   });
 });
 
-/** Fifty at a time: one after the other would wait for the disk each time. */
+/** Writes 50 keys at a time, because sequential puts would each wait for the disk. */
 async function putMany(client: Etcd3, count: number): Promise<void> {
   for (let first = 0; first < count; first += 50) {
     await Promise.all(

@@ -1,6 +1,6 @@
 import { bucketValue, bytes, Image, inlineValue, type LeafElement } from './image.ts';
 
-/** Protobuf, as small as it can be. */
+/** Part of a minimal protobuf encoder. */
 function varint(value: bigint | number): Buffer {
   const out: number[] = [];
   let rest = BigInt.asUintN(64, BigInt(value));
@@ -73,7 +73,7 @@ export interface Contents {
   readonly meta?: readonly LeafElement[];
 }
 
-/** Sets the bucket of buckets; those of etcd that are not named are empty. */
+/** Writes the root bucket. Any of etcd's buckets that `values` omits is empty. */
 export function etcdBuckets(image: Image, values: Readonly<Record<string, Buffer>>): void {
   image.buckets({ ...Object.fromEntries(NAMES.map(name => [name, inlineValue([])])), ...values });
 }
@@ -91,7 +91,10 @@ const NAMES = [
   'meta',
 ];
 
-/** An etcd database: `key` and `lease` with trees of their own, the others inline. */
+/**
+ * Builds an etcd database in which `key` and `lease` have their own trees and the other buckets are
+ * inline.
+ */
 export function etcdImage(contents: Contents, pageSize?: number): Image {
   const image = new Image(pageSize);
   const all = {

@@ -6,17 +6,23 @@ import { EtcdMember } from '../../kit/cluster.ts';
 import { freePort } from '../../kit/ports.ts';
 import { runCommand } from '../../kit/run-command.ts';
 
-/** What does `snapshot restore` and `snapshot status` in a release. */
+/** The binary that provides `snapshot restore` and `snapshot status` in a release. */
 export const snapshotTool = (programs: EtcdBinaries): string =>
   programs.etcdutl ?? programs.etcdctl;
 
-/** `etcdctl` of 3.4 speaks the API of version 2 unless told otherwise, and the other's variables may be set. */
+/**
+ * A clean environment for etcd's tools. `etcdctl` is pinned to the v3 API and inherits no other
+ * variables.
+ */
 export const toolEnvironment = (): NodeJS.ProcessEnv => ({
   PATH: process.env.PATH,
   ETCDCTL_API: '3',
 });
 
-/** A member started on a file that the release's own tool restored, with its check of the hash. */
+/**
+ * An etcd member started from a snapshot that the release's own tool restored, with hash
+ * verification.
+ */
 export class RestoredMember {
   readonly member: EtcdMember;
   readonly #dir: string;
@@ -54,7 +60,7 @@ export class RestoredMember {
     return new RestoredMember(member, dir);
   }
 
-  /** The database that the member writes; readable when it has stopped. */
+  /** Path of the member's database. Read it only after the member has stopped. */
   get database(): string {
     return join(this.#dir, 'r0', 'member', 'snap', 'db');
   }

@@ -28,33 +28,34 @@ import { ANN_PASSWORD, asUser, History, ROOT_PASSWORD } from './history.ts';
 import { RestoredMember, snapshotTool, toolEnvironment } from './restored.ts';
 
 const releases = await releasesForLongSuites(3);
-if (releases.length === 0) throw new Error('no etcd could be had: see `npm run etcd`');
+if (releases.length === 0) throw new Error('no etcd release is available: see `npm run etcd`');
 
 const SEED = 20_160_712;
-/** How many histories of each release. */
+/** Number of random histories per release. */
 const HISTORIES = Number(process.env.SNAPSHOT_HISTORIES ?? 1);
-/** Seconds; etcd's default election timeout of 1 s. */
+/** In seconds, for etcd's default election timeout of 1 s. */
 const MIN_LEASE_TTL = 2;
 
 const seeds = Array.from({ length: HISTORIES }, (_, i) => SEED + i);
 
 describe.each(releases)('etcd $version', programs => {
   test.each(seeds)(
-    'history %i: a saved snapshot is the state, by the log, the API and the tools of etcd; its copy can be restored',
+    "history %i: a saved snapshot matches the log, the API and etcd's tools, and its export can be restored",
     async seed => {
       using folder = new Folder();
       await using cluster = await EtcdCluster.start({ programs });
       await using follower = await takeSeat(cluster);
       const history = new History(cluster.endpoints, seed);
       try {
-        // From 3.6 on a newcomer that is more than a hundred entries late is sent a snapshot.
+        // From 3.6 on, a new member that lags by more than 100 entries receives a snapshot instead
+        // of the log.
         await history.client.put('start of history').value('v');
-        await until(async () => (await follower.count('start of history')) > 0, 'the log arrives');
+        await until(async () => (await follower.count('start of history')) > 0, 'the first entry of the history to arrive');
         await history.run(200);
         await raiseAlarm(history.client);
-        // Deletes go through under the alarm.
+        // etcd accepts deletes while the alarm is active.
         await history.client.delete().key('end of history');
-        await until(async () => (await follower.count('end of history')) > 0, 'the log arrives');
+        await until(async () => (await follower.count('end of history')) > 0, 'the last entry of the history to arrive');
         const path = folder.path('saved.db');
         await cluster.etcdctl([`--user=root:${ROOT_PASSWORD}`, 'snapshot', 'save', path]);
         if (process.env.REWRITE === '1' && seed === SEED && programs.version === '3.5.30') {
@@ -74,7 +75,7 @@ describe.each(releases)('etcd $version', programs => {
         expect(asFarAsKnown(programs.version, state)).toEqual(
           asFarAsKnown(programs.version, fromLog),
         );
-        // What the history is there for did happen.
+        // Confirm that the random history covered the cases it is meant to.
         expect(state.compactRevision).toBeGreaterThan(100);
         expect(state.attachments.size).toBeGreaterThan(0);
         expect(everything.counts.tombstones).toBeGreaterThan(0);
@@ -85,13 +86,13 @@ describe.each(releases)('etcd $version', programs => {
         await expectLeases(history.client, state.leases);
         await expectStatus(programs, path, everything);
 
-        // As a member sends it: without the hash.
+        // Remove the hash, as in a snapshot that a member sends.
         truncateSync(path, everything.meta.bytes);
         expect(stateOfFile(await readAll(path))).toEqual(state);
         await exportSnapshot(path, folder.path('exported.db'));
         await using restored = await RestoredMember.start(programs, folder.path('exported.db'));
         await expectRestored(restored.member.clientUrl, state);
-        // What a member leaves behind has room for further pages at its end.
+        // A member's own database file has preallocated pages at its end.
         await restored.member.stop('SIGKILL');
         const left = await readAll(restored.database);
         expect(left.meta.hasHash).toBe(false);
@@ -106,7 +107,7 @@ describe.each(releases)('etcd $version', programs => {
 
 const raising = releases.find(({ etcdutl }) => etcdutl !== undefined);
 
-test.runIf(raising !== undefined)('a revision that a restore raised is read', async () => {
+test.runIf(raising !== undefined)('reads a revision that was bumped by a restore', async () => {
   if (raising === undefined) return;
   using folder = new Folder();
   await using cluster = await EtcdCluster.start({ programs: raising });
@@ -125,7 +126,7 @@ test.runIf(raising !== undefined)('a revision that a restore raised is read', as
         () => true,
         () => false,
       ),
-    'the restored member takes writes',
+    'the restored member to accept writes',
   );
   await etcdctl('snapshot', 'save', folder.path('second.db'));
   const { rows, meta } = await readAll(folder.path('second.db'));
@@ -134,10 +135,11 @@ test.runIf(raising !== undefined)('a revision that a restore raised is read', as
   expect(rows.at(-1)?.revision).toBe(1_004);
 });
 
-/** Without what a release keeps out of its log, or out of its buckets. */
+/** Removes the fields that a release omits from its log or its buckets. */
 function asFarAsKnown(version: string, state: PlainState): PlainState {
   if (version.startsWith('3.4.')) return withoutPasswords(state);
-  // This patch keeps published members in its old store only, which is what it reads them from as well.
+  // This patch release writes published member attributes only to its v2 store, and reads them from
+  // there.
   return version === '3.5.16' ? withoutClientUrls(state) : state;
 }
 
@@ -150,7 +152,7 @@ async function raiseAlarm(client: Etcd3): Promise<void> {
   });
 }
 
-/** The state that the entries of the log lead to, by the rules of the release. */
+/** Replays the log with the apply rules of the given release. */
 async function replay(follower: Follower, version: string): Promise<MemoryState> {
   const state = new MemoryState();
   const profile = sourceProfile([version], 1, MIN_LEASE_TTL);
@@ -175,7 +177,10 @@ async function expectLeases(
   }
 }
 
-/** `snapshot status` hashes names, keys and values of all buckets; it counts all elements, from 3.6 on live keys. */
+/**
+ * `snapshot status` hashes the names, keys and values of all buckets. It counts all elements, or
+ * only live keys from 3.6 on.
+ */
 async function expectStatus(
   programs: Parameters<typeof snapshotTool>[0],
   path: string,
@@ -222,7 +227,7 @@ async function expectRestored(
           () => true,
           () => false,
         ),
-      'the restored member answers',
+      'the restored member to respond',
     );
     expect(await keysOf(root)).toEqual(state.keys);
     expect((await root.leaseClient.leaseLeases()).leases).toHaveLength(state.leases.size);

@@ -21,8 +21,8 @@ async function read(data: Buffer) {
   return await readAll(folder.write(data));
 }
 
-describe('what a file holds', () => {
-  test('rows come in the order of revisions through branches, with their records', async () => {
+describe('a snapshot file', () => {
+  test('returns rows and their records in revision order, across branch pages', async () => {
     const image = etcdImage({ key: manyRows });
     const { rows, meta, counts } = await read(image.build());
     expect(rows.map(({ key }) => key)).toEqual(manyRows.map((_, i) => `/k/${i}`));
@@ -42,7 +42,7 @@ describe('what a file holds', () => {
     expect(counts.buckets.get(key('key'))).toBe(100);
   });
 
-  test('tombstones are rows without a record', async () => {
+  test('returns tombstones as rows without a record', async () => {
     const { rows, meta, counts } = await read(
       etcdImage({ key: [row(2, 'a'), tombstone(3, 'a'), tombstone(3, 'b', 1)] }).build(),
     );
@@ -54,7 +54,7 @@ describe('what a file holds', () => {
     expect(counts.tombstones).toBe(2);
   });
 
-  test('the row of a raised revision counts for the revision and is no key', async () => {
+  test('counts the row of a bumped revision toward the revision, but not as a key', async () => {
     const raised = { key: revision(1_000), value: '' };
     const { rows, meta, counts } = await read(etcdImage({ key: [row(2, 'a'), raised] }).build());
     expect(rows.map(({ key }) => key)).toEqual(['a']);
@@ -62,7 +62,7 @@ describe('what a file holds', () => {
     expect(counts.rows).toBe(2);
   });
 
-  test('keys and values of any bytes, negative leases, values over several pages', async () => {
+  test('reads binary keys, negative lease IDs and values that span several pages', async () => {
     const odd = Buffer.from([0, 0xff, 0x80, 0x0a]);
     const large = Buffer.alloc(300_000, 'ab');
     const { rows } = await read(
@@ -76,7 +76,7 @@ describe('what a file holds', () => {
     expect(rows[2]?.key).toBe('after');
   });
 
-  test('values stay what they are while the file is read on', async () => {
+  test('does not overwrite returned values while reading further', async () => {
     using folder = new Folder();
     const rows = Array.from({ length: 600 }, (_, i) =>
       row(i + 2, `k${i}`, { value: Buffer.alloc(60_000, String(i)) }),
@@ -91,7 +91,7 @@ describe('what a file holds', () => {
     ['neither', {}, 5, -1],
     ['finished', { finishedCompactRev: 4 }, 5, 4],
     ['scheduled above finished', { finishedCompactRev: 3, scheduledCompactRev: 4 }, 5, 4],
-    ['the newest row was a tombstone that is gone', { scheduledCompactRev: 9 }, 9, 9],
+    ['the newest row was a compacted tombstone', { scheduledCompactRev: 9 }, 9, 9],
     ['compacted at 0', { scheduledCompactRev: 0, finishedCompactRev: 0 }, 5, 0],
   ])('revisions: %s', async (_, marks, current, compacted) => {
     const meta = Object.entries(marks).map(([name, main]) => ({
@@ -108,13 +108,13 @@ describe('what a file holds', () => {
     });
   });
 
-  test('an empty database is at revision 1', async () => {
+  test('reports revision 1 for an empty database', async () => {
     const { meta, rows } = await read(etcdImage({}).build());
     expect(meta).toMatchObject({ revision: 1, compactRevision: -1, storageVersion: '' });
     expect(rows).toEqual([]);
   });
 
-  test('leases in batches, by ID', async () => {
+  test('returns leases in batches, ordered by ID', async () => {
     const all = [
       lease(3n, 60),
       lease(-1n, 10, 4),
@@ -127,7 +127,7 @@ describe('what a file holds', () => {
     expect(counts.leases).toBe(22);
   });
 
-  test('users, roles, alarms and members as the log makes them', async () => {
+  test('decodes users, roles, alarms and members to the same values as the log', async () => {
     const permission = (type: number, from: string, end: string): Buffer =>
       field(
         2,
@@ -239,7 +239,7 @@ describe('what a file holds', () => {
     ['\x00', false],
     ['\x01\x01', false],
     ['', false],
-  ])('auth with the mark %j is on: %s', async (value, enabled) => {
+  ])('decodes the authEnabled value %j as %s', async (value, enabled) => {
     const { meta } = await read(etcdImage({ auth: [{ key: 'authEnabled', value }] }).build());
     expect(meta.auth).toEqual({ enabled, revision: 1, users: new Map(), roles: new Map() });
   });
@@ -247,13 +247,13 @@ describe('what a file holds', () => {
   test.each([
     ['3.4.0', 0],
     ['3.5.0', 3],
-  ])('with a cluster of %s the term beside the index is taken as %i', async (value, term) => {
+  ])('with cluster version %s, reports the stored term as %i', async (value, term) => {
     const cluster = [{ key: 'clusterVersion', value }];
     const { meta } = await read(etcdImage({ cluster }).build());
     expect(meta).toMatchObject({ index: 99, term });
   });
 
-  test('the hash behind the database is found and checked', async () => {
+  test('detects and verifies a trailing hash', async () => {
     const database = etcdImage({ key: manyRows }).build();
     expect((await read(withTrailer(database))).meta).toMatchObject({
       hasHash: true,
@@ -262,13 +262,13 @@ describe('what a file holds', () => {
     expect((await read(database)).meta).toMatchObject({ hasHash: false, bytes: database.length });
   });
 
-  test.each([1_024, 8_192, 65_536])('pages of %i bytes', async pageSize => {
+  test.each([1_024, 8_192, 65_536])('reads pages of %i bytes', async pageSize => {
     const { rows, meta } = await read(etcdImage({ key: manyRows }, pageSize).build());
     expect(meta.pageSize).toBe(pageSize);
     expect(rows).toHaveLength(100);
   });
 
-  test('buckets that etcd does not know, with buckets inside, are gone through and counted', async () => {
+  test('traverses and counts unknown buckets that contain nested buckets', async () => {
     const image = etcdImage({ key: [row(2, 'a')] });
     const deep = image.leaf([{ key: 'x', value: 'y' }]);
     const outer = image.leaf([
@@ -285,7 +285,7 @@ describe('what a file holds', () => {
     expect(counts.rows).toBe(1);
   });
 
-  test('after a crash in a commit the meta page before counts', async () => {
+  test('uses the previous meta page after a crash during a commit', async () => {
     const image = etcdImage({ key: [row(2, 'a')] });
     const data = image.build();
     data.writeUInt8(0xff, image.pageSize + 40);
@@ -293,7 +293,7 @@ describe('what a file holds', () => {
   });
 
   test.each([1_024, 4_096, 65_536])(
-    'without its first page it is read by the second, pages of %i',
+    'uses the second meta page if the first is missing, with pages of %i bytes',
     async pageSize => {
       const data = etcdImage({ key: [row(2, 'a')] }, pageSize).build();
       data.fill(0, 0, pageSize);

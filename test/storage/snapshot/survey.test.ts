@@ -34,9 +34,9 @@ describe('live keys', () => {
     [...live].filter(([key, { lease: id }]) => of(key, id)).length;
 
   test.each([
-    ['at once', 1_000_000],
-    ['in several rounds', 100],
-  ])('are counted %s as a map would', async (_, keysAtOnce) => {
+    ['in one pass', 1_000_000],
+    ['in several passes', 100],
+  ])('are counted %s, with the same result as a plain map', async (_, keysAtOnce) => {
     using folder = new Folder();
     await using snapshot = await SnapshotFile.open(folder.write(file));
     const found = await survey(snapshot, await snapshot.verify(), 1, keysAtOnce);
@@ -63,11 +63,11 @@ test.each([
   ['/single', 1, '/'],
   ['single', 3, ''],
   ['//x', 1, '//'],
-])('the prefix of %s at depth %i', (key, depth, prefix) => {
+])('finds the prefix of %s at depth %i', (key, depth, prefix) => {
   expect(prefixOf(bytes(key), depth)).toBe(prefix);
 });
 
-test('a set of many like keys takes no two for one, in parts as well', () => {
+test('a key set has no collisions among many similar keys, even when partitioned', () => {
   const keys = 300_000;
   const whole = new KeySet();
   const parts = [0, 1, 2].map(part => new KeySet(part, 3));

@@ -11,7 +11,7 @@ import { decodeV2Members, holdsV2Keys } from '../../../src/storage/snapshot/v2-m
 const CAPTURES = fileURLToPath(new URL('../../../testdata/wire/', import.meta.url));
 const lines = readdirSync(CAPTURES).filter(name => /^\d/.test(name));
 
-/** The v2 store that came with a captured MsgSnap. */
+/** Returns the v2 store from a captured MsgSnap. */
 function captured(line: string): Uint8Array {
   const front = readFileSync(join(CAPTURES, line, 'snapshot-front.bin'));
   const length = Number(front.readBigUInt64BE(0));
@@ -19,7 +19,7 @@ function captured(line: string): Uint8Array {
   return snapshot?.data ?? new Uint8Array(0);
 }
 
-test.each(lines)('what a leader of %s sent', line => {
+test.each(lines)('decodes the members that a %s leader sent', line => {
   const found = decodeV2Members(captured(line));
   if (found === undefined) {
     expect(['3.6', '3.7']).toContain(line);
@@ -32,21 +32,21 @@ test.each(lines)('what a leader of %s sent', line => {
     expect(id > 0n).toBe(true);
     expect(peerUrls.every(url => url.startsWith('http'))).toBe(true);
     expect(peerUrls).not.toHaveLength(0);
-    // A learner that never served has told neither name nor URLs.
+    // A learner that has never served clients has published no name or client URLs.
     if (!isLearner) expect([name === '', clientUrls.length > 0]).toEqual([false, true]);
   }
   expect(found.clusterVersion).toMatch(/^\d+\.\d+\.0$/);
 });
 
-test.each(['3.4', '3.5'])('what a leader of %s sent, cut off among the keys', line => {
+test.each(['3.4', '3.5'])('decodes the members that a %s leader sent when the store is truncated among the keys', line => {
   const data = captured(line);
   const end = Buffer.from(data).indexOf('"Path":"/1"') + 20;
   expect(decodeV2Members(data.subarray(0, end))).toEqual(decodeV2Members(data));
 });
 
-test.each(['3.4', '3.5'])('keys of clients in the store of a leader of %s are seen', line => {
+test.each(['3.4', '3.5'])('detects client keys in the v2 store of a %s leader', line => {
   const data = Buffer.from(captured(line)).toString();
-  // They are told by their paths. A value can't hold one: its quotes are escaped.
+  // Keys are detected by their paths. A value cannot imitate one, because its quotes are escaped.
   const withKey = (path: string, value: string): Buffer => {
     const node = JSON.stringify({ Path: path, Value: value, Children: null });
     return Buffer.from(data.replace(/("1":\{"Path":"\/1",.*?"Children":)\{/, `$1{"k":${node}`));
@@ -63,8 +63,8 @@ function storeOf(members: unknown, more: object = {}): Buffer {
   );
 }
 
-describe('what it can be', () => {
-  test('nothing at all, or a store without members', () => {
+describe('unusual v2 stores', () => {
+  test('returns undefined for empty data or a store without members', () => {
     expect(decodeV2Members(new Uint8Array(0))).toBeUndefined();
     for (const text of [
       'null',
@@ -78,7 +78,7 @@ describe('what it can be', () => {
     }
   });
 
-  test('a removed member, and a version that is missing', () => {
+  test('decodes a removed member and tolerates a missing cluster version', () => {
     const found = decodeV2Members(
       storeOf(
         {
@@ -101,8 +101,8 @@ describe('what it can be', () => {
   });
 
   test.each([
-    ['no JSON', Buffer.from('{"Root":')],
-    ['an ID that is none', storeOf({ Children: { 'not hex': {} } })],
+    ['invalid JSON', Buffer.from('{"Root":')],
+    ['an invalid ID', storeOf({ Children: { 'not hex': {} } })],
     ['an ID of 65 bits', storeOf({ Children: { '1ffffffffffffffff': {} } })],
     [
       '__proto__',
@@ -111,12 +111,12 @@ describe('what it can be', () => {
       ),
     ],
     [
-      'attributes that are no JSON',
+      'attributes that are not JSON',
       storeOf({ Children: { a: { Children: { attributes: { Value: '{' } } } } }),
     ],
-    ['no node', storeOf({ Children: { a: null } })],
+    ['a null node', storeOf({ Children: { a: null } })],
     ['a member list that is a number', storeOf(7)],
-  ])('%s: SNAPSHOT_DAMAGED, or nothing of it is taken', (_, data) => {
+  ])('%s gives SNAPSHOT_DAMAGED or is ignored', (_, data) => {
     try {
       const found = decodeV2Members(data);
       for (const member of found?.members.values() ?? []) {
@@ -128,7 +128,7 @@ describe('what it can be', () => {
     }
   });
 
-  test('any JSON, any bytes: members or SNAPSHOT_DAMAGED', () => {
+  test('returns members or throws SNAPSHOT_DAMAGED for any JSON or bytes', () => {
     const anything = fc.oneof(
       fc.json().map(text => Buffer.from(text)),
       fc.uint8Array({ maxLength: 40 }).map(bytes => Buffer.from(bytes)),

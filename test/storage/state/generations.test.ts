@@ -19,7 +19,10 @@ function folder(): string {
 
 const KEY = utf8ToByteString('key');
 
-/** Loads one key into the generation of `index`; complete when the position is written. */
+/**
+ * Loads one key into the generation for `index`. A generation is complete once its position is
+ * written.
+ */
 async function load(state: State, index: number, isComplete: boolean) {
   const store = await state.openGeneration(index);
   const record = {
@@ -40,7 +43,7 @@ async function load(state: State, index: number, isComplete: boolean) {
   return store;
 }
 
-/** What a start finds: position, key, and the directories that are left. */
+/** Reopens the state and returns its confirmed index and the key's mod revision. */
 async function found(dir: string): Promise<unknown> {
   const state = await State.open(dir, 5n);
   const held = [state.confirmed.index, state.getKey(KEY)?.modRevision];
@@ -53,12 +56,12 @@ test('a crash at any step leaves the old state or the new one', async () => {
   const state = await State.open(dir, 5n);
   expect(await found(folder())).toEqual([0, undefined]);
 
-  // Half loaded.
+  // A crash during the load.
   await (await load(state, 100, false)).close();
   await state.close();
   expect(await found(dir)).toEqual([0, undefined]);
 
-  // Loaded, and not switched to: what was loaded is found again.
+  // A crash between the load and the switch: the loaded generation is reused.
   const second = await State.open(dir, 5n);
   const loaded = await load(second, 100, true);
   await loaded.close();
@@ -78,7 +81,8 @@ test('a crash at any step leaves the old state or the new one', async () => {
   expect(await found(dir)).toEqual([100, 100]);
   expect(readdirSync(dir).filter(name => /^\d/.test(name))).toEqual(['100']);
 
-  // Switched, and the old one not removed yet: the next start takes it away, and keeps what is being loaded.
+  // A crash between the switch and the cleanup: the next start removes the old generation and keeps
+  // the one being loaded.
   mkdirSync(join(dir, '0'));
   mkdirSync(join(dir, '300'));
   const fourth = await State.open(dir, 5n);
@@ -88,7 +92,7 @@ test('a crash at any step leaves the old state or the new one', async () => {
   expect(await found(dir)).toEqual([100, 100]);
 });
 
-test('a state that began with a snapshot and went on is not given out to be loaded again', async () => {
+test('refuses to reopen the current generation for loading after it has advanced', async () => {
   const dir = folder();
   const state = await State.open(dir, 5n);
   await state.switchTo(await load(state, 100, true), 0);
@@ -99,7 +103,7 @@ test('a state that began with a snapshot and went on is not given out to be load
   expect(await found(dir)).toEqual([101, 100]);
 });
 
-test('what was loaded and not switched to goes when the state has passed it', async () => {
+test('removes a loaded but unused generation once the state has reached its index', async () => {
   const dir = folder();
   const state = await State.open(dir, 5n);
   await (await load(state, 100, true)).close();
@@ -112,7 +116,7 @@ test('what was loaded and not switched to goes when the state has passed it', as
   expect(readdirSync(dir)).toEqual(['0']);
 });
 
-test('a state with entries that are not confirmed is not replaced', async () => {
+test('refuses to replace a state that has unconfirmed entries', async () => {
   const dir = folder();
   const state = await State.open(dir, 5n);
   const store = await load(state, 100, true);
@@ -124,7 +128,7 @@ test('a state with entries that are not confirmed is not replaced', async () => 
 });
 
 test.each(['', 'x', '../../etc', '99999999999999999', '1 2'])(
-  'CURRENT that says %j: STATE_DAMAGED',
+  'reports a CURRENT file that contains %j as STATE_DAMAGED',
   async text => {
     const dir = folder();
     writeFileSync(join(dir, 'CURRENT'), text);
@@ -132,7 +136,7 @@ test.each(['', 'x', '../../etc', '99999999999999999', '1 2'])(
   },
 );
 
-test('what is no generation is left alone', async () => {
+test('keeps files that are not generations', async () => {
   const dir = folder();
   writeFileSync(join(dir, 'note.txt'), 'theirs');
   for (const name of ['1', '2', '3']) mkdirSync(join(dir, name));
@@ -142,13 +146,13 @@ test('what is no generation is left alone', async () => {
   expect(readdirSync(dir).sort()).toEqual(['2', '3', 'CURRENT', 'note.txt']);
 });
 
-test('what a load left behind that broke off is gone when another one begins', async () => {
+test('discards the data of an interrupted load when the next one starts', async () => {
   const state = await State.open(folder(), 5n);
   await (await load(state, 20, false)).close();
   const again = await state.openGeneration(20);
   expect(again.key.get(KEY)).toBeUndefined();
   await again.close();
-  // A complete one stays.
+  // A complete load is kept.
   await (await load(state, 20, true)).close();
   const complete = await state.openGeneration(20);
   expect(complete.key.get(KEY)).toBeDefined();

@@ -1,6 +1,7 @@
 /*
- * Begun by many-keys.test.ts, with a small heap: an entry that deletes very many keys, each bound to a lease, goes its
- * whole way from the log through what the destination is sent into the state.
+ * Started by many-keys.test.ts with a small heap. Takes one entry that deletes a very large number
+ * of leased keys through the whole pipeline: from the log, through the plan for the destination,
+ * into the state.
  */
 
 import { sourceProfile } from '../../../src/apply/semantics.ts';
@@ -39,7 +40,7 @@ const CHECKPOINT: Checkpoint = {
   partsDone: 0,
 };
 const PREFIX = '/registry/events/' as ByteString;
-/** InternalRaftRequest with delete_range (5) of the prefix. */
+/** An InternalRaftRequest with a delete_range (field 5) for the prefix. */
 const DELETE: Entry = {
   type: 0,
   term: 1,
@@ -92,10 +93,10 @@ await state.confirm(2, 2);
 const { key, attachment } = await tables();
 process.stdout.write(`${what}; left: ${key} keys, ${attachment} bindings\n`);
 
-/** As the writer sends it, to a destination that holds the same keys. */
+/** Plans the entry as the writer would, for a destination that holds the same keys. */
 async function send(entry: EntryEffects): Promise<string> {
   const planned = planBatch([entry], LIMITS);
-  if (planned === undefined || !('oversize' in planned)) throw new Error('it fits');
+  if (planned === undefined || !('oversize' in planned)) throw new Error('expected an oversize entry, but it fits in one batch');
   const destination = {
     client: { range: async (request: RangeRequest) => held(request) },
     limits: LIMITS,
@@ -120,7 +121,7 @@ function held({ key, range_end, limit }: RangeRequest): pb.RangeResponse {
   return new pb.RangeResponse({ kvs });
 }
 
-/** A state whose store holds the keys. */
+/** Opens a state whose store holds all the keys. */
 async function filled(): Promise<State> {
   const opened = await State.open(dir, 5n);
   const store = await opened.openGeneration(1);

@@ -33,7 +33,7 @@ afterEach(() => {
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true });
 });
 
-/** Some of them longer than the store keeps them; every third bound to the lease. */
+/** A few of these keys exceed the store's key length limit. */
 function keyOf(number: number): ByteString {
   const name = `k/${String(number).padStart(6, '0')}`;
   return (number % 10_000 === 1 ? name.padEnd(1_950, '-') : name) as ByteString;
@@ -50,7 +50,10 @@ function puts(from: number, to: number): Change[] {
   return changes;
 }
 
-/** A state with many keys, a third of them not in its store yet, and a plain one that holds the same. */
+/**
+ * Returns a state with many keys, a third of them unconfirmed, and an in-memory model with the same
+ * contents.
+ */
 async function filled(): Promise<{ state: State; model: MemoryState }> {
   const state = await State.open(folder(), CLUSTER);
   const model = new MemoryState();
@@ -66,7 +69,7 @@ async function filled(): Promise<{ state: State; model: MemoryState }> {
   return { state, model };
 }
 
-/** InternalRaftRequest: 100 header, 5 delete_range, 6 txn, 9 lease_revoke. */
+/** InternalRaftRequest fields: 100 header, 5 delete_range, 6 txn, 9 lease_revoke. */
 function entryOf(field: number, request: Uint8Array): Entry {
   const header = new Writer(16).int64Field(1, 9n).finish();
   const data = new Writer().bytesField(field, request).bytesField(100, header).finish();
@@ -79,7 +82,7 @@ const deleteRange = (start: string, end: string): Uint8Array =>
     .byteStringField(2, end as ByteString)
     .finish();
 
-/** Puts a key of the range, deletes the range, puts the key again. */
+/** A transaction that puts a key, deletes a range that contains it, and puts it again. */
 function txn(): Uint8Array {
   const put = new Writer().byteStringField(1, keyOf(5)).bytesField(2, Buffer.from('new')).finish();
   const op = (field: number, request: Uint8Array): Uint8Array =>
@@ -91,22 +94,22 @@ function txn(): Uint8Array {
     .finish();
 }
 
-/** With how many keys each leaves. */
+/** The last column is the number of keys that remain. */
 const ENTRIES: readonly (readonly [string, Entry, number])[] = [
   ['a delete of all keys', entryOf(5, deleteRange('\0', '\0')), 0],
-  ['a delete of a range', entryOf(5, deleteRange('k/000100', 'k/044000')), 1_100],
+  ['a range delete', entryOf(5, deleteRange('k/000100', 'k/044000')), 1_100],
   ['a transaction', entryOf(6, txn()), 1],
-  ['the end of a lease', entryOf(9, new Writer(16).int64Field(1, LEASE).finish()), 30_000],
+  ['a lease revocation', entryOf(9, new Writer(16).int64Field(1, LEASE).finish()), 30_000],
 ];
 
 test.each(ENTRIES)(
-  '%s that takes very many keys along is decided as in one go, in turns',
+  '%s that removes very many keys gives the same result when applied incrementally',
   async (_, entry, left) => {
     const { state, model } = await filled();
     const expected = await applyInTurns(entry, model as unknown as State, PROFILE);
     const applying = applyInTurns(entry, state, PROFILE);
     expect(applying).toBeInstanceOf(Promise);
-    // What was done before goes into the store meanwhile.
+    // Earlier entries are written to the store concurrently.
     const [applied] = await Promise.all([applying, state.confirm(2, 0)]);
     expect(applied).toEqual(expected);
     expect(applied.changes.map(({ kind }) => kind)).toContain('delete-keys');
@@ -115,7 +118,7 @@ test.each(ENTRIES)(
     model.advance(applied.changes);
     const keys = [...model.scanKeys(FIRST, undefined)];
     expect(keys).toHaveLength(left);
-    // What was put again began anew.
+    // A key that was deleted and put again restarts at version 1.
     expect(keys.filter(([, { version }]) => version !== 1)).toEqual([]);
     expect([...state.scanKeys(FIRST, undefined)].map(plain)).toEqual(keys.map(plain));
     await state.confirm(3, 0);
@@ -134,11 +137,11 @@ const plain = ([key, { value, ...record }]: readonly [ByteString, { value: Uint8
   { ...record, value: Buffer.from(value).toString('latin1') },
 ];
 
-/** The program itself takes 25 of it. */
+/** The program itself needs 25 MiB of this. */
 const HEAP_MIB = 60;
 const HEAP_KEYS = 120_000;
 
-test('an entry that deletes very many keys takes little more memory than the keys', async () => {
+test('an entry that deletes very many keys needs little more memory than the keys themselves', async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [
     `--max-old-space-size=${HEAP_MIB}`,
     '--import',
@@ -150,7 +153,7 @@ test('an entry that deletes very many keys takes little more memory than the key
   expect(stdout).toBe(`${HEAP_KEYS} deletes in 1 part; left: 0 keys, 0 bindings\n`);
 }, 120_000);
 
-test('keys that were read ahead are read again when the state has moved', async () => {
+test('discards keys that were read ahead when the state advances', async () => {
   const { state } = await filled();
   const many = thrown(() => state.liveKeys(FIRST, undefined));
   await state.readAhead(many);
@@ -171,10 +174,10 @@ function thrown(read: () => unknown): ManyKeys {
     if (error instanceof ManyKeys) return error;
     throw error;
   }
-  throw new Error('it was read at once');
+  throw new Error('the read succeeded without a read-ahead');
 }
 
-test('a crash at any moment of a write in several transactions leaves all of it or nothing', async () => {
+test('a write that spans several transactions is atomic across a crash at any point', async () => {
   const dir = folder();
   const store = await Store.open(dir, CLUSTER);
   const key = (number: number): ByteString => `k${number}` as ByteString;
@@ -192,7 +195,7 @@ test('a crash at any moment of a write in several transactions leaves all of it 
   const writing = store.commitInTurns(meta, writes).then(() => {
     isDone = true;
   });
-  // What a copy holds is what a crash at that moment leaves.
+  // Each copy holds what a crash at that moment would leave.
   const copies: string[] = [];
   while (!isDone) {
     const copy = folder();
@@ -210,7 +213,7 @@ test('a crash at any moment of a write in several transactions leaves all of it 
     expect(left.key.count).toBe(index === 8 ? 30 : 30_000);
     expect(left.meta).toEqual(index === 8 ? meta : before);
     if (index === 8) expect(left.key.get(key(7_000))).toEqual(Buffer.from([0xff, 7]));
-    // Notes that a crash has left must not join those of a later write.
+    // Redo records left by a crash must not become part of a later write.
     await left.commitInTurns(meta, writes.slice(0, 5));
     expect(left.key.count).toBe(index === 8 ? 30 : 29_996);
     await left.close();
@@ -219,7 +222,7 @@ test('a crash at any moment of a write in several transactions leaves all of it 
 }, 60_000);
 
 longTest(
-  'keys that are longer together than a string can be go in one write',
+  'commits keys whose total length exceeds the maximum string length in one write',
   async () => {
     const store = await Store.open(folder(), CLUSTER);
     const long = 'k'.repeat(40_000) as ByteString;

@@ -8,13 +8,13 @@ const records = fc.record({
   modRevision: revision,
   version: revision,
   lease: fc.oneof(fc.constant(0n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)),
-  // Around the room that all records share, and over it.
+  // Includes sizes just below and above that of the shared buffer.
   value: fc.oneof(fc.uint8Array(), fc.integer({ min: 16_300, max: 16_500 }).map(Buffer.alloc)),
 });
 
 const room = Buffer.alloc(16 * 1024);
 
-test('a record is read as it was written, whatever was written before it', () => {
+test('a record round-trips regardless of what the shared buffer held before', () => {
   fc.assert(
     fc.property(fc.array(records, { minLength: 1 }), written => {
       for (const record of written) {
@@ -29,7 +29,7 @@ test('a record is read as it was written, whatever was written before it', () =>
   );
 });
 
-test('a revision that does not fit is refused, not cut', () => {
+test('rejects a revision that does not fit instead of truncating it', () => {
   const record = { createRevision: 2 ** 48, modRevision: 1, version: 1, lease: 0n };
   expect(() => encodeKeyRecord({ ...record, value: Buffer.alloc(1) })).toThrow(RangeError);
 });

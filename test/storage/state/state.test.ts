@@ -49,7 +49,8 @@ function keysOf(
   );
 }
 
-// Keys around the length at which they are kept in groups, and short ones; all bytes.
+// Short keys and keys near the length at which the store groups them, including the bytes 0x00 and
+// 0xff.
 const long = 'L'.repeat(1_899);
 const keyPool = [
   'a',
@@ -66,10 +67,10 @@ const keyPool = [
   `${long}bzz`,
 ];
 
-/** Two leases that keys are bound to; 0n = none. */
+/** Two lease IDs, and 0n for no lease. */
 const LEASES = [0n, 7n, -1n] as const;
 
-test('any sequence of changes, confirmations and restarts reads like a plain map', async () => {
+test('matches a plain map for any sequence of changes, confirmations and restarts', async () => {
   const step = fc.record({
     key: fc.constantFrom(...keyPool),
     lease: fc.constantFrom(...LEASES),
@@ -130,7 +131,7 @@ test('any sequence of changes, confirmations and restarts reads like a plain map
   );
 });
 
-test('what later changes have replaced counts as memory until it is confirmed', async () => {
+test('counts overwritten values toward memory use until they are confirmed', async () => {
   const state = await State.open(folder(), 5n);
   const value = Buffer.alloc(100_000);
   for (let index = 1; index <= 1_000; index += 1) {
@@ -146,7 +147,7 @@ test('what later changes have replaced counts as memory until it is confirmed', 
   await state.close();
 });
 
-test('a range finds every key that is not in the store yet, whichever comes after very many that are', async () => {
+test('a range scan finds all unconfirmed keys after a large number of confirmed ones', async () => {
   const state = await State.open(folder(), 5n);
   let index = 0;
   const putNext = (): string => {
@@ -158,14 +159,14 @@ test('a range finds every key that is not in the store yet, whichever comes afte
   for (let round = 0; round < 3; round += 1) {
     for (let i = 0; i < 2_000; i += 1) putNext();
     await state.confirm(index, 0);
-    // With the first of these the keys that are settled are forgotten.
+    // The first of these puts drops the confirmed keys from the overlay.
     const keys = Array.from({ length: 3 }, putNext);
     expect(keysOf(state, keys[0])).toEqual(keys.map((key, i) => `${key}@${index - 2 + i}`));
   }
   await state.close();
 });
 
-test('attachments follow the lease a key is bound to; negative IDs have a place', async () => {
+test("attachments follow a key's lease, including negative lease IDs", async () => {
   const state = await State.open(folder(), 5n);
   state.advance({ index: 1, term: 1 }, [
     { kind: 'lease-grant', id: -1n, ttl: 10 },
@@ -186,13 +187,13 @@ test('attachments follow the lease a key is bound to; negative IDs have a place'
   await state.close();
 });
 
-test('another cluster is refused', async () => {
+test('refuses the state of another cluster', async () => {
   const dir = folder();
   await (await State.open(dir, 5n)).close();
   await expect(State.open(dir, 6n)).rejects.toMatchObject({ code: 'SOURCE_CLUSTER_MISMATCH' });
 });
 
-test('SIGKILL at any moment leaves a whole transaction with its index', async () => {
+test('SIGKILL at any moment leaves a complete transaction and its index', async () => {
   const dir = folder();
   const script = `
     const { State } = await import(${JSON.stringify(new URL('../../../src/storage/state/state.ts', import.meta.url).href)});
@@ -227,12 +228,12 @@ test('SIGKILL at any moment leaves a whole transaction with its index', async ()
   }
 }, 60_000);
 
-test('byte strings of UTF-8 text keep the order of bytes', () => {
+test('byte strings of UTF-8 text sort in byte order', () => {
   const [a, b] = [utf8ToByteString('\uff61'), utf8ToByteString('\u{10000}')];
   expect(a < b).toBe(true);
 });
 
-test('each change of a user counts with all users: the state has them all once more', async () => {
+test('each auth change counts all users toward memory use, because it holds a copy of them', async () => {
   const state = await State.open(folder(), 5n);
   const names = Array.from({ length: 1_000 }, (_, number) => utf8ToByteString(`user/${number}`));
   const user = { password: Buffer.of(), roles: [], noPassword: undefined };
@@ -247,7 +248,7 @@ test('each change of a user counts with all users: the state has them all once m
   await state.close();
 });
 
-test('a key with a value of more than 16 MiB keeps its lease', async () => {
+test('a key with a value larger than 16 MiB keeps its lease', async () => {
   const state = await State.open(folder(), 7n);
   const change = put('large', 2, 5n) as Extract<Change, { kind: 'put' }>;
   const value = Buffer.alloc(17 * 1024 * 1024, 'x');

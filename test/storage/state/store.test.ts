@@ -14,11 +14,11 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-test('a store whose memory is given back holds what it held, and takes more', async () => {
+test('a store keeps its data and accepts writes after releasing its mapped memory', async () => {
   const store = await Store.open(dir, 5n);
   for (let round = 0; round < 5; round += 1) {
     const key = `k${round}` as ByteString;
-    // The transaction is still under way.
+    // The transaction is still in flight during the release.
     const writing = store.load(() => {
       store.key.put(key, Buffer.from(`v${round}`));
       store.lease.put(key, Buffer.from('l'));
@@ -44,18 +44,18 @@ test('a store whose memory is given back holds what it held, and takes more', as
   await again.close();
 });
 
-test('the directory of a store can go before it is closed: an error, and no more is taken', async () => {
+test('a store whose directory is removed while it is open fails and rejects further writes', async () => {
   const store = await Store.open(dir, 5n);
   await store.load(() => store.key.put('k' as ByteString, Buffer.from('v')));
   await store.flushed();
   rmSync(dir, { recursive: true });
-  // lmdb makes a new file where it can: the name is taken by something else.
+  // LMDB would create a new database if it could, so put a regular file at the path.
   writeFileSync(dir, 'no folder');
   await expect(store.releaseMapped()).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
   await expect(store.load(() => undefined)).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
 });
 
-test('a copy takes a transaction that frees very many pages', async () => {
+test('a copy of a store accepts a transaction that frees very many pages', async () => {
   const store = await Store.open(dir, 5n);
   const key = (i: number): ByteString => `k${i}` as ByteString;
   await store.load(() => {
@@ -74,10 +74,16 @@ test('a copy takes a transaction that frees very many pages', async () => {
   await copy.close();
 });
 
-/** Where lmdb notes which transaction it has flushed: the second half of the first page (`mdb_env_write_meta`). */
+/**
+ * Where LMDB records the last flushed transaction: the second half of the first page
+ * (`mdb_env_write_meta`).
+ */
 const FLUSHED = { begin: 2_048, end: 4_096 };
 
-/** What lmdb finds of a store's file after the next boot, which it knows by an ID of the kernel. */
+/**
+ * Copies a store and changes the kernel boot ID recorded in it, so that LMDB sees a reboot. Returns
+ * the copy's path.
+ */
 function reboot(from: string): string {
   const to = `${from}-rebooted`;
   cpSync(from, to, { recursive: true });
@@ -99,7 +105,7 @@ async function positionIn(path: string): Promise<number> {
 }
 
 test.runIf(process.platform === 'linux')(
-  'what a store showed once, after a process was killed, it shows after a reboot as well',
+  'a position that was visible after a SIGKILL and restart also survives a reboot',
   async () => {
     const file = join(dir, 'data.mdb');
     const store = await Store.open(dir, 5n);
@@ -111,7 +117,7 @@ test.runIf(process.platform === 'linux')(
     const flushed = readFileSync(file).subarray(FLUSHED.begin, FLUSHED.end);
     await commit(9);
     await store.close();
-    // As a SIGKILL leaves it between the commit of entry 9 and its flush.
+    // Simulate a SIGKILL between the commit of entry 9 and its flush.
     const killed = readFileSync(file);
     killed.set(flushed, FLUSHED.begin);
     writeFileSync(file, killed);
@@ -127,7 +133,7 @@ test.runIf(process.platform === 'linux')(
 );
 
 test.runIf(process.platform === 'linux')(
-  'a copy holds on another host what was seen when it was begun, also before that was on disk',
+  'a copy opened on another host has every commit that was visible when it started, flushed or not',
   async () => {
     const store = await Store.open(dir, 5n);
     const key = (i: number): ByteString => `k${i}` as ByteString;
@@ -140,7 +146,7 @@ test.runIf(process.platform === 'linux')(
       while (store.key.get(key(0))?.[0] !== index) await setImmediate();
     };
     await write(1, 5_000);
-    // The second is committed while the first is brought to disk.
+    // The second write commits while the first is being flushed.
     const writing = [write(2, 5_000)];
     await seen(2);
     writing.push(write(3, 1));
@@ -154,7 +160,7 @@ test.runIf(process.platform === 'linux')(
   },
 );
 
-test('a store of another format is refused', async () => {
+test('refuses a store in another format', async () => {
   await (await Store.open(dir, 5n)).close();
   const env = open<Buffer, Buffer>({ path: dir, encoding: 'binary', maxDbs: 8 });
   const meta = env.openDB<string, string>({ name: 'meta', encoding: 'string' });
@@ -163,10 +169,10 @@ test('a store of another format is refused', async () => {
   await expect(Store.open(dir, 5n)).rejects.toMatchObject({ code: 'STATE_FORMAT' });
 });
 
-test('a store of another source is refused', async () => {
+test('refuses a store from another source', async () => {
   await (await Store.open(dir, 5n)).close();
   await expect(Store.open(dir, 6n)).rejects.toMatchObject({ code: 'SOURCE_CLUSTER_MISMATCH' });
-  // Its room on the disk would stay taken when the directory is removed.
+  // A leaked mapping would hold on to the disk space after the directory is removed.
   expect(readFileSync('/proc/self/maps', 'utf8')).not.toContain(dir);
 });
 

@@ -1,40 +1,40 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorsOfSubject } from './description.ts';
 
-/** Errors of certificates and handshakes with a server, which may be of the source, the destination or a replica. */
+/** TLS errors on connections to the source, the destination or another etcd-syncer instance. */
 export const CONNECTION_ERRORS = {
   TLS_UNTRUSTED: {
-    what: 'A server shows a certificate that our CA file does not vouch for.',
-    why: 'Another CA signed it: the CA file is an old one, or the server is not the one that is meant. The message names subject, issuer and file.',
-    action: 'Put the CA of the server into the CA file; it is read again when it changes.',
+    what: "The server's certificate is not signed by a trusted CA.",
+    why: 'The CA file is out of date, or the URL points to the wrong server. The message names the subject, the issuer and the CA file.',
+    action: "Check the URL, then add the server's CA to the CA file. The file is reloaded when it changes.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_EXPIRED: {
-    what: 'A certificate is outside of its time.',
-    why: 'It has expired, is not valid yet, or a clock is wrong. The message names its subject and whose it is: our file, or the server.',
-    action: 'Renew it. Our own files are read again when they change.',
+    what: 'A certificate has expired or is not valid yet.',
+    why: "It was not renewed in time, or a clock is wrong. The message names its subject, and whether it is a local file or a server's certificate.",
+    action: 'Renew the certificate, or correct the clock. etcd-syncer reloads its certificate files when they change.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_NAME: {
-    what: 'A server shows a certificate for other names.',
-    why: 'The host of the URL is not among the alternative names of the certificate. As for etcd, the common name does not count.',
-    action: 'Use a URL with one of the names in the message, or have the certificate made anew.',
+    what: "The server's certificate does not match the host in the URL.",
+    why: "The host is not among the certificate's subject alternative names. As in etcd, the common name is ignored.",
+    action: 'Use a URL with one of the names in the message, or reissue the certificate with this host.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_REFUSED: {
-    what: 'A server refuses our certificate, or wants one; or a member does that dials our peer port.',
-    why: 'It trusts another CA, our certificate has expired or is not for this side of a connection, or none is given. Members also compare its alternative names with the address that they see us come from, which behind NAT is that of the gateway, and hang up.',
+    what: "A server, or a member that connects to the peer port, rejected etcd-syncer's certificate or requires one.",
+    why: "The other side trusts a different CA, or the certificate is missing, has expired or lacks the extended key usage for this direction. etcd members also close the connection if the certificate's alternative names do not include the address it comes from. Behind NAT, that is the gateway's address.",
     action:
-      'Correct the certificate named in the message, or the CA that the server trusts. For etcd members, and for ZooKeeper with `sslQuorum`, it must also name the address that etcd-syncer connects from.',
+      'Fix the certificate named in the message, or the CA that the other side trusts. For etcd members, and for ZooKeeper with `sslQuorum`, the certificate must also name the address that etcd-syncer connects from.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   TLS_MISMATCH: {
-    what: 'One side speaks TLS and the other does not.',
-    why: 'The URL says http and the server wants https, or the other way round.',
+    what: 'One side of a connection uses TLS and the other does not.',
+    why: 'The URL starts with http:// but the server expects https://, or the reverse.',
     action: 'Correct the scheme of the URL.',
     effect: 'retried',
     appliesTo: APPLIES.always,

@@ -1,6 +1,6 @@
 import type { Configuration } from '../../model/configuration.ts';
 
-/** The subjects of errors; each has a file of its codes in this folder. */
+/** The part of the system that an error concerns. 'seat' is etcd-syncer's learner in the source. */
 export type ErrorSubject =
   | 'request'
   | 'source'
@@ -15,18 +15,23 @@ export interface ErrorDescription {
   readonly what: string;
   readonly why: string;
   readonly action: string;
-  /** Replaces `action` in the configurations where that does not apply. */
+  /** Replaces `action` in configurations that need different advice. */
   readonly actionIn?: Readonly<Partial<Record<Configuration, string>>>;
   /**
-   * retried: it may pass by itself, and is tried again. stops: what was asked for, or the process, ends with it.
-   * reported: it goes on, and says so.
+   * What etcd-syncer does when the error occurs:
+   * - retried: the error may be transient, so the operation is retried.
+   * - stops: the request or command fails, or the process exits.
+   * - reported: the error is reported, and work continues.
    */
   readonly effect: 'retried' | 'stops' | 'reported';
   /** The configurations in which the error can occur. */
   readonly appliesTo: readonly Configuration[];
-  /** True when the command line or the configuration file is wrong, which has an exit code of its own. */
+  /**
+   * True for a mistake on the command line or in the configuration file. These have their own exit
+   * code.
+   */
   readonly isUsage?: boolean;
 }
 
-/** A part of the catalogue, whose codes are about one thing. */
+/** One section of the catalogue: the codes that share a subject. */
 export type ErrorsOfSubject = Readonly<Record<string, Omit<ErrorDescription, 'about'>>>;

@@ -1,56 +1,56 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorsOfSubject } from './description.ts';
 
-/** Errors of the destination, and of our work there. */
+/** Errors from the destination, and from writing to it. */
 export const DESTINATION_ERRORS = {
   CHECK_DIFFERENT: {
-    what: 'The destination is not as the source.',
-    why: 'Somebody else writes to the destination, it lost a lease with its keys and has them not back yet, or changes of users and roles are held (AUTH_HELD). Lag is not the cause: both sides were read where they belong together.',
+    what: 'The destination differs from the source.',
+    why: 'Another client writes to the destination, a lease expired there and its keys are not restored yet, or changes to users and roles are held (AUTH_HELD). Lag is not the cause: the two sides were read at matching revisions.',
     action:
-      'Run `etcd-syncer check` for the list, find who wrote there, and run it with --repair. If nobody did, report it with the list and the versions of all members.',
+      'Run `etcd-syncer check` to list the differences, find the client that wrote them, then run it again with --repair. If no other client wrote there, report a bug with the list and the versions of all members.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
   DEST_UNREACHABLE: {
-    what: 'The destination does not answer.',
-    why: 'It is down, has no leader, or the network or TLS is wrong.',
+    what: 'The destination does not respond.',
+    why: 'It is down or has no leader, or there is a network or TLS problem.',
     action:
-      'Does it run, and does this host reach --dest-endpoints? Replication goes on by itself: entries wait in the local log meanwhile, and the source is not slowed.',
+      'Check that the destination is running, and that this host can reach --dest-endpoints. Replication resumes automatically. Until then entries wait in the local log, and the source is not slowed down.',
     actionIn: {
       zookeeper:
-        'Check that the destination is running, and that this host reaches --dest-endpoints. Replication continues by itself.',
+        'Check that the destination is running, and that this host can reach --dest-endpoints. Replication resumes automatically.',
       replica:
-        'Check that the members of the standby are running, and that this host reaches their client URLs.',
+        'Check that the members of the standby are running, and that this host can reach their client URLs.',
     },
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   DEST_UNAUTHORISED: {
-    what: 'The destination refuses our user or password.',
-    why: 'Authentication failed, or the client certificate is not accepted.',
+    what: "The destination rejected etcd-syncer's credentials.",
+    why: 'The user name or password is wrong, or the client certificate is not accepted.',
     action: 'Correct --dest-user and its password.',
     actionIn: {
       replica:
-        'Correct --source-user and its password: the standby has the users of the source. With --dest-endpoints, correct --dest-user.',
+        'Correct --source-user and its password: the standby has the same users as the source. If --dest-endpoints is set, correct --dest-user instead.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   DEST_PERMISSION: {
-    what: 'Our user at the destination may not do what replication needs.',
-    why: 'It needs to write all keys that are replicated, and the checkpoint. Users, roles and compactions need the role root.',
-    action: 'Grant our user the root role at the destination.',
+    what: "etcd-syncer's user at the destination lacks a permission that replication needs.",
+    why: 'The user must be able to write every replicated key and the checkpoint. Replicating users, roles and compactions requires the root role.',
+    action: 'Grant --dest-user the root role at the destination.',
     actionIn: {
       replica:
-        'Grant the user the root role at the source, from where it is replicated to the standby.',
+        'Grant the user the root role at the source. The change is replicated to the standby.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   DEST_NOT_COMPACTED: {
-    what: 'The destination could not be compacted when the source was.',
-    why: 'From 3.4.42, 3.5.28, 3.6.9 and 3.7 on only the role root may do it; or the destination was away. The next compaction covers this one; if none succeeds, its database grows to the quota.',
-    action: 'When permission is denied, grant our user the role root at the destination.',
+    what: "A compaction of the source could not be repeated at the destination.",
+    why: 'The destination was unreachable, or denied the request: since etcd 3.4.42, 3.5.28, 3.6.9 and 3.7, only the root role may compact. The next compaction makes up for this one. If none succeeds, the database grows until it reaches its quota.',
+    action: 'If permission was denied, grant --dest-user the root role at the destination. Otherwise no action is needed.',
     effect: 'reported',
     appliesTo: ['raft'],
   },
@@ -58,38 +58,38 @@ export const DESTINATION_ERRORS = {
     what: 'The destination is out of space.',
     why: 'Its NOSPACE alarm is raised: the database reached --quota-backend-bytes.',
     action:
-      'Raise --quota-backend-bytes at the destination, then `etcdctl alarm disarm`: replication goes on by itself. To compact and to defragment it is not enough while the writes that wait need more room than that frees, even if the source has deleted those keys since: the alarm is back at once.',
+      'Raise --quota-backend-bytes at the destination, then run `etcdctl alarm disarm`. Replication resumes automatically. Compacting and defragmenting helps only if it frees enough space for all pending writes, including keys that the source has deleted since. Otherwise the alarm returns immediately.',
     effect: 'retried',
     appliesTo: APPLIES.mirror,
   },
   DEST_CORRUPT: {
-    what: 'The destination refuses writes because its members hold different data.',
-    why: 'Its CORRUPT alarm is raised: a member found that its database differs from that of another.',
+    what: 'The destination rejects writes because its members hold different data.',
+    why: "Its CORRUPT alarm is raised: one member's database differs from another's.",
     action:
-      'Find the member that differs (`etcdctl endpoint hashkv --cluster`), remove it and add it anew; then `etcdctl alarm disarm`. Replication goes on by itself; run `check` afterwards.',
+      'Find the member that differs with `etcdctl endpoint hashkv --cluster`, remove it and add it again, then run `etcdctl alarm disarm`. Replication resumes automatically. Run `etcd-syncer check` afterwards.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
   DEST_LIMITS: {
-    what: 'The destination accepts less in one request than configured.',
-    why: 'Its --max-request-bytes or --max-txn-ops, or what a proxy or balancer in front of it lets through, is lower than ours; the message says which.',
-    action: 'Lower the flag in the message to what the destination has, or raise it there.',
+    what: "The destination's request limits are lower than those configured for etcd-syncer.",
+    why: "The destination's --max-request-bytes or --max-txn-ops is lower than etcd-syncer's option of the same name, or a proxy or load balancer in front of it has a lower limit. The message says which.",
+    action: "Lower the etcd-syncer option named in the message to the destination's value, or raise the limit at the destination.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_TOO_LARGE: {
     what: 'A single value is larger than the destination accepts.',
-    why: "Its --max-request-bytes is lower than the source's. Or both are the same and a few bytes are missing, since a request also names --dest-user, and the key its --dest-prefix. Or a proxy or balancer in front of it lets less through.",
+    why: "The destination's --max-request-bytes is lower than the source's, or a proxy or load balancer in front of it has a lower limit. Equal limits can also fall a few bytes short, because --dest-user and --dest-prefix add to each request.",
     action:
-      'Raise --max-request-bytes at the destination to 4 KiB above that of the source, and here likewise. Where the message names a proxy or a balancer, raise the limit there, or name the members themselves in --dest-endpoints.',
+      "Set --max-request-bytes to 4 KiB above the source's, both at the destination and for etcd-syncer. If the message names a proxy or load balancer, raise its limit, or list the members directly in --dest-endpoints.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_NOT_EMPTY: {
-    what: 'The destination already holds keys under our prefixes.',
-    why: 'It was used before, perhaps by us with other prefixes, or is the wrong cluster.',
+    what: 'The destination already has keys under the replicated prefixes.',
+    why: 'It is the wrong cluster, or it was used before, possibly by etcd-syncer with different prefixes.',
     action:
-      'If the source is another cluster than before, since it was restored or set up anew, run `etcd-syncer resync`. If we filled it with other prefixes, give those: `promote` needs the options of `run`, and what you want to promote must not be emptied. Else empty it, or start with --on-nonempty=merge (keep foreign keys) or prune (delete them). After such a start, keys written with the earlier prefixes that the new ones leave out stay as they are: delete them by hand.',
+      'Check --dest-endpoints. If the source was restored or recreated, run `etcd-syncer resync`. If etcd-syncer filled the destination using different prefixes, pass those: `promote` needs the same options as `run`. Never empty a destination that you intend to promote. Otherwise empty it, or start with --on-nonempty=merge to keep the keys that the source does not have, or --on-nonempty=prune to delete them. Keys written under earlier prefixes that the new ones do not cover are left in place: delete them manually.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -102,120 +102,120 @@ export const DESTINATION_ERRORS = {
     appliesTo: ['zookeeper'],
   },
   DEST_CHECKPOINT_FOREIGN: {
-    what: 'The checkpoint at the destination belongs to another history of this source.',
-    why: 'The entry it names has another term in the log, or the source is another cluster than the one that was replicated there: it was restored from a backup, or set up anew.',
+    what: 'The checkpoint at the destination belongs to a different history of the source.',
+    why: "The source was restored from a backup or recreated: the checkpoint's entry has a different term in the source's log, or the checkpoint was written for another cluster.",
     action:
-      'While the source lives: run `etcd-syncer resync --force` with the options of `run`, which has the destination compared with the source as it is now. When the source is dead, change nothing, for this may be the only copy: use the destination by hand, as docs/cut-over.md has it.',
+      'If the source is up, run `etcd-syncer resync --force` with the same options as `run`. The destination is then compared with the current source and updated to match. If the source is down, change nothing, because the destination may be the only copy: fail over manually, as docs/cut-over.md describes.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_CHECKPOINT_OLDER: {
-    what: 'The checkpoint at the destination is older than what it had confirmed to us.',
+    what: 'The checkpoint at the destination is older than the last write that the destination confirmed.',
     why: 'The destination was restored from a backup.',
     action:
-      'While the source lives: run `etcd-syncer resync --force` with the options of `run`, which has the destination compared with the source as it is now; nothing has to be emptied. When the source is dead, change nothing, for this may be the only copy: use the destination by hand, as docs/cut-over.md has it.',
+      'If the source is up, run `etcd-syncer resync --force` with the same options as `run`. The destination is then compared with the current source and updated to match; you do not need to empty it. If the source is down, change nothing, because the destination may be the only copy: fail over manually, as docs/cut-over.md describes.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_CHECKPOINT_LOST: {
-    what: 'The destination has no checkpoint, though it confirmed entries to us.',
-    why: 'It was emptied or replaced, or the checkpoint key was deleted.',
+    what: 'The destination has no checkpoint, although it confirmed entries earlier.',
+    why: 'The destination was emptied or replaced, or the checkpoint key was deleted.',
     action:
-      'Check --dest-endpoints. To fill a new destination, run `etcd-syncer resync --force` with the options of `run`.',
+      'Check --dest-endpoints. To fill a new destination, run `etcd-syncer resync --force` with the same options as `run`.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_CHECKPOINT_FORMAT: {
     what: 'The checkpoint at the destination cannot be read.',
-    why: 'It was changed by hand, or written by a later version.',
+    why: 'It was written by a newer version of etcd-syncer, or edited manually.',
     action:
-      'Use the version that wrote it. When the destination is used by hand, as docs/cut-over.md has it, the checkpoint was changed to keep us away: stop this etcd-syncer.',
+      'Use the version that wrote it. If the checkpoint was overwritten for a manual failover (docs/cut-over.md), replication is blocked on purpose: stop this etcd-syncer.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_FENCED: {
-    what: 'Another writer has taken over the checkpoint.',
-    why: 'A second etcd-syncer replicates this source into this destination. This one wrote nothing since. With --ha it is another replica that leads, and this one stands by.',
+    what: 'Another etcd-syncer has claimed the checkpoint.',
+    why: 'A second process replicates the same source to this destination. This one has written nothing since. With --ha, another instance has become active and this one becomes passive.',
     action:
-      'Leave one of them running, or start all of them with --ha. If each is to replicate keys of its own, give each a --checkpoint-prefix.',
+      'Run only one process, or start all of them with --ha. If they are meant to replicate different keys, give each its own --checkpoint-prefix.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_PROMOTED: {
-    what: 'The destination was promoted: replication into it has ended for good.',
-    why: '`etcd-syncer promote` has cut over to it. Its clients write there now, and a replicator would overwrite what they wrote. Or the mark is left from an earlier cut-over, and the source is the primary again. With --after-promote the process waits instead of ending, and replicates nothing.',
+    what: 'The destination has been promoted, so replication to it has ended.',
+    why: 'After `etcd-syncer promote`, clients write to the destination, and replication would overwrite their data. The promotion record may also be left over from an earlier promotion, if clients have since moved back to the source. With --after-promote the process stays up instead of exiting, but replicates nothing.',
     action:
-      'Stop this etcd-syncer. What `promote` had not done yet is resumed by the same command, or by `run --after-promote`. To replicate there again, delete the mark as "The way back" in docs/cut-over.md has it.',
+      'Stop this etcd-syncer. To finish an interrupted promotion, run `promote` again, or `run --after-promote`. To replicate to this cluster again, delete the promotion record: see "The way back" in docs/cut-over.md.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   DEST_ENTRY_SPLIT: {
     what: 'One source transaction was too large for one destination transaction.',
-    why: 'The destination has lower limits than the source. It was sent in parts; readers may see it half done.',
-    action: 'Raise --max-request-bytes and --max-txn-ops at the destination and here.',
+    why: 'The destination has lower limits than the source. The transaction was written in parts, so readers may have seen it partly applied.',
+    action: 'Raise --max-request-bytes and --max-txn-ops, both at the destination and for etcd-syncer.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
   DEST_LEASE_LOST: {
-    what: 'A lease was gone at the destination and was granted again with its keys.',
-    why: 'etcd-syncer was away for longer than the lease lives there, or somebody revoked it.',
+    what: 'A lease disappeared from the destination, and was restored with its keys.',
+    why: "etcd-syncer was down or disconnected for longer than the lease's TTL at the destination, or another client revoked the lease.",
     action:
-      'Raise --lease-ttl-floor when outages are longer than it. That holds for leases granted from then on.',
+      'Raise --lease-ttl-floor above the longest outage that you expect. The new value applies only to leases granted afterwards.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
   DEST_LEASES_END: {
-    what: 'The destination does not renew leases: they end there, with their keys, though they live at the source.',
-    why: '`etcd grpc-proxy` sends keepalives without a login, and with auth on members refuse those from 3.4.42, 3.5.28, 3.6.9 and 3.7.0 on. No client can keep a lease alive through it.',
+    what: 'The destination does not renew leases. They expire there with their keys, although they are still alive at the source.',
+    why: '`etcd grpc-proxy` forwards keepalives without credentials. With auth enabled, members reject those since etcd 3.4.42, 3.5.28, 3.6.9 and 3.7.0, so no client can keep a lease alive through the proxy.',
     action:
-      'Name the members themselves in --dest-endpoints, alone or beside the proxy. Until then each lease comes back with its keys a moment after it has ended (DEST_LEASE_LOST); a higher --lease-ttl-floor makes that rare.',
+      'List the members directly in --dest-endpoints, instead of the proxy or in addition to it. Until then, each lease is restored with its keys shortly after it expires (DEST_LEASE_LOST). A higher --lease-ttl-floor makes that less frequent.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
   DEST_REFUSED: {
-    what: 'The destination refused a request.',
-    why: 'The message has its own words.',
-    action: 'Act on them; the code of a known cause is used where there is one.',
+    what: 'The destination rejected a request.',
+    why: "It returned an error for which etcd-syncer has no more specific code. The message quotes that error.",
+    action: 'Fix the cause that the message names, then try again.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   AUTH_HELD: {
-    what: 'A change of users, roles or auth was not carried to the destination.',
-    why: 'It could lock etcd-syncer out of the destination, or cannot be copied; the message says which. This is expected, and logged as a warning, for --dest-user and --dest-keep-users: the destination keeps its own version of those users.',
+    what: 'A change to users, roles or the auth setting was not applied at the destination.',
+    why: 'The change could lock etcd-syncer out of the destination, or cannot be copied; the message says which. For --dest-user and --dest-keep-users this is expected, and is logged as a warning: the destination keeps its own version of those users.',
     action:
-      'For a user that is kept, acknowledge it with `etcd-syncer auth settle USER`. Otherwise make the change at the destination by hand, then `etcd-syncer auth settle`; or run with --auth=skip. For `auth enable`, which would lock us out, give etcd-syncer --dest-user with the role root and its password, and restart it: what was held is tried again at each start.',
+      'For a user that the destination keeps, acknowledge the change with `etcd-syncer auth settle USER`. Otherwise make the change at the destination manually and run `etcd-syncer auth settle`, or run with --auth=skip. If `auth enable` is held, give etcd-syncer a --dest-user with the root role and a password, and restart it: held changes are retried at every start.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
   AUTH_PASSWORD_UNKNOWN: {
-    what: 'A user exists at the destination without a usable password.',
-    why: 'The source is a 3.4 cluster, or the destination cannot take a password hash.',
+    what: "A user's password could not be replicated, so the user cannot log in at the destination.",
+    why: 'The destination runs etcd 3.4, which cannot accept a password hash. Less often, a 3.4 source logged the password in plain text and etcd-syncer could not hash it, for example because it is not valid UTF-8. The user has a random password until you set one.',
     action:
-      'Set the password at the destination with `etcdctl user passwd`, then `etcd-syncer auth settle USER`.',
+      'Set the password at the destination with `etcdctl user passwd`, then run `etcd-syncer auth settle USER`.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
   DEST_SHARED: {
-    what: 'Other etcd-syncers write to the destination, too.',
+    what: 'Other etcd-syncer processes also write to the destination.',
     why: 'Several sources are replicated to one destination.',
     action:
-      'Nothing, if each has a --dest-prefix of its own and the rest of "Several pairs" in docs/procedures.md is seen to.',
+      'No action is needed if each has its own --dest-prefix and meets the other conditions under "Several pairs" in docs/procedures.md.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
   DEST_REVISION_LOW: {
-    what: 'The destination gives out revisions that the source has given out, or will before long.',
-    why: 'Each cluster counts its own writes, and a new one begins with 1. Nothing is wrong before a cut-over. After it, whoever comes with a revision of the source takes it for one of the destination: caches of Kubernetes stay old without an error, other watches miss events, and a compare by `mod_revision` lets an old object overwrite a newer one. Clients that keep no revisions, as those of Dubbo and Patroni, notice nothing.',
+    what: "The destination's revision is below the source's, or the source will soon overtake it.",
+    why: 'Each cluster counts its own revisions, and a new cluster starts at 1. This is harmless until a promotion. After one, the revisions that clients remember from the source refer to different writes: Kubernetes caches go stale without an error, other watches miss events, and a `mod_revision` compare lets an old object overwrite a newer one. Clients that do not remember revisions, such as Dubbo and Patroni, are not affected.',
     action:
-      'Nothing, if no client keeps revisions. Else raise the revision before the cut-over: `etcd-syncer lift` prints the commands, which take seconds and no new seed ("Lift the revision of a standby" in docs/procedures.md). A destination that is still empty is best set up anew with a high revision ("Install" there). `promote` raises it where that is quick, and says what to do where it was not.',
+      'No action is needed if no client remembers revisions. Otherwise raise the revision before the promotion. `etcd-syncer lift` prints the commands, which take seconds and need no new copy of the source ("Lift the revision of a standby" in docs/procedures.md). If the destination is still empty, recreate it with a high revision instead ("A new standby" on the same page). `promote` raises the revision itself if that is quick, and otherwise tells you what to do.',
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },
   LIMITS_DIFFER: {
-    what: 'The source takes larger requests than the destination.',
-    why: "--max-request-bytes of the destination's members is lower than that of the source's: a value of the difference would stop replication (DEST_TOO_LARGE).",
+    what: 'The source accepts larger requests than the destination.',
+    why: "The destination's --max-request-bytes is lower than the source's. A value whose size falls between the two would stop replication (DEST_TOO_LARGE).",
     action:
-      "Raise --max-request-bytes at the destination to 4 KiB above the source's, and ours with it.",
+      "Set --max-request-bytes to 4 KiB above the source's, both at the destination and for etcd-syncer.",
     effect: 'reported',
     appliesTo: APPLIES.etcdMirror,
   },

@@ -1,76 +1,79 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorsOfSubject } from './description.ts';
 
-/** Errors of our seat at the source: the learner that its members take us for. */
+/**
+ * Errors about etcd-syncer's learner in the source. "SEAT" in the released codes means this
+ * learner.
+ */
 export const SEAT_ERRORS = {
   SEAT_MISSING: {
-    what: 'The source has no learner with our peer URL.',
-    why: 'The seat was never added, or was added with another URL.',
+    what: "The source has no learner with etcd-syncer's peer URL.",
+    why: 'The learner was never added, or was added with a different URL.',
     action:
-      'Run the `etcdctl member add ... --learner` command in the message, or start with --join. Where that is refused, since another learner has the only place: see SEAT_SLOT_TAKEN.',
+      'Run the `etcdctl member add ... --learner` command in the message, or start with --join. If the source rejects that because it already has a learner, see SEAT_SLOT_TAKEN.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_REMOVED: {
-    what: 'Our seat was removed from the source.',
-    why: 'Somebody ran `etcdctl member remove` for it, or `etcd-syncer leave`: a removed ID can never come back. Or the source was restored from a backup, which knows no learners.',
+    what: "etcd-syncer's learner was removed from the source.",
+    why: 'It was removed with `etcdctl member remove` or `etcd-syncer leave`, and etcd never readmits a removed member ID. Restoring the source from a backup also drops its learners.',
     action:
-      'To go on, add a new learner with the same peer URL and start again: the checkpoint is kept. A source that was restored, or started with --force-new-cluster, has another history: see SOURCE_HISTORY_DIVERGED.',
+      'To resume from the checkpoint, add a new learner with the same peer URL and restart etcd-syncer. If the source was restored or started with --force-new-cluster, its history has changed: see SOURCE_HISTORY_DIVERGED.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_LEFT: {
-    what: 'Our seat was given up for good, and --join adds no new one.',
-    why: 'Somebody ran `etcd-syncer leave`, and the service was started again.',
+    what: 'The learner was removed on purpose, so --join does not add a new one.',
+    why: 'The service was started again after `etcd-syncer leave`.',
     action:
-      'Switch the service off. To replicate again, remove the file that the message names and start it: the checkpoint is kept.',
+      'Disable the service. To resume replication from the checkpoint instead, delete the file that the message names and start the service.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_PROMOTED: {
-    what: 'Our seat was promoted to a voting member.',
-    why: 'Somebody ran `etcdctl member promote` for it, or `member update`, after which releases up to 3.4.45, 3.5.30 and 3.6.11 take it for a voter. Or what manages the members of the source does so with every learner: k3s and RKE2 every 15 s, operators such as that of OpenShift. etcd-syncer is no etcd server; as a voter it lowers the fault tolerance of the source.',
+    what: "etcd-syncer's learner was promoted to a voting member of the source.",
+    why: 'It was promoted with `etcdctl member promote`, or by `member update`, which turns a learner into a voter in etcd up to 3.4.45, 3.5.30 and 3.6.11. Some cluster managers promote every learner: k3s and RKE2 do so every 15 s, as do operators such as the one in OpenShift. etcd-syncer is not an etcd server, so as a voter it reduces the fault tolerance of the source.',
     action:
-      'etcd-syncer answers as a safe follower and removes itself, and --join adds no other seat, for that would be promoted, too. Was it a mistake? Run the `etcdctl member add ... --learner` command in the message, and start again. Does something promote all learners? Switch that off, or follow without a seat: `--source=watch` (docs/watch.md). Or follow an etcd that you run yourself: k3s takes one by --datastore-endpoint. With --ha only the replica that had the seat can do so: start it again with its data directory. A source of one member has no leader until then, and `etcdctl member remove` gets no answer.',
+      'etcd-syncer acts as a safe follower until it has removed itself from the source. --join does not add another learner, which might be promoted too. If the promotion was a mistake, run the `etcdctl member add ... --learner` command in the message and restart. If a cluster manager promotes every learner, disable that, use `--source=watch`, which needs no learner (docs/watch.md), or run etcd yourself (k3s accepts an external one with --datastore-endpoint). With --ha, only the instance that owned the learner can remove it, so restart that instance with its data directory. Until then a single-member source has no leader, and `etcdctl member remove` gets no response.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_STOLEN: {
-    what: 'Another process seems to use our seat.',
-    why: 'The streams are replaced again and again, as two processes with one member ID do to each other.',
-    action: 'Stop the other process. One seat is for one running etcd-syncer.',
+    what: "Another process appears to be using this learner's member ID.",
+    why: 'The raft streams keep being replaced, which happens when two processes connect with the same member ID.',
+    action: 'Stop the other process. Only one etcd-syncer may use a learner at a time.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   SEAT_SLOT_TAKEN: {
-    what: 'The source takes no further learner.',
-    why: 'etcd allows one learner; from 3.6 on --max-learners may allow more.',
+    what: 'The source cannot accept another learner.',
+    why: 'etcd allows only one learner, unless --max-learners is raised (3.6 and later).',
     action:
-      'See `etcdctl member list`. Remove the other learner if it is a former seat of etcd-syncer, whose peer URL was another. If it is an etcd server that runs, promote it. Or raise --max-learners on a 3.6+ source. Or go on without a seat: `--source=watch` with the same --data-dir needs client URLs alone (docs/watch.md).',
+      'Find the other learner with `etcdctl member list`. If etcd-syncer left it behind under an earlier peer URL, remove it. If it is a running etcd server, promote it. Alternatively, raise --max-learners on a 3.6+ source, or switch to `--source=watch` with the same --data-dir, which needs only client URLs (docs/watch.md).',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   LOG_LOST: {
-    what: 'The leader believes that we acknowledged more than our log holds.',
-    why: 'The local log was lost or lost its end, or the seat was used with another data directory. Leaders up to 3.5 go back, those from 3.6 on never do.',
+    what: "The local log lacks entries that the source's leader has recorded as acknowledged.",
+    why: 'The local log was lost or truncated, or the learner was used with another data directory. Leaders up to etcd 3.5 resend the missing entries; from 3.6 on they never do.',
     action:
-      'With --join and --source-endpoints the seat is given up and a new one taken. Otherwise move the leader (`etcdctl move-leader`), or remove the seat (`etcdctl member remove`) and add a new learner with the same peer URL. The checkpoint at the destination is resumed.',
+      'With --join and --source-endpoints, etcd-syncer replaces the learner automatically. Otherwise transfer leadership (`etcdctl move-leader`), or remove the learner (`etcdctl member remove`) and add a new one with the same peer URL. Replication resumes from the checkpoint at the destination.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   PUBLISH_REFUSED: {
-    what: 'The name of our seat is not published for now.',
-    why: '--publish-name proposes an entry that a member of another line would not survive. The message says what does not fit: a member that does not answer, an upgrade, a downgrade or a membership change under way.',
+    what: "Publishing the learner's name has been postponed.",
+    why: '--publish-name proposes an entry that would crash a member of a different minor version, so etcd-syncer waits until that is ruled out. The message gives the reason: a member that does not respond, or an upgrade, downgrade or membership change in progress.',
     action:
-      'Nothing: it is looked at again every few seconds. Replication does not need it; the seat is shown as unstarted.',
+      'No action is needed: the check is repeated every few seconds. Replication does not depend on the name. Until it is published, the learner is listed as unstarted.',
     effect: 'reported',
     appliesTo: ['raft'],
   },
   PEER_NOT_DIALED: {
-    what: 'No member of the source reaches us at our peer URL.',
-    why: 'The URL of the seat does not lead here: its name, a firewall, a network policy or --listen-peer-urls. Or we refuse the certificates of the members, and `TLS_PEER_REFUSED` is among the last errors.',
+    what: "No member of the source has connected to etcd-syncer's peer URL.",
+    why: "The learner's peer URL does not reach this process, because of DNS, a firewall, a network policy or --listen-peer-urls. If `TLS_PEER_REFUSED` is among the recent errors, the members do connect, but etcd-syncer rejects their certificates.",
     action:
-      'Try it from a member: `curl -v` to the URL. Without it we can follow the log, but never take a snapshot: the leader tries to send it again and again. Where no way can be opened, `--source=watch` needs none.',
+      "Test the URL from a member's host with `curl -v`, and fix what blocks it. Until then etcd-syncer can follow the log but cannot receive a snapshot, which the leader keeps trying to send. If inbound connections are not possible, use `--source=watch`.",
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },

@@ -2,29 +2,32 @@ import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorsOfSubject } from './description.ts';
 
 const EMPTY_DATA_DIR =
-  'Check the disk, empty the data directory and start again. The destination is compared with the source, and only differences are written.';
+  'Check the disk, empty the data directory and restart. The destination is compared with the source, and only differences are written.';
 
-/** Errors of this process, its host, its data directory and its ports, and of the replicas beside it. */
+/**
+ * Errors of this process, its host, data directory and ports, and of other instances under --ha. In
+ * this file "STANDBY" in a released code means a passive instance, not the standby cluster.
+ */
 export const LOCAL_ERRORS = {
   DATA_DIR: {
     what: 'The data directory cannot be used.',
-    why: 'It cannot be created, read or written, holds files that etcd-syncer did not write, or nothing where something is needed.',
+    why: 'It cannot be created, read or written, contains files that etcd-syncer did not write, or lacks data that the command needs.',
     action:
-      'Check owner, mode and free space of --data-dir, or name another directory: `promote` and `leave` need the one that `run` had.',
+      'Check the owner, permissions and free space of --data-dir, or choose another directory. `promote` and `leave` need the directory that `run` used.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   DISK_SPACE: {
-    what: 'The disk of the data directory has less room than the log, or a snapshot of the source, may take.',
-    why: "--log-max-size is more than what is free, or twice the size of the source's database is: a snapshot lies beside the state that it becomes.",
-    action: 'Give --data-dir more room, or lower --log-max-size.',
+    what: "The data directory's disk may be too small for the local log or for a snapshot of the source.",
+    why: "The free space is less than --log-max-size, or less than twice the size of the source's database. A snapshot needs twice its size, because it stays on disk while the local state is built from it.",
+    action: 'Give --data-dir more space, or lower --log-max-size.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   DISK_SLOW: {
-    what: 'fsync on the disk of the data directory is slow.',
-    why: 'Entries are acknowledged when they are on the disk: the source counts us as a slow learner.',
-    action: 'Use an SSD that others do not write to.',
+    what: "fsync is slow on the data directory's disk.",
+    why: 'The disk is slow or busy. Entries are acknowledged only after they are on disk, so the source sees a slow learner.',
+    action: 'Put --data-dir on an SSD that has no other writers.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
@@ -39,50 +42,50 @@ export const LOCAL_ERRORS = {
     what: 'The local raft log is damaged.',
     why: 'A record in the middle fails its checksum: the disk lost or changed data.',
     action:
-      'Check the disk. Remove the seat, empty the data directory, add a new learner: the checkpoint at the destination is kept.',
+      'Check the disk. Remove the learner from the source, empty the data directory, add a new learner and restart. The checkpoint at the destination is kept.',
     actionIn: {
       watch: EMPTY_DATA_DIR,
       replica:
-        'Check the disk. Run `etcd-syncer leave`, empty the data directory and start again: the members of the standby get a new snapshot.',
+        'Check the disk. Run `etcd-syncer leave`, empty the data directory and restart. The members of the standby receive a new snapshot.',
     },
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   LOG_WRITE: {
     what: 'The local raft log cannot be written.',
-    why: 'The disk is full or failed. Nothing was acknowledged that is not on disk.',
-    action: 'Make room or repair the disk, and start again.',
+    why: 'The disk is full or has failed. Every acknowledged entry is already on disk.',
+    action: 'Free some space or repair the disk, then restart.',
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   LOG_FORMAT: {
-    what: 'The local raft log was written by something else.',
-    why: 'The file header is not ours, of another format version, or of another cluster.',
+    what: 'The local raft log is not compatible with this version or this source.',
+    why: 'Its file header was not written by etcd-syncer, has a different format version, or names another cluster.',
     action: 'Use the version that wrote it, or another --data-dir.',
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   LOG_FULL: {
     what: 'The local log has reached its configured size.',
-    why: 'The destination is behind or down, and entries wait here. New ones stay at the source: the leader treats the learner as slow, and a watch is paused.',
-    action: 'Bring the destination back, or raise --log-max-size.',
+    why: 'The destination is slow or down, so entries have accumulated locally. New entries stay at the source: the leader treats the learner as slow, and a watch is paused.',
+    action: 'Get the destination working again, or raise --log-max-size.',
     actionIn: {
-      replica: "Bring a majority of the standby's members back, or raise --log-max-size.",
+      replica: "Get a majority of the standby's members working again, or raise --log-max-size.",
     },
     effect: 'retried',
     appliesTo: APPLIES.etcdSource,
   },
   STATE_WRITE: {
     what: 'The local state cannot be written.',
-    why: 'The disk is full or failed.',
-    action: 'Make room or repair the disk, and start again.',
+    why: 'The disk is full or has failed.',
+    action: 'Free some space or repair the disk, then restart.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   STATE_DAMAGED: {
     what: 'The local state is damaged.',
     why: 'A record cannot be read back.',
-    action: 'Remove the seat, empty the data directory, add a new learner.',
+    action: 'Remove the learner from the source, empty the data directory, add a new learner and restart.',
     actionIn: {
       watch: EMPTY_DATA_DIR,
       zookeeper: EMPTY_DATA_DIR,
@@ -91,61 +94,61 @@ export const LOCAL_ERRORS = {
     appliesTo: APPLIES.always,
   },
   STATE_FORMAT: {
-    what: 'The local state was written by something else.',
-    why: 'Its format version or its source cluster differs.',
+    what: 'The local state is not compatible with this version or this source.',
+    why: 'It has a different format version, or belongs to another source cluster.',
     action: 'Use the version that wrote it, or another --data-dir.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   STATE_BEHIND_CHECKPOINT: {
-    what: 'The local state is older than the checkpoint, and the log between them is gone.',
-    why: 'The data directory, or a part of it, was put back to an earlier moment.',
+    what: 'The local state is older than the checkpoint, and the log entries in between are gone.',
+    why: 'The data directory, or part of it, was restored from an older copy.',
     action:
-      'Empty the data directory and start again; the destination stays as it is, and gets what it lacks. Without --join, remove the seat first and add a new learner.',
+      'Empty the data directory and restart. The destination keeps its data and receives what it lacks. Without --join, first remove the learner and add a new one.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
   HISTORY_SUPERSEDED: {
-    what: 'The log and the state in the data directory are of a former history of the source, and are not used any more.',
-    why: 'Somebody ran `etcd-syncer resync`, after the source had been restored from a backup or the like.',
+    what: 'The log and state in the data directory belong to an earlier history of the source, and are no longer used.',
+    why: '`etcd-syncer resync` was run, typically after the source was restored from a backup.',
     action:
-      'Nothing: `run` empties its data directory and begins anew. `promote`, and `bootstrap` with a file, leave it as it is, and end: start `run` first.',
+      'With `run`, no action is needed: it empties the data directory and starts over. `promote`, and `bootstrap` from a file, exit without changing the directory: start `run` first.',
     effect: 'reported',
     appliesTo: APPLIES.mirror,
   },
   STANDBY_BEHIND: {
-    what: 'A standby lacks entries that the writer does not have any more.',
-    why: 'It was away for long, is new, or the source sent the writer a snapshot. Or the writer has forgotten how it settled ambiguous entries that the standby has yet to apply.',
-    action: 'Nothing: it takes a copy of the state of the writer, which must have the room for it.',
+    what: 'A passive instance needs entries that the active instance no longer has.',
+    why: 'The passive instance is new or was down for a long time, or the active instance received a snapshot from the source. The active instance may also have discarded its record of how it resolved ambiguous entries that the passive one has yet to apply.',
+    action: "No action is needed: the passive instance copies the active instance's state. The active instance needs enough disk space to make that copy.",
     effect: 'retried',
     appliesTo: ['raft'],
   },
   STANDBY_COLD: {
-    what: 'A standby cannot take what the writer has for it.',
-    why: 'Its disk has no room for a copy of the state of the writer, or the writer has a fault: the message says which.',
+    what: 'A passive instance cannot load data from the active instance.',
+    why: "Its disk has no space for a copy of the active instance's state, or the active instance has failed. The message says which.",
     action:
-      'Make room in --data-dir of the standby, or look at the log of the writer. Until then a takeover may need a snapshot of the source.',
+      "Free some space in the passive instance's --data-dir, or check the active instance's log. Until then, a takeover may need a snapshot of the source.",
     effect: 'retried',
     appliesTo: ['raft'],
   },
   STANDBY_EARLY: {
-    what: 'The writer cannot feed a standby just now.',
-    why: 'It has just begun to lead and stands behind the standby, is bringing a snapshot to the destination, has no room on its disk for a copy of its state, or ends. Or the replica that was asked does not write.',
+    what: 'The active instance cannot serve a passive instance at the moment.',
+    why: 'It has only just become active and is still behind the passive instance, is writing a snapshot to the destination, has no disk space for a copy of its state, or is shutting down. The instance that was contacted may also not be the active one.',
     action:
-      'Nothing, unless it lasts: then look at the `status` of the replica that writes, and make room on its disk if the message says so.',
+      'No action is needed unless the error persists. If it does, check `etcd-syncer status` on the active instance, and free disk space there if the message asks for it.',
     effect: 'retried',
     appliesTo: APPLIES.mirror,
   },
   STANDBY_STREAM: {
-    what: 'What a standby was sent is not what the writer can have sent.',
-    why: 'Something between them changes the stream, or the two are of different versions.',
-    action: 'Run the same version on all replicas, and look at proxies between them.',
+    what: 'A passive instance received invalid data from the active instance.',
+    why: 'The instances run different versions, or a proxy between them alters the stream.',
+    action: 'Run the same version on all instances, and check any proxies between them.',
     effect: 'retried',
     appliesTo: ['raft'],
   },
   LISTEN_FAILED: {
     what: 'The peer port cannot be opened.',
-    why: 'The address is in use or not of this host.',
+    why: 'The address is already in use, or does not belong to this host.',
     action: 'Correct --listen-peer-urls.',
     actionIn: {
       replica:
@@ -155,48 +158,48 @@ export const LOCAL_ERRORS = {
     appliesTo: APPLIES.learner,
   },
   PEER_PORT_PLAIN: {
-    what: 'The peer port speaks no TLS, though certificates for it are given.',
-    why: 'All of --listen-peer-urls begin with http://. Whoever reaches the port is listened to.',
+    what: 'The peer port does not use TLS, although peer certificates are configured.',
+    why: 'Every URL in --listen-peer-urls starts with http://, so the port accepts messages from any client without authentication.',
     action:
-      'Listen on https://, with a seat whose peer URL is https, too. Nothing when a proxy before us ends TLS.',
+      "Use https:// in --listen-peer-urls and in the learner's peer URL. No action is needed if a proxy in front of etcd-syncer terminates TLS.",
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   HTTP_LISTEN: {
     what: 'The HTTP port for health and metrics cannot be opened.',
-    why: 'The address is in use or not of this host.',
+    why: 'The address is already in use, or does not belong to this host.',
     action: 'Correct --http-listen.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   TLS_FILES: {
-    what: 'Certificate files cannot be used.',
-    why: 'A file is missing, not PEM, or key and certificate do not match. Files that worked before stay in use.',
-    action: 'Correct the files; they are read again when they change.',
+    what: 'A certificate, key or CA file cannot be used.',
+    why: 'A file is missing or is not PEM, or the key does not match the certificate. A running process keeps using the last valid files.',
+    action: 'Fix the file that the message names. It is reloaded when it changes.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   TLS_ENDS_SOON: {
-    what: 'A certificate ends within 30 days.',
-    why: 'It is one of our files, or what a server shows us. When it has ended, connections fail that depend on it.',
+    what: 'A certificate expires within 30 days.',
+    why: "It is one of etcd-syncer's files, or a server's certificate; the message says which. Connections that depend on it will fail once it expires.",
     action:
-      'Renew it. Our own files are read again when they change; etcd reads its certificate at each connection.',
+      'Renew it. No restart is needed: etcd-syncer reloads its files when they change, and etcd reads its certificate for each connection.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   TLS_PEER_REFUSED: {
-    what: 'Somebody who dialed the peer port has no certificate of our CA, or not one that is allowed.',
-    why: 'A member uses another CA than --peer-trusted-ca-file holds, or a name that --peer-cert-allowed-cn or --peer-cert-allowed-hostname does not let in; or it was no member. The message has the reason; the log also has the address, where it is known.',
+    what: 'The peer port rejected a client whose certificate is missing, untrusted or not allowed.',
+    why: "A member's certificate is signed by a CA that is not in --peer-trusted-ca-file, or its name is not allowed by --peer-cert-allowed-cn or --peer-cert-allowed-hostname. The client may also not be a member at all. The message gives the reason, and the log adds the client's address if it is known.",
     action:
-      'When it is a member: put its CA into --peer-trusted-ca-file, or its name among the allowed ones.',
+      'If the client is a member, add its CA to --peer-trusted-ca-file, or its name to the allowed names.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   TLS_PEER_CERTIFICATE: {
-    what: 'Our peer certificate is not one that members take when they dial us.',
-    why: 'Its extended key usage leaves out servers, or its alternative names lack the host of our peer URL. The log of the source still comes, by connections that we dial, but never a snapshot.',
+    what: "Members will reject etcd-syncer's peer certificate when they connect to it.",
+    why: "The certificate's extended key usage excludes server authentication, or its alternative names lack the host of the peer URL. Log entries still arrive over the connections that etcd-syncer opens, but snapshots cannot.",
     action:
-      'Have it made for servers and for clients, with the host of --initial-advertise-peer-urls and the address that members see us come from.',
+      'Reissue the certificate for both server and client authentication. It must name the host of --initial-advertise-peer-urls, and the address that members see etcd-syncer connect from.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
@@ -204,14 +207,14 @@ export const LOCAL_ERRORS = {
     what: 'The source is ahead, and the destination has made no progress for 20 s (2 min during a snapshot).',
     why: 'Either the changes do not arrive from the source, or the destination does not confirm them. The message says which, and names the last error.',
     action:
-      'Act on that error; `etcd-syncer status` lists the recent ones. Replication keeps retrying and continues by itself. Until then, a failover would lose the changes that are missing.',
+      'Fix that error; `etcd-syncer status` lists the recent ones. Replication keeps retrying and resumes automatically. Until then, a failover would lose the changes that are missing.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   INTERNAL: {
-    what: 'A fault of etcd-syncer itself.',
-    why: 'The message and the log have what is known.',
-    action: 'Report it. A restart resumes from the checkpoint.',
+    what: 'An internal error occurred in etcd-syncer.',
+    why: 'This is a bug. The message and the log have the details.',
+    action: 'Restart etcd-syncer, which resumes from the checkpoint, and report the bug with the message and the log.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -1,80 +1,80 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorsOfSubject } from './description.ts';
 
-/** Errors that say why `promote` did nothing. */
+/** Reasons why `promote` did not promote the destination. */
 export const PROMOTION_ERRORS = {
   PROMOTE_SOURCE_SILENT: {
-    what: 'The destination is not promoted, for the source does not say where it stands.',
-    why: 'It is down or has no leader, or the way to it is broken. It may have acknowledged writes that are not here.',
+    what: 'The promotion was refused because the source does not report its position.',
+    why: 'The source is down, has no leader, or is unreachable. It may have acknowledged writes that were never replicated.',
     action:
-      'When the source is there, bring the way to it back. When it is dead: `etcd-syncer promote --accept-loss`; --dry-run says first what may be missing.',
+      'If the source is running, restore the connection to it and try again. If it is lost, run `etcd-syncer promote --accept-loss`. Add --dry-run first to see what may be missing.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   PROMOTE_SOURCE_WRITTEN: {
-    what: 'The destination is not promoted, for the source is still written to.',
-    why: 'Its revision moved while it was looked at. What its clients write after the cut-over would be lost.',
+    what: 'The promotion was refused because the source is still receiving writes.',
+    why: 'Clients wrote to the source during the check. Anything that they write there after the promotion would be lost.',
     action:
-      'Stop the clients of the source and run it again; or accept with --accept-loss that their last writes are lost.',
+      "Stop the source's clients and run the command again, or pass --accept-loss to accept losing their last writes.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   PROMOTE_INCONSISTENT: {
-    what: 'The destination is not promoted, for it stands at no single revision of the source.',
-    why: 'Nothing has come yet, or it is on its way to a snapshot, or holds only a part of a large transaction, and what is missing is not here.',
+    what: 'The promotion was refused because the destination does not match any single revision of the source.',
+    why: 'Nothing has been replicated yet, or a snapshot or large transaction is only partly written and the rest is not available locally.',
     action:
-      'Let `etcd-syncer run` finish while the source lives. When it is dead and this was a dry run, promote all the same: that finishes what the data directory has whole, or else refuses. After that restore the newest snapshot of the source instead, or use the destination as it is: "By hand" in docs/cut-over.md.',
+      'If the source is up, let `etcd-syncer run` catch up. If it is lost and this was a dry run, try the real promotion: it first finishes any write for which the data directory has all the data, and is refused otherwise. If it is refused, restore the latest backup of the source, or use the destination as it is: see "By hand" in docs/cut-over.md.',
     actionIn: {
       replica:
-        'Start the members of the standby that are down, and run it again. If they cannot catch up, see "Without etcd-syncer" in docs/replica-mode.md.',
+        'Start the members of the standby that are down, and run the command again. If they cannot catch up, see "Without etcd-syncer" in docs/replica-mode.md.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   PROMOTE_DIFFERENT: {
-    what: 'The destination is not promoted, for the comparison of --check found differences.',
-    why: 'See CHECK_DIFFERENT.',
+    what: 'The promotion was refused because --check found differences between source and destination.',
+    why: 'Another client writes to the destination, an expired lease is not restored yet, or changes to users and roles are held. See CHECK_DIFFERENT.',
     action:
-      'Look with `etcd-syncer check`, put right what it lists, and run it again; or leave --check away.',
+      'List the differences with `etcd-syncer check`, fix them and run the command again. To promote despite them, omit --check.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   PROMOTE_BUMP_TOO_FAR: {
-    what: "The destination is not promoted, for raising its revision above the source's would take too long.",
-    why: 'Each revision takes a write of its own; the message has the estimate.',
+    what: "The promotion was refused because raising the destination's revision above the source's would take too long.",
+    why: 'Each revision takes one write. The message gives the estimated time.',
     action:
-      'Raise the revision before the cut-over, as "Lift the revision of a standby" in docs/procedures.md has it; or give it more time with --bump-limit; or promote without --bump-revision: then it is left as it is, and the report says who has to begin anew.',
+      'Raise the revision before the promotion ("Lift the revision of a standby" in docs/procedures.md), or allow more time with --bump-limit. Alternatively, promote without --bump-revision: the revision then stays low, and the report says which clients must be restarted.',
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   PROMOTE_UNDER_WAY: {
-    what: 'Another promotion is under way.',
-    why: 'It was asked for with other options, which the message names; who joined it would get what he did not ask for.',
+    what: 'Another promotion is in progress.',
+    why: 'It was started with different options, which the message lists, so this command cannot attach to it.',
     action:
-      'Wait for its end. Or call it off: run the command of the message, which joins it, and stop that with Ctrl-C. Then run yours.',
+      'Wait for it to finish. To cancel it, attach to it by running the command in the message, and press Ctrl-C. Then run your own command.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   PROMOTE_CALLED_OFF: {
-    what: 'The promotion was called off. The destination is not promoted, and an etcd-syncer that runs goes on replicating.',
-    why: '`etcd-syncer promote` was stopped (Ctrl-C, SIGTERM) before the destination was marked.',
+    what: 'The promotion was cancelled. The destination is not promoted, and a running etcd-syncer continues to replicate.',
+    why: '`etcd-syncer promote` was interrupted (Ctrl-C or SIGTERM) before it wrote the promotion record.',
     action:
-      'If the service was stopped for it, start it again. To promote the destination after all, run the command again.',
+      'If you stopped the service for the promotion, start it again. To promote after all, run the command again.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   PROMOTE_BEHIND: {
-    what: 'The destination is not promoted, for entries that the source has committed do not come here.',
-    why: 'The leader no longer holds them, and its snapshot is on its way, or cannot come: see the last errors in `status` (PEER_NOT_DIALED, SNAPSHOT_REFUSED). Or a watch has lost events (SOURCE_EVENTS_LOST), which the next write at the source mends.',
+    what: 'The promotion was refused because entries that the source has committed are not arriving.',
+    why: 'The leader has discarded them, and its snapshot is still in transit or cannot be delivered: look for PEER_NOT_DIALED or SNAPSHOT_REFUSED among the recent errors in `status`. With --source=watch, events may have been lost (SOURCE_EVENTS_LOST); the next write at the source repairs that.',
     action:
-      'Let the clients of the source go on, wait until `status` says that it replicates, and run it again.',
+      "Let the source's clients resume, wait until `etcd-syncer status` shows `replicating`, and run the command again.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
   PROMOTE_STANDBY: {
-    what: 'This replica does not write, so it cannot promote.',
-    why: 'With --ha the replica that leads does; the message names it.',
-    action: 'Run the command on the host of that instance, or name it with --http-url.',
+    what: 'This instance is passive, so it cannot promote the destination.',
+    why: 'With --ha, only the active instance can promote. The message names it.',
+    action: "Run the command on the active instance's host, or point --http-url to that instance.",
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },

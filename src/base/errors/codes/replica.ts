@@ -1,59 +1,59 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** Errors of a standby whose raft we lead, with --mode=replica. */
+/** Errors of the standby cluster in replica mode, where etcd-syncer is its raft leader. */
 export const STANDBY_ERRORS = {
   STANDBY_UNREACHABLE: {
-    what: 'No member of the standby answers at its peer port.',
-    why: 'They are not started yet, or the network, --standby-peers or TLS is wrong.',
-    action: 'Start them, and check --standby-peers. It goes on by itself.',
+    what: 'No member of the standby responds on its peer port.',
+    why: 'The members are not running yet, --standby-peers is wrong, or there is a network or TLS problem.',
+    action: 'Start the members, and check --standby-peers. etcd-syncer keeps retrying.',
     effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_MEMBERS: {
-    what: 'The members of the standby are not as --mode=replica needs them.',
-    why: 'It leads a cluster that was started for it: some real members, and one more of ours than there are of these. The message says what differs.',
+    what: "The standby's membership is not what --mode=replica requires.",
+    why: 'Replica mode needs a dedicated cluster of n real members and n + 1 virtual members, which etcd-syncer provides. The message says what differs.',
     action:
-      'Start the standby as docs/replica-mode.md says. An existing cluster takes --mode=mirror.',
+      'Set up the standby as docs/replica-mode.md describes. To replicate to an existing cluster, use --mode=mirror.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_VERSION: {
-    what: 'Source and standby run releases that --mode=replica does not bring together.',
-    why: 'Members of the standby apply the log of the source themselves, so they have to know all that is in it, and to do what the source did with it.',
+    what: '--mode=replica does not support this combination of etcd versions at the source and the standby.',
+    why: "The standby's members apply the source's log themselves, so they must understand every entry and apply it as the source did.",
     action:
-      'Run one line on both sides, or the next one at the standby: docs/replica-mode.md lists which. Between others use --mode=mirror.',
+      "Run the standby on the source's minor version or the next one; docs/replica-mode.md lists the supported versions. For other combinations, use --mode=mirror.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_RELEASE_DIFFERS: {
-    what: 'Members of the standby may do otherwise with some requests than those of the source.',
-    why: 'They run other releases, between which etcd has changed whether a request is refused: by the rights of a user, or while the source is out of space.',
+    what: 'The etcd versions of the source and the standby may apply some requests differently.',
+    why: 'Between these releases, etcd changed which requests it rejects for lack of permission, or while the source is out of space.',
     action:
-      'Run the same release on both sides, as soon as the upgrade allows. A difference is found at the next compaction (STANDBY_DIVERGED).',
+      'Run the same release on both sides as soon as your upgrade allows. Any resulting difference is detected at the next compaction (STANDBY_DIVERGED).',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_OTHER_SOURCE: {
-    what: 'The standby holds what another source has.',
-    why: 'Another etcd-syncer has filled it, or the source was set up again. It is not overwritten.',
+    what: 'The standby holds data from a different source, so it is not overwritten.',
+    why: 'Another etcd-syncer filled the standby, or the source was recreated.',
     action:
-      'Check --source-endpoints and --standby-peers. To fill it anew, start its members with empty data directories.',
+      "Check --source-endpoints and --standby-peers. To discard the standby's data and fill it again, start its members with empty data directories.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_AHEAD: {
-    what: 'The standby has revisions that the source has not, so it is not overwritten.',
-    why: 'The source was restored from a backup, or has lost its last writes otherwise: the standby may be all that is left of them. Or a member of the standby has applied what it should not have.',
+    what: 'The standby has revisions that the source does not have, so it is not overwritten.',
+    why: 'The source was restored from a backup or has otherwise lost its latest writes, and the standby may hold the only copy. It is also possible that a member of the standby applied an entry that it should not have.',
     action:
-      'When the standby has what you need, make it the source: `etcd --force-new-cluster` on one of its members, as docs/replica-mode.md says. When the source is right, start the members of the standby with empty data directories.',
+      "To keep the standby's data, use it in place of the source: start one of its members with `etcd --force-new-cluster` (docs/replica-mode.md). If the source is correct, start the members of the standby with empty data directories.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_SNAPSHOT_OLD: {
-    what: 'The standby was not given a snapshot of the source, for it is older than what clients may have seen.',
-    why: 'The member of the source that has sent it is behind the others, or cut off from them.',
+    what: 'A snapshot of the source was not sent to the standby, because it is older than data that clients may already have read.',
+    why: 'The source member that provided it lags behind the other members, or is partitioned from them.',
     action:
-      'None; another one is asked for, after a minute at most. If it stays so, name other members in --source-endpoints.',
+      'No action is needed: another snapshot is requested within a minute. If the error persists, list other members in --source-endpoints.',
     effect: 'retried',
     appliesTo: ['replica'],
   },
@@ -61,85 +61,85 @@ export const STANDBY_ERRORS = {
     what: 'A member of the standby received a snapshot, but did not install it.',
     why: "The member restarted before it had installed the snapshot, or raft's term changed during the transfer.",
     action:
-      'The snapshot is sent again, after a growing pause. If this repeats, search the log of that member for `MsgSnap`.',
+      'The snapshot is sent again, with backoff. If this repeats, search the log of that member for `MsgSnap`.',
     effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_UNCOMPARED: {
     what: 'The hashes of source and standby could not be compared three times in a row.',
-    why: 'A peer URL of the source or the standby does not answer /members/hashkv from here. These comparisons are the only check for a standby that has diverged.',
+    why: "This host gets no response from /members/hashkv on a peer URL of the source or the standby. These comparisons are the only way that a diverged standby is detected.",
     action:
-      'Make the peer URL in the message reachable. For a source with one member, name a reachable one with --source-peers.',
+      'Make the peer URL in the message reachable. For a single-member source, give a reachable URL with --source-peers.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_SPACE: {
-    what: 'A member of the standby has a lower quota than the members of the source, or is above its own.',
-    why: 'It follows all the same. But from the moment on that the standby is promoted it takes no writes.',
+    what: "A member of the standby has a lower quota than the source's members, or has exceeded its quota.",
+    why: 'Its --quota-backend-bytes is too low. Replication continues, but a standby that is over its quota rejects writes after promotion.',
     action:
-      'Restart the member with the --quota-backend-bytes of the source. etcd takes 2 GiB when it is not given.',
+      "Restart the member with the same --quota-backend-bytes as the source. etcd's default is 2 GiB.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_CHANGE_REFUSED: {
-    what: 'Somebody has asked for a change of the members of the standby that can not be made, and waits for it in vain.',
-    why: 'The members of etcd-syncer have to stay the majority, so that nobody else leads. The message says what is in the way.',
+    what: 'etcd-syncer refused a membership change at the standby.',
+    why: "The virtual members must remain the majority, so that no other leader can be elected. The message gives the reason for the refusal.",
     action:
-      'To replace a member, first remove it and then add the new one, as docs/replica-mode.md says. After `etcd-syncer promote` all changes are possible.',
+      'To replace a member, remove the old one before adding the new one (docs/replica-mode.md). Other changes are possible after `etcd-syncer promote`.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_NOT_DIALED: {
-    what: 'No real member of the standby reaches our members there.',
-    why: 'They dial the addresses that --initial-cluster gives to our members. These do not lead to --standby-listen-peer-urls, a firewall is between, or the certificate is not accepted. Or another etcd-syncer listens there.',
+    what: "No real member of the standby has connected to etcd-syncer's virtual members.",
+    why: "The real members connect to the virtual members' URLs in --initial-cluster. Those URLs do not reach --standby-listen-peer-urls, a firewall blocks them, the certificate is rejected, or another etcd-syncer is listening there.",
     action:
-      'Have the peer URLs of our members in --initial-cluster lead to this host, at the ports of --standby-listen-peer-urls. The logs of the real members say why a connection fails.',
+      "Make sure that the virtual members' URLs in --initial-cluster reach this host, on the ports in --standby-listen-peer-urls. The logs of the real members show why a connection fails.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_LED: {
     what: 'The members of the standby follow another leader.',
-    why: 'A second etcd-syncer leads them, or did until a moment ago.',
+    why: 'A second etcd-syncer is leading the standby, or was until a moment ago.',
     action:
-      'Stop one of both. This one leads as soon as the other is gone, and changes nothing until then.',
+      'Stop one of the two processes. This one changes nothing while the other is running, and becomes the leader once it is gone.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_BEGINS_ANEW: {
-    what: 'All members of the standby are given a new database.',
-    why: 'They hold entries that our data directory does not know of: it is an old copy, or another process has led them. Which entry stands where is never guessed.',
+    what: 'Every member of the standby is being reseeded from a new snapshot.',
+    why: "The members hold entries that the data directory has no record of: the directory is an old copy, or another process has led the standby. etcd-syncer cannot match those entries to the source's log, and does not guess.",
     action:
-      'None; they are behind until it is there. Keep one data directory, and do not restore it from a backup.',
+      'No action is needed. The members lag until the snapshot is installed. To avoid this, keep using one data directory, and do not restore it from a backup.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_REMOVED: {
-    what: 'The standby has removed our members.',
-    why: 'It was promoted, or somebody ran `etcd --force-new-cluster` or `etcdctl member remove` there.',
-    action: 'Stop etcd-syncer. To follow the source again, start a new standby.',
+    what: "etcd-syncer's virtual members were removed from the standby.",
+    why: 'The standby was promoted, or `etcd --force-new-cluster` or `etcdctl member remove` was run there.',
+    action: 'Stop etcd-syncer. To replicate the source again, set up a new standby.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_DIVERGED: {
-    what: 'A member of the standby does not have what the source has.',
-    why: 'Both were asked for the hash of all keys at one revision, and the hashes differ. Either side may have a damaged database, a member of etcd 3.5 may have restarted under an alarm, or it is a fault of ours.',
+    what: 'A member of the standby has diverged from the source, and replication has stopped.',
+    why: 'Their hashes of all keys differ at the same revision. Either side may have a corrupt database, an etcd 3.5 member may have restarted while an alarm was raised, or etcd-syncer has a bug.',
     action:
-      'Nothing is sent to the standby any more. Ask the members of the source among themselves first: `etcdctl endpoint hashkv --cluster`. Then remove the file that the message names: all members of the standby begin anew. Please report it.',
+      "First check that the source's members agree with each other: `etcdctl endpoint hashkv --cluster`. Then delete the file that the message names and restart etcd-syncer, which reseeds every member of the standby. Please report the incident.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_SOURCE_DIVIDED: {
-    what: 'The members of the source do not have the same keys. The standby is as one of them.',
-    why: 'Up to 3.6 they may judge a transaction with reads that are refused in different ways; or a database is damaged.',
+    what: "The source's members hold different data. The standby matches one of them.",
+    why: "Up to etcd 3.6, members can disagree on the outcome of a transaction that contains a rejected read. A member's database may also be corrupt.",
     action:
-      'Find out which member is right: `etcdctl endpoint hashkv --cluster`. Replace the others, one after the other. The standby goes on.',
+      'Compare the members with `etcdctl endpoint hashkv --cluster`, decide which is correct, and replace the others one at a time. Replication continues.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_ENTRY: {
-    what: 'The source has an entry that no known release of etcd can apply.',
-    why: 'It runs a release that is newer than this program, or its log is damaged. Members that were given it would end, at each start.',
-    action: 'Update etcd-syncer.',
+    what: "The source's log has an entry that no known release of etcd can apply.",
+    why: "The source runs a newer etcd than this version of etcd-syncer knows, or its log is corrupt. The entry is not forwarded, because it would crash the standby's members at every start.",
+    action: 'Upgrade etcd-syncer.',
     effect: 'stops',
     appliesTo: ['replica'],
   },

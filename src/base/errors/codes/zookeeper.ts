@@ -1,18 +1,18 @@
 import type { ErrorsOfSubject } from './description.ts';
 
-/** Errors of a ZooKeeper ensemble as the source. */
+/** Errors of a ZooKeeper source. */
 export const ZOOKEEPER_ERRORS = {
   ZOOKEEPER_PORT: {
-    what: 'What listens at an address of --source-endpoints does not answer as a ZooKeeper leader.',
-    why: 'The server is about to gain or lose leadership, it requires TLS or rejects our certificate, or the port belongs to another service or to a proxy with no leader behind it.',
+    what: 'An address in --source-endpoints does not respond as a ZooKeeper leader.',
+    why: "The server is about to gain or lose leadership, it requires TLS or rejects etcd-syncer's certificate, or the port belongs to another service or to a proxy with no leader behind it.",
     action:
-      'Name the quorum ports of all servers: the first port of each `server.N=host:2888:3888`. With `sslQuorum=true` write `https://host:2888`, and give --source-cacert, --source-cert and --source-key. The certificate must name the address that the servers see etcd-syncer connect from, or its reverse DNS name.',
+      'List the quorum ports of all servers: the first port of each `server.N=host:2888:3888`. With `sslQuorum=true`, use `https://host:2888` and set --source-cacert, --source-cert and --source-key. The certificate must name the address that the servers see etcd-syncer connect from, or its reverse DNS name.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_WRONG_PORT: {
-    what: 'An address is a ZooKeeper port of another kind than its option needs.',
-    why: 'A server has three ports: for clients (2181), for the quorum (2888) and for elections (3888). The server answered in the protocol of the one that the message names.',
+    what: 'An option points to the wrong kind of ZooKeeper port.',
+    why: 'A server has three ports: for clients (2181), for the quorum (2888) and for elections (3888). The message says which one responded.',
     action:
       'Give --source-endpoints the quorum ports: the first port of each `server.N=host:2888:3888` in zoo.cfg. Give --source-client-endpoints the client ports: `clientPort`, or `secureClientPort` with `https://`.',
     effect: 'stops',
@@ -27,42 +27,42 @@ export const ZOOKEEPER_ERRORS = {
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_CLIENT_PORT: {
-    what: 'What listens at an address of --source-client-endpoints does not answer as ZooKeeper answers its clients.',
-    why: 'The port is that of observers (2888) or of elections (3888), of another service, or wants TLS.',
+    what: 'An address in --source-client-endpoints does not respond as a ZooKeeper client port.',
+    why: 'It is the quorum port (2888) or the election port (3888), belongs to another service, or requires TLS.',
     action:
-      'Name the ports that clients use: `clientPort` of each server, mostly 2181. For `secureClientPort` write `https://host:2281`.',
+      'List the `clientPort` of each server, usually 2181. For `secureClientPort`, use `https://host:2281`.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_NO_WATCH: {
-    what: 'The ZooKeeper server has no recursive watches, so it can not be followed at the port of its clients.',
-    why: 'It runs a release before 3.6, or `zookeeper.watchManagerName` names WatchManagerOptimized.',
+    what: 'The ZooKeeper server does not support recursive watches, so etcd-syncer cannot replicate it as a client.',
+    why: 'It runs a release before 3.6, or `zookeeper.watchManagerName` is set to WatchManagerOptimized.',
     action:
-      'Follow it as an observer: name the quorum ports of all servers with --source-endpoints.',
+      'Replicate as an observer: list the quorum ports of all servers in --source-endpoints.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_COPY: {
-    what: 'Our copy of the ZooKeeper tree is not that of the ensemble any more.',
-    why: 'The digest that the leader sends with a transaction differs from ours, a transaction is missing, or the ensemble does not know the last one that we had: it was restored from a backup, is another one, or there is a fault in etcd-syncer.',
+    what: "etcd-syncer's copy of the ZooKeeper tree no longer matches the ensemble.",
+    why: "The digest that the leader sent with a transaction differs from the local one, a transaction is missing, or the ensemble does not know the last transaction that etcd-syncer received. The ensemble was restored from a backup or replaced, or etcd-syncer has a bug.",
     action:
-      'Nothing at first: a snapshot is taken and compared, and what differs is corrected. If the ensemble turns out to have another history, SOURCE_HISTORY_DIVERGED follows. If the digest still differs, ZOOKEEPER_DIGEST_MISMATCH follows and replication continues.',
+      'No action is needed yet: etcd-syncer fetches a snapshot, compares it and corrects the differences. If the ensemble turns out to have a different history, SOURCE_HISTORY_DIVERGED follows. If the digest still differs, ZOOKEEPER_DIGEST_MISMATCH follows and replication continues.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_DIGEST_MISMATCH: {
-    what: "The ZooKeeper leader's digest differs from that of our copy, even after a new snapshot. Replication continues without this proof.",
+    what: "The ZooKeeper leader's digest differs from that of the local copy, even after a new snapshot. Replication continues without digest verification.",
     why: "ZooKeeper hashes paths in the JVM's default charset, so any non-ASCII path differs unless that is UTF-8. A leader's digest can also drift from its own tree.",
     action:
-      'Run `etcd-syncer check` to verify the destination. To get the proof back, restart the ZooKeeper servers one at a time with `-Dfile.encoding=UTF-8`. It resumes as soon as the digests are equal.',
+      'Run `etcd-syncer check` to verify the destination. To restore digest verification, restart the ZooKeeper servers one at a time with `-Dfile.encoding=UTF-8`. Verification resumes as soon as the digests match.',
     effect: 'reported',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_RETRY: {
     what: 'A ZooKeeper server answered a request with a temporary or unknown error.',
-    why: 'The server is overloaded, has lost its quorum, or has expired the session. The message has the name of the error.',
+    why: 'The server is overloaded, has lost its quorum, or has expired the session. The message names the error.',
     action:
-      "Nothing at first: a new session is opened, at the next server if there is one, and nothing is deleted meanwhile. If it repeats, read that server's log.",
+      "No action is needed yet: etcd-syncer opens a new session, on the next server if there is one, and deletes nothing in the meantime. If this repeats, check that server's log.",
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
@@ -76,7 +76,7 @@ export const ZOOKEEPER_ERRORS = {
   },
   ZOOKEEPER_SERVER_UNLISTED: {
     what: 'The ZooKeeper ensemble has a voting server that --source-endpoints does not list.',
-    why: 'It was added by `reconfig`, or was left out. Only the leader accepts observers, so replication stops while that server leads.',
+    why: 'The server was added by `reconfig`, or omitted from the option. Only the leader accepts observers, so replication stops whenever that server is the leader.',
     action:
       'Add its quorum address to --source-endpoints and restart etcd-syncer. If it is already listed under another address, as behind NAT, ignore this warning.',
     effect: 'reported',
@@ -90,25 +90,25 @@ export const ZOOKEEPER_ERRORS = {
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_LEFT: {
-    what: 'Too much waits for the destination, so the ZooKeeper ensemble was left until there is room.',
-    why: 'The destination is away or slow, and 64 MB of transactions are in memory. A leader keeps what an observer does not read, so we go. At the port of clients also: more than 32 MB have changed before they could be read.',
+    what: 'etcd-syncer disconnected from ZooKeeper because too many changes are waiting for the destination.',
+    why: 'The destination is down or slow, and 64 MB of transactions are queued in memory. etcd-syncer disconnects until the queue drains, because the leader buffers whatever an observer does not read. As a client, it also disconnects when more than 32 MB change before they can be read.',
     action:
-      'Bring the destination back. What came meanwhile is sent then, or a snapshot, of which only what differs is written.',
+      'Get the destination working again. etcd-syncer then reconnects and receives the missed transactions, or a snapshot from which only the differences are written.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_SERVER_ID: {
-    what: 'A server of the ZooKeeper configuration has the ID that etcd-syncer uses as an observer.',
-    why: 'Its `myid` is as high as ours. The ensemble would take us for it.',
-    action: 'Give that server a `myid` between 1 and 255, as ZooKeeper wants it.',
+    what: 'A server in the ZooKeeper configuration has the ID that etcd-syncer uses as an observer.',
+    why: "Its `myid` is unusually high and equals etcd-syncer's, so the ensemble would mistake etcd-syncer for that server.",
+    action: 'Give that server a `myid` between 1 and 255, as ZooKeeper recommends.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_UNKNOWN: {
-    what: 'The ZooKeeper ensemble has sent something that this version does not know.',
-    why: 'Its servers run a release that is newer than 3.9, or what came is damaged. Nothing is guessed and nothing is left out: the standby stays at the transaction before it.',
+    what: 'The ZooKeeper ensemble sent data that this version of etcd-syncer cannot decode.',
+    why: 'The servers run a release newer than 3.9, or the data is corrupt. etcd-syncer never skips such data, so the standby stays at the previous transaction.',
     action:
-      'Upgrade etcd-syncer; if there is no newer one, report it with the message and the release of the servers.',
+      'Upgrade etcd-syncer. If there is no newer version, report a bug with the message and the ZooKeeper release.',
     effect: 'stops',
     appliesTo: ['zookeeper'],
   },

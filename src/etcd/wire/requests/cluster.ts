@@ -49,7 +49,10 @@ export function decodeDowngradeInfoSet(reader: Reader): Request {
   return { kind: 'downgrade-info-set', enabled, version };
 }
 
-/** A request without fields of interest; it must still be well-formed. */
+/**
+ * Returns a decoder for a request with no fields of interest. The request must still be
+ * well-formed.
+ */
 export function emptyRequest<Kind extends Request['kind']>(
   kind: Kind,
 ): (reader: Reader) => { kind: Kind } {

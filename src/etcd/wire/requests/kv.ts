@@ -20,16 +20,17 @@ import type {
  *   RangeRequest        1 key, 2 range_end, 3 limit, 4 revision, ... 13
  *   TxnRequest          1 compare*, 2 success*, 3 failure*
  *   RequestOp           oneof 1 range, 2 put, 3 delete_range, 4 txn
- *   Compare             1 result, 2 target, 3 key, oneof 4 version 5 create 6 mod 7 value 8 lease, 64 range_end
+ *   Compare 1 result, 2 target, 3 key, oneof 4 version 5 create 6 mod 7 value 8 lease, 64 range_end
  *   CompactionRequest   1 revision, 2 physical
  *
- * A known field of another wire type counts as unknown, here and in all requests: 3.7 members take it for one, and
- * keep it in the log. Members up to 3.6 refuse such a request before it gets there.
+ * In all requests, a known field with the wrong wire type is skipped as unknown. 3.7 does the same
+ * and keeps the field in the log. Members up to 3.6 reject such a request before it reaches the
+ * log.
  */
 
 const NO_KEY = '' as ByteString;
 
-/** A transaction whose fields are yet to be read. */
+/** A transaction whose fields have not been decoded yet. */
 interface PendingTxn {
   readonly reader: Reader;
   readonly compare: Compare[];
@@ -86,7 +87,7 @@ export function decodeDeleteRange(reader: Reader): DeleteRangeRequest {
   return { kind: 'delete-range', key, rangeEnd, prevKv };
 }
 
-/** Only what a decision can depend on is kept. */
+/** Keeps only the fields that can affect an entry's outcome. */
 export function decodeRange(reader: Reader): RangeRequest {
   let key = NO_KEY;
   let rangeEnd = NO_KEY;
@@ -143,7 +144,7 @@ function decodeOp(reader: Reader, pending: PendingTxn[]): RequestOp {
 const RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'not-equal'];
 const TARGETS: readonly CompareTarget[] = ['version', 'create', 'mod', 'value', 'lease'];
 
-/** The oneof member that each target reads (compareKV in etcd's apply). */
+/** The oneof field that holds each target's operand (compareKV in etcd's apply). */
 const OPERAND_FIELD = { version: 4, create: 5, mod: 6, value: 7, lease: 8, unknown: 0 } as const;
 
 function decodeCompare(reader: Reader): Compare {

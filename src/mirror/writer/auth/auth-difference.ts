@@ -8,11 +8,12 @@ import type {
 } from '../../../base/model/changes.ts';
 
 /**
- * The changes that lead from one auth store to another: what is new first, what is gone last. Auth is
- * switched on at the end and off at the beginning: while it is on, root can't go. A password that is 'unknown' before
- * is set again.
+ * Returns the mutations that turn one auth store into another, with additions before deletions.
+ * Auth is disabled first and enabled last, because root cannot be removed while it is enabled. A
+ * password that is 'unknown' in `before` is set again.
  *
- * @param ours the users and roles that are deleted when `after` lacks them; others may be somebody else's, and stay
+ * @param owned the users and roles to delete if `after` lacks them. Any others may belong to
+ *   another writer, and are kept.
  */
 export function authDifference(
   before: AuthState,
@@ -41,7 +42,8 @@ function* roleChanges(roles: ReadonlyMap<ByteString, Role>, role: Role): Generat
     if (before.some(held => isSame(held, permission))) continue;
     const { key, rangeEnd } = permission;
     const sameKey = before.filter(held => held.key === key);
-    // Of two permissions on one key etcd finds only one: a grant would add the other again, not change it.
+    // etcd finds only one of several permissions on the same key, so a grant would duplicate the
+    // other instead of updating it.
     if (sameKey.length > 1 && sameKey.some(held => held.rangeEnd === rangeEnd)) {
       yield { kind: 'role-revoke-permission', name, key, rangeEnd };
     }
@@ -57,7 +59,7 @@ function* roleChanges(roles: ReadonlyMap<ByteString, Role>, role: Role): Generat
 function* userChanges(users: ReadonlyMap<ByteString, User>, user: User): Generator<AuthMutation> {
   const { name, roles } = user;
   const held = users.get(name);
-  // A user with a password can't become one without, nor the other way round.
+  // etcd cannot convert between a user with a password and one without, so the user is recreated.
   const before = held !== undefined && isSameKind(held, user) ? held : undefined;
   if (held !== undefined && before === undefined) yield { kind: 'user-delete', name };
   if (before === undefined) yield { kind: 'user-add', user };
@@ -75,7 +77,10 @@ function isSame(a: Permission, b: Permission): boolean {
   return a.permType === b.permType && a.key === b.key && a.rangeEnd === b.rangeEnd;
 }
 
-/** The destination does not tell whether a user has a password; one who should is taken to have one. */
+/**
+ * The destination does not reveal whether a user has a password, so a user that should have one is
+ * assumed to.
+ */
 function isSameKind(held: User, user: User): boolean {
   return (held.noPassword === true) === (user.noPassword === true);
 }

@@ -8,20 +8,28 @@ export interface AuthRequestsOptions {
   readonly client: Pick<EtcdClient, 'auth'>;
   readonly logger: Logger;
   readonly held: HeldAuthStore;
-  /** Told the subject of a request that had no answer: the request may still be applied, on top of later ones. */
+  /**
+   * Called with the subject of a request that got no response. The request may still be applied,
+   * after later ones.
+   */
   readonly onUnanswered: (subject: string) => void;
 }
 
-/** The result of an auth request; a refused one is held. */
+/** The result of an auth request. A refused request is held. */
 type AuthOutcome = 'done' | 'done-before' | 'refused';
 
-/** Sends requests of the Auth service, and keeps account of what was not carried over. */
+/**
+ * Sends requests to etcd's Auth service, and records the changes that could not be replicated as
+ * held.
+ */
 export class AuthRequests {
   readonly #client: Pick<EtcdClient, 'auth'>;
   readonly #logger: Logger;
   readonly #held: HeldAuthStore;
   readonly #onUnanswered: (subject: string) => void;
-  /** Counts the calls of `hold` with AUTH_HELD, whether or not the item was held before. */
+  /**
+   * Counts the calls of `hold` with AUTH_HELD, including those for items that were already held.
+   */
   #refusals = 0;
 
   constructor({ client, logger, held, onUnanswered }: AuthRequestsOptions) {
@@ -31,15 +39,16 @@ export class AuthRequests {
     this.#onUnanswered = onUnanswered;
   }
 
-  /** The changes that were not carried over and are not settled. Errors: DATA_DIR. */
+  /** The changes that could not be replicated and have not been settled. */
   get held(): readonly HeldSince[] {
     return this.#held.items;
   }
 
   /**
-   * @param doneBefore the server's refusal that means that there is nothing left to do
+   * Sends one request. If the destination refuses it, the change is held. Other failures are
+   * thrown.
    *
-   * Errors: those of the client that are no refusal, DATA_DIR.
+   * @param alreadyDone the etcd error which means that the change is already in place
    */
   async send<T>(
     method: string,
@@ -56,7 +65,7 @@ export class AuthRequests {
       if (error.code === 'DEST_UNREACHABLE') this.#onUnanswered(subject);
       if (doneBefore !== undefined && isEtcdError(error, doneBefore)) return 'done-before';
       if (error.code !== 'DEST_REFUSED') throw error;
-      // The server's text can name users, never passwords; the request itself is not repeated.
+      // etcd's error text may name users but never passwords. The request itself is not recorded.
       const what = `${method} of ${subject}: ${String(error.details.etcd ?? '')}`;
       this.hold('AUTH_HELD', what, subject);
       return 'refused';
@@ -64,9 +73,9 @@ export class AuthRequests {
   }
 
   /**
-   * Holds a change that was not carried over until it is settled, and logs it once. Errors: DATA_DIR.
+   * Holds a change that could not be replicated until it is settled, and logs it once.
    *
-   * @param level `warn` when the configuration asks for the change to be skipped
+   * @param level `warn` if the configuration asks for the change to be skipped
    */
   hold(
     code: HeldAuth['code'],
@@ -76,21 +85,22 @@ export class AuthRequests {
   ): void {
     if (code === 'AUTH_HELD') this.#refusals += 1;
     if (!this.#held.hold({ code, what, subject })) return;
-    const text = 'a change of users or roles was not replicated: see `etcd-syncer auth held`';
+    const text = 'a change to users or roles was not replicated: see `etcd-syncer auth held`';
     this.#logger[level]({ code, what }, text);
   }
 
-  /** Drops the held items of a subject: all, or only those with this code and this text. Errors: DATA_DIR. */
+  /** Drops a subject's held items: all of them, or only those with this code and text. */
   settle(subject: string, code?: HeldAuth['code'], what?: string): void {
     this.#held.settle(subject, code, what);
   }
 
-  /** Returns true when an item of the subject is held. Errors: DATA_DIR. */
   isHeld(subject: string): boolean {
     return this.#held.items.some(item => item.subject === subject);
   }
 
-  /** Runs `work`; true when any of it was not carried over. Unknown passwords do not count. Errors: those of `work`. */
+  /**
+   * Runs `work`, and returns true if any of its changes was held. Unknown passwords do not count.
+   */
   async wasRefusedDuring(work: () => Promise<void>): Promise<boolean> {
     const before = this.#refusals;
     await work();

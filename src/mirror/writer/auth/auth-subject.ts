@@ -2,10 +2,13 @@ import { isUtf8 } from 'node:buffer';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthMutation } from '../../../base/model/changes.ts';
 
-/** The subject of switching auth on or off, which concerns no user and no role. */
+/** The subject for enabling or disabling auth, which concerns no user or role. */
 export const AUTH_SUBJECT = 'auth';
 
-/** Returns the subject of a change: its user, its role or the auth switch, in the form that `auth settle` takes. */
+/**
+ * Returns what a mutation is about (a user, a role or AUTH_SUBJECT), in the form that `auth settle`
+ * accepts.
+ */
 export function subjectOf(mutation: AuthMutation): string {
   switch (mutation.kind) {
     case 'enable':
@@ -24,7 +27,10 @@ export function subjectOf(mutation: AuthMutation): string {
   }
 }
 
-/** A user's subject: the name, with `user:` before it where it could be mistaken for another kind of subject. */
+/**
+ * A user's subject is its name, prefixed with `user:` if it could be mistaken for another kind of
+ * subject.
+ */
 export function userSubject(name: string): string {
   return name === AUTH_SUBJECT || /^(role|user):/.test(name) ? `user:${name}` : name;
 }
@@ -33,12 +39,12 @@ export function roleSubject(name: ByteString): string {
   return `role:${nameText(name)}`;
 }
 
-/** A user's or role's name as text. */
+/** Decodes a user or role name as UTF-8. */
 export function nameText(name: ByteString): string {
   return Buffer.from(name, 'latin1').toString('utf8');
 }
 
-/** Returns true when the name is valid UTF-8: members up to 3.6 accept other names, too. */
+/** Members up to 3.6 also accept names that are not valid UTF-8. */
 export function isText(name: ByteString): boolean {
   return isUtf8(Buffer.from(name, 'latin1'));
 }

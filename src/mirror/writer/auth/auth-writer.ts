@@ -17,29 +17,33 @@ import type { HeldSince } from './held-auth.ts';
 import { RolePermissions } from './role-permissions.ts';
 
 /*
- * Users and roles at the destination. Read this file, then held-auth.ts for what can't be carried over. No password
- * in clear comes here.
+ * Replicates users and roles. Read this file, then held-auth.ts for changes that cannot be
+ * replicated. The source's passwords never reach this code in clear text.
  */
 
 const THROW_AWAY_BYTES = 32;
 
 interface AuthWriterOptions extends AuthRequestsOptions {
   readonly client: EtcdClient;
-  /** Users that stay as the destination has them, beside the one we log in as. */
+  /**
+   * Users that are left unchanged at the destination, in addition to the one that etcd-syncer logs
+   * in as.
+   */
   readonly keepUsers: readonly string[];
 }
 
 /**
- * Makes the changes of users and roles at the destination. Each can be made again: what is there already
- * counts as done. A user never exists with an empty or known password: it is added with a random one that
- * nobody keeps, and then given the source's hash, which etcd 3.5 and later store as it is
- * (auth store UserChangePassword).
+ * Applies changes to users and roles at the destination. Every change is idempotent.
+ *
+ * A user never exists with an empty or known password. It is added with a random password that is
+ * discarded, and then given the source's hash, which etcd 3.5 and later store unchanged (see
+ * UserChangePassword in etcd's auth store).
  */
 export class AuthWriter {
   readonly #client: EtcdClient;
   readonly #requests: AuthRequests;
   readonly #permissions: RolePermissions;
-  /** Subjects of the users that stay as they are. */
+  /** Subjects of the users that are left unchanged. */
   readonly #kept: ReadonlySet<string>;
 
   constructor(options: AuthWriterOptions) {
@@ -51,16 +55,16 @@ export class AuthWriter {
     this.#kept = new Set(kept.map(userSubject));
   }
 
-  /** The changes that were not carried over and are not settled. Errors: DATA_DIR. */
+  /** The changes that could not be replicated and have not been settled. */
   get held(): readonly HeldSince[] {
     return this.#requests.held;
   }
 
   /**
-   * @param after the source's users and roles after the mutation; undefined when more mutations follow on the way to
-   *   that state, and `check` is called at the end
+   * Applies one mutation, or holds it if it cannot be replicated.
    *
-   * Errors: those of the client, DATA_DIR.
+   * @param after the source's users and roles after the mutation. Omit it for a series of
+   *   mutations, and call `check` at the end.
    */
   async apply(mutation: AuthMutation, after?: AuthState): Promise<void> {
     if (!namesOf(mutation).every(isText)) {
@@ -111,16 +115,15 @@ export class AuthWriter {
   }
 
   /**
-   * Checks the roles' permissions after mutations that were applied without `after`. Errors: those of the client,
-   * DATA_DIR.
+   * Verifies and corrects the roles' permissions after mutations that were applied without `after`.
    */
   async check(wanted: AuthState): Promise<void> {
     await this.#permissions.check(wanted);
   }
 
   /**
-   * Leaves out changes to a password that can't be carried over: somebody may have set one by hand. Errors: those of the
-   * client.
+   * Filters out password changes that cannot be replicated, because an operator may have set those
+   * passwords manually.
    */
   async withoutUnknown(mutations: readonly AuthMutation[]): Promise<readonly AuthMutation[]> {
     const setsHashes = !(await this.#dropsHashes());
@@ -132,13 +135,11 @@ export class AuthWriter {
   }
 
   /**
-   * Repeats changes that were held, or may have been undone, and settles the subject unless one is refused again. An
-   * unknown password stays as it is.
+   * Reapplies changes that were held or may have been undone, and settles the subject unless one is
+   * refused again. Unknown passwords are left unchanged.
    *
-   * @param mutations what is left to do for the subject
+   * @param mutations the changes still needed for the subject
    * @param wanted the source's users and roles
-   *
-   * Errors: those of the client, DATA_DIR.
    */
   async tryAgain(
     subject: string,
@@ -160,8 +161,9 @@ export class AuthWriter {
   }
 
   /**
-   * Switches auth on only where we stay root: with a user and a password, the user having the role. While
-   * auth is off nothing tells whether the password is right, so it is set.
+   * Enables auth only if etcd-syncer keeps root access: it must have a user and a password, and the
+   * user must have the root role. The password cannot be verified while auth is disabled, so it is
+   * set first.
    */
   async #enable(): Promise<void> {
     const user = this.#client.loginUser;
@@ -189,7 +191,7 @@ export class AuthWriter {
     if (user.noPassword === true) {
       const subject = userSubject(name);
       const done = 'user name not found';
-      // An existing user may have a password, and etcd does not tell: delete the user first.
+      // An existing user may have a password, which etcd does not reveal, so delete the user first.
       await this.#requests.send('UserDelete', pb.AuthUserDeleteRequest, { name }, subject, done);
       const request = { name, options: { no_password: true } };
       await this.#requests.send('UserAdd', pb.AuthUserAddRequest, request, subject);
@@ -200,13 +202,13 @@ export class AuthWriter {
     if (!isNew) await this.#takeExtraRoles(user.name, after);
   }
 
-  /** Adds our own user, where the destination lacks it, with the password that we log in with. */
+  /** Adds etcd-syncer's login user with its configured password, if the destination lacks it. */
   async #addOwn(name: string): Promise<void> {
     const password = this.#client.password ?? randomPassword();
     await this.#addWith(name, password);
   }
 
-  /** Adds a user; false when a user of that name exists already. */
+  /** Returns false if the user already exists. */
   async #addWith(name: string, password: string): Promise<boolean> {
     const request = { name, password };
     const there = 'user name already exists';
@@ -215,7 +217,9 @@ export class AuthWriter {
     return outcome !== 'done-before';
   }
 
-  /** A user that was there before the source added it may have rights of its own. */
+  /**
+   * A user that existed at the destination before the source added it may have additional roles.
+   */
   async #takeExtraRoles(name: ByteString, after: AuthState | undefined): Promise<void> {
     const wanted = after?.users.get(name)?.roles;
     if (wanted === undefined) return;
@@ -230,10 +234,12 @@ export class AuthWriter {
     if (user.noPassword === true) return;
     const { password: hash } = user;
     const isKnown = hash !== 'unknown' && !(hash.length > 0 && (await this.#dropsHashes()));
-    // Held durably before the password is changed: afterwards nothing at the destination shows that it is wrong.
+    // Record this durably before changing the password. Afterwards, nothing at the destination
+    // shows that it is wrong.
     if (!isKnown) this.#requests.hold('AUTH_PASSWORD_UNKNOWN', passwordOf(name), subject);
-    // With no hash nobody can log in at the source, with a random password nobody here; never the empty
-    // hash, which some servers take for an empty password. The old password must not stay valid either.
+    // A user without a hash cannot log in at the source, and a random password has the same effect
+    // here. Never send an empty hash, which some servers treat as an empty password. The old
+    // password must not stay valid either.
     const change =
       isKnown && hash.length > 0
         ? { name, hashedPassword: Buffer.from(hash).toString('base64') }
@@ -252,7 +258,7 @@ export class AuthWriter {
   async #deleteUser(name: ByteString): Promise<void> {
     const text = nameText(name);
     const subject = userSubject(text);
-    // The source has no user of that name any more: nothing is held back.
+    // The source no longer has this user, so nothing is left to hold.
     if (this.#kept.has(subject)) {
       this.#requests.settle(subject);
       return;
@@ -265,7 +271,7 @@ export class AuthWriter {
 
   async #grantRole(user: ByteString, role: ByteString): Promise<void> {
     const name = nameText(user);
-    // Our own user needs the root role before auth is switched on.
+    // The login user needs the root role before auth is enabled.
     const isOwnRoot = name === this.#client.loginUser && role === ROOT;
     if (!isOwnRoot && this.#isKept(user)) return;
     const request = { user: name, role: nameText(role) };
@@ -281,7 +287,10 @@ export class AuthWriter {
     await this.#requests.send('UserRevokeRole', codec, request, userSubject(name), done);
   }
 
-  /** Adds a role. An existing role is cleared, since it may grant rights that the source's does not. */
+  /**
+   * Adds a role. An existing role is cleared, since it may grant permissions that the source's role
+   * does not.
+   */
   async #addRole(name: ByteString): Promise<void> {
     const request = { name: nameText(name) };
     const there = 'role name already exists';
@@ -300,8 +309,8 @@ export class AuthWriter {
   }
 
   /**
-   * Returns true for a user that stays as the destination has it, and then holds a note that the source's is not
-   * replicated.
+   * Returns true for a user that is left unchanged at the destination, and holds an item to record
+   * that the source's user is not replicated.
    */
   #isKept(name: ByteString): boolean {
     const text = nameText(name);

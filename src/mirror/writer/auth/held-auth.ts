@@ -15,14 +15,17 @@ import { join } from 'node:path';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 
 const SUFFIX = '.json';
-/** A directory that changed less long ago may change again within the same tick of its clock. */
+/** A directory that was modified more recently than this may change again without a new mtime. */
 const STILL_NS = 1_000_000_000n;
 
-/** A change of users or roles that was not carried over, for status. */
+/**
+ * A change to users or roles that could not be replicated. It is shown in the status until it is
+ * settled.
+ */
 export interface HeldAuth {
   readonly code: 'AUTH_HELD' | 'AUTH_PASSWORD_UNKNOWN';
   readonly what: string;
-  /** The user, role or auth switch that the change is about, for `auth settle`: see subjectOf. */
+  /** What the change is about, in the form that `auth settle` accepts; see subjectOf. */
   readonly subject: string;
 }
 
@@ -32,32 +35,35 @@ export interface HeldSince extends HeldAuth {
   readonly since: string;
 }
 
-/** Where held changes are kept until they are settled. */
+/** Stores held changes until they are settled. */
 export interface HeldAuthStore {
-  /** The oldest first. */
+  /** Oldest first. */
   readonly items: readonly HeldSince[];
-  /** Keeps an item; false when it is held already. */
+  /** Stores an item. Returns false if it is already held. */
   hold(item: HeldAuth): boolean;
-  /** Drops all items of a subject, or only those with this code and this text; returns how many it dropped. */
+  /**
+   * Drops all items of a subject, or only those with this code and text. Returns the number
+   * dropped.
+   */
   settle(subject: string, code?: HeldAuth['code'], what?: string): number;
 }
 
 /**
- * Held changes as files of a directory, one each. They outlive the process, and `auth settle` can remove them while a
- * process runs, which reads the directory again whenever it has changed. Needs no lock: a file is written by the
- * replicator alone, and to remove one twice is no harm.
+ * Stores held changes in a directory, one file each. They survive restarts, and `auth settle` can
+ * remove them while etcd-syncer is running, because the directory is reread whenever it changes. No
+ * lock is needed: only the replicating process writes files, and removing one twice is harmless.
+ * File system failures are thrown as DATA_DIR.
  */
 export class HeldAuthFiles implements HeldAuthStore {
   readonly #dir: string;
   #items: readonly HeldSince[] = [];
   #changedAt = -1n;
 
-  /** @param dir made when there is something to keep */
+  /** @param dir created when the first item is stored */
   constructor(dir: string) {
     this.#dir = dir;
   }
 
-  /** Errors: DATA_DIR. */
   get items(): readonly HeldSince[] {
     const changedAt = this.#modifiedAt();
     if (changedAt === undefined) return [];
@@ -78,7 +84,7 @@ export class HeldAuthFiles implements HeldAuthStore {
     }
   }
 
-  /** Durable when it returns: the checkpoint may move past the change. Errors: DATA_DIR. */
+  /** The item is durable on return, so the checkpoint may then advance past the change. */
   hold(item: HeldAuth, since = new Date().toISOString()): boolean {
     if (this.items.some(held => isSame(held, item))) return false;
     const kept: HeldSince = { ...item, since };
@@ -106,7 +112,7 @@ export class HeldAuthFiles implements HeldAuthStore {
     return true;
   }
 
-  /** Replaces the held items by those of the replica that writes, keeping their `since`. Errors: DATA_DIR. */
+  /** Replaces the held items with those of the active instance, preserving their `since`. */
   replace(items: readonly HeldSince[]): void {
     for (const { subject, code, what } of this.items) {
       if (!items.some(item => isSame(item, { subject, code, what })))
@@ -115,7 +121,6 @@ export class HeldAuthFiles implements HeldAuthStore {
     for (const item of items) this.hold(item, item.since);
   }
 
-  /** Errors: DATA_DIR. */
   settle(subject: string, code?: HeldAuth['code'], what?: string): number {
     const settled = this.items.filter(
       held =>
@@ -147,7 +152,7 @@ export class HeldAuthFiles implements HeldAuthStore {
     }
   }
 
-  /** Reads one item; none when it was settled since the directory was listed. */
+  /** Returns an empty array if the item was settled after the directory was listed. */
   #readOne(path: string): HeldSince[] {
     try {
       return [JSON.parse(readFileSync(path, 'utf8')) as HeldSince];
@@ -157,7 +162,10 @@ export class HeldAuthFiles implements HeldAuthStore {
     }
   }
 
-  /** Names the file by a hash: user and role names may be too long for a file name, and hold any character. */
+  /**
+   * Files are named by a hash, because user and role names may be too long for a file name and may
+   * contain any character.
+   */
   #path({ code, what }: HeldAuth): string {
     const name = createHash('sha256').update(`${code}\n${what}`).digest('hex').slice(0, 32);
     return join(this.#dir, `${name}${SUFFIX}`);

@@ -8,12 +8,16 @@ import type { AuthRequests } from './auth-requests.ts';
 import { nameText, roleSubject } from './auth-subject.ts';
 
 /**
- * How a role's permissions at the destination compare with the source's. `long`: equal to what we compute, but the
- * list is so long that the source's Go may have sorted equal keys differently.
+ * How a role's permissions at the destination compare with the source's. `long` means that they
+ * match the computed list, but the list is so long that the source's Go version may have sorted
+ * equal keys differently.
  */
 type ListState = 'equal' | 'long' | 'order' | 'different';
 
-/** Texts for a role whose permissions differ, or may differ, from the source's. */
+/**
+ * Texts for a role whose permissions differ, or may differ, from the source's. They identify stored
+ * held items, so they must not change.
+ */
 const DOUBTS = {
   order: 'has the same rights in another order than at the source',
   different: 'has other rights than at the source',
@@ -21,13 +25,13 @@ const DOUBTS = {
     'has more than 12 permissions and several on one key, whose order depends on the Go that the source was built with: compare it',
 } as const;
 
-/** Up to so many entries sort.Sort is stable, whatever the version of Go. */
+/** Go's sort.Sort is stable up to this many entries, in every version. */
 const STABLE_ENTRIES = 12;
 
 /**
- * Writes the permissions of roles. Where a role has several permissions on one key, the effect of a grant depends on
- * the list's order, and repeating it may add it twice: for such roles the destination's list is read and compared
- * before and after.
+ * Writes the permissions of roles. If a role has several permissions on one key, the effect of a
+ * grant depends on the order of the list, and repeating the grant may duplicate it. For such roles,
+ * the destination's list is read and compared before and after each grant.
  */
 export class RolePermissions {
   readonly #client: Pick<EtcdClient, 'rolePermissions'>;
@@ -38,21 +42,21 @@ export class RolePermissions {
     this.#requests = requests;
   }
 
-  /** @param wanted the role after the grant, where that is known */
+  /** @param wanted the role after the grant, if known */
   async grant(name: ByteString, permission: Permission, wanted: Role | undefined): Promise<void> {
     if (wanted === undefined || !dependsOnOrder(wanted)) {
       await this.#grant(name, permission);
       await this.#lookAgain(name, wanted);
       return;
     }
-    // The grant may be there already: made by a process that died, or its answer was lost.
+    // The grant may already be in place, after a crash or a lost response.
     const isThere = areEqual((await this.#read(name)) ?? [], wanted.permissions);
     if (!isThere) await this.#grant(name, permission);
     await this.#arrange(wanted);
     if (wanted.permissions.length > STABLE_ENTRIES) this.#hold(name, 'unsure');
   }
 
-  /** @param wanted the role after the revoke, where that is known */
+  /** @param wanted the role after the revoke, if known */
   async revoke(
     name: ByteString,
     key: ByteString,
@@ -79,7 +83,10 @@ export class RolePermissions {
     }
   }
 
-  /** Compares a held role again: once the order of its permissions no longer matters, it may be right. */
+  /**
+   * Compares a held role again. It may be correct now that the order of its permissions no longer
+   * matters.
+   */
   async #lookAgain(name: ByteString, wanted: Role | undefined): Promise<void> {
     if (wanted === undefined || name === ROOT) return;
     if (this.#requests.isHeld(roleSubject(name))) await this.#arrange(wanted);
@@ -103,7 +110,7 @@ export class RolePermissions {
       return;
     }
     if (state !== 'long') this.#hold(role, state);
-    // The findings of earlier comparisons are not true any more.
+    // Drop the outdated findings of earlier comparisons.
     for (const other of ['order', 'different'] as const) {
       if (other !== state) this.#requests.settle(subject, 'AUTH_HELD', doubtOf(role, other));
     }
@@ -113,7 +120,7 @@ export class RolePermissions {
     this.#requests.hold('AUTH_HELD', doubtOf(role, doubt), roleSubject(role));
   }
 
-  /** undefined for a role that is not there. */
+  /** Returns undefined if the role does not exist. */
   async #read(name: ByteString): Promise<readonly Permission[] | undefined> {
     const permissions = await this.#client.rolePermissions(name);
     return permissions && toPermissions(permissions);
@@ -156,35 +163,39 @@ function stateOf(found: readonly Permission[], wanted: readonly Permission[]): L
   return wanted.length > STABLE_ENTRIES && hasRepeatedKeys(wanted) ? 'long' : 'equal';
 }
 
-/** Never true for the role root, which may do everything; 3.6 and later answer its RoleGet with rights never granted. */
+/**
+ * Never true for the root role, which may do everything. From 3.6 on, RoleGet lists permissions for
+ * it that were never granted.
+ */
 function dependsOnOrder({ name, permissions }: Role): boolean {
   return name !== ROOT && hasRepeatedKeys(permissions);
 }
 
 /**
- * Returns true when a role has several permissions on one key. They then depend on the order of their grants (auth
- * store RoleGrantPermission looks at the first one only): to grant one again can add it twice.
+ * Returns true if a role has several permissions on one key. The result of a grant then depends on
+ * their order, and a repeated grant can add a duplicate, because RoleGrantPermission in etcd's auth
+ * store checks only the first.
  *
- * @param permissions ascending by key, as etcd keeps them
+ * @param permissions sorted by key, as etcd stores them
  */
 export function hasRepeatedKeys(permissions: readonly Permission[]): boolean {
   return permissions.some(({ key }, i) => permissions[i - 1]?.key === key);
 }
 
-/** Entry by entry, in order. */
+/** Compares entry by entry, in order. */
 export function areEqual(a: readonly Permission[], b: readonly Permission[]): boolean {
   return a.length === b.length && a.every((entry, i) => entryId(entry) === entryId(b[i]));
 }
 
-/** Returns true when two lists grant equal rights, ignoring order and duplicates. */
+/** Returns true if two lists grant the same access, ignoring order and duplicates. */
 export function grantTheSame(a: readonly Permission[], b: readonly Permission[]): boolean {
   const [here, there] = [new Set(a.map(entryId)), new Set(b.map(entryId))];
   return here.size === there.size && [...here].every(id => there.has(id));
 }
 
 /**
- * Returns the permissions to revoke and then to grant so that a role that has `found` grants the rights of `wanted`.
- * Ranges that already match are left alone.
+ * Returns the permissions to revoke and then to grant so that a role with `found` grants the same
+ * access as `wanted`. Ranges that already match are left alone.
  */
 export function permissionChanges(
   found: readonly Permission[],
@@ -196,7 +207,7 @@ export function permissionChanges(
   for (const [range, entries] of foundByRange) {
     const [first] = entries;
     const fits = grantTheSame(entries, wantedByRange.get(range) ?? []);
-    // A revoke takes all entries of the range.
+    // One revoke removes all entries for the range.
     if (!fits && first !== undefined) revokes.push(first);
   }
   for (const [range, entries] of wantedByRange) {

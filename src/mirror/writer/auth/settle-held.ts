@@ -10,19 +10,19 @@ import type { AuthWriter } from './auth-writer.ts';
 interface SettleHeldOptions {
   readonly client: EtcdClient;
   readonly auth: AuthWriter;
-  /** The source's users and roles at its end. */
+  /** The source's latest users and roles. */
   readonly wanted: AuthState;
-  /** Repeats a request while the destination is away. */
+  /** Retries a request while the destination is unavailable. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
 }
 
 /**
- * Retries all held changes against the source's state: since then the destination may have been upgraded, our user may
- * have got the role root, or a missing role may exist. Changes that are refused again stay held.
+ * Retries all held changes against the source's state. Since they were held, the destination may
+ * have been upgraded, the login user may have been given the root role, or a missing role may have
+ * been created. Changes that are refused again stay held.
  *
- * @param unanswered subjects of requests that may have been done late: LateAuth looks at them no more
- *
- * Errors: those of the client, DATA_DIR.
+ * @param unanswered subjects of requests that may have been applied late, and that AuthRecheck will
+ *   no longer check
  */
 export async function settleHeld(
   options: SettleHeldOptions,
@@ -34,9 +34,9 @@ export async function settleHeld(
 }
 
 /**
- * Retries at a start the changes that earlier runs had to hold: --dest-user may be given now, or its user have the role
- * root. Logs how many stay held, and why a retry failed; neither stops replication. To be called before any change
- * later than `wanted` is written.
+ * Retries the changes that earlier runs held, since --dest-user may now be set or have the root
+ * role. Failures and changes that stay held are logged, and do not stop replication. Must be called
+ * before any change newer than `wanted` is written.
  */
 export async function settleAtStart({
   client,
@@ -50,23 +50,23 @@ export async function settleAtStart({
     await settleHeld({ client, auth, wanted, retry: (_, attempt) => attempt() });
   } catch (error) {
     const { code, message } = toSyncerError(error);
-    logger.warn({ code, reason: message }, 'held changes of users and roles were not tried again');
+    logger.warn({ code, reason: message }, 'could not retry the held changes to users and roles');
   }
   const { length: held } = auth.held;
-  if (held < before) logger.info({ changes: before - held }, 'made changes that had been held');
+  if (held < before) logger.info({ changes: before - held }, 'applied previously held changes to users and roles');
   if (held === 0) return;
-  const text = 'changes of users and roles are still held: `etcd-syncer auth held` lists them';
+  const text = 'some changes to users and roles are still held: list them with `etcd-syncer auth held`';
   logger.warn({ code: 'AUTH_HELD', changes: held }, text);
 }
 
-/** Sets the subjects to their state at the source, as far as the destination lets us. Errors: those of settleHeld. */
+/** Brings the subjects to their state at the source, as far as the destination permits. */
 export async function settleSubjects(
   subjects: ReadonlySet<string>,
   { client, auth, wanted, retry }: SettleHeldOptions,
 ): Promise<void> {
   const there = await retry('read users and roles', () => readAuth(client));
   const changes = authDifference({ ...there, enabled: !wanted.enabled }, wanted, there);
-  // Auth last: a user that logs in must be there as the source has it.
+  // Enable or disable auth last, so that users already match the source when they log in.
   const isAuth = (subject: string): number => Number(subject === AUTH_SUBJECT);
   for (const subject of [...subjects].toSorted((a, b) => isAuth(a) - isAuth(b))) {
     const ofSubject = changes.filter(change => isAbout(change, subject));
@@ -74,7 +74,10 @@ export async function settleSubjects(
   }
 }
 
-/** Grants of a role to users count as the role's, too: deleting a role takes it from its users. */
+/**
+ * Granting a role to a user also counts as a change to the role, because deleting a role revokes it
+ * from its users.
+ */
 function isAbout(mutation: AuthMutation, subject: string): boolean {
   const isGranted = mutation.kind === 'user-grant-role' && roleSubject(mutation.role) === subject;
   return isGranted || subjectOf(mutation) === subject;

@@ -4,31 +4,36 @@ import type { TxnLimits } from '../../../config/txn-limits.ts';
 import type { AuthEffect, EntryEffects } from '../types.ts';
 import { deleteOf, fitsRequest, inPlaceOf, type KeyOp, opBytes } from './key-op.ts';
 
-/** Effects of consecutive entries that go in one destination transaction. */
+/** The effects of consecutive entries, written in one destination transaction. */
 export interface Batch {
-  /** The last entry. */
+  /** Position of the last entry. */
   readonly position: Position;
-  /** The last entry as the source's log has it; undefined = not known. */
+  /** The last entry as it appears in the source's log, if known. */
   readonly last: Step | undefined;
-  /** Source revision after it. */
+  /** Source revision after the last entry. */
   readonly revision: number;
   readonly entries: number;
-  /** In no particular order: each key is there once. */
+  /** One operation per key, in no particular order. */
   readonly ops: ReadonlyMap<ByteString, KeyOp>;
   readonly opBytes: number;
-  /** Leases to be granted before; id to the source's TTL in seconds. */
+  /** Leases to grant before the transaction, with their source TTLs in seconds. */
   readonly grants: ReadonlyMap<bigint, number>;
-  /** Leases to be revoked after. */
+  /** Leases to revoke after the transaction. */
   readonly revokes: ReadonlySet<bigint>;
-  /** Leases granted and revoked within this batch. We never create them, but a process that crashed may have. */
+  /**
+   * Leases that are both granted and revoked within this batch. They are never created, but a
+   * crashed process may have created them.
+   */
   readonly brief: ReadonlySet<bigint>;
-  /** An auth change to be made before; such an entry is a batch of its own. */
+  /** Auth changes to make before the transaction. An entry with one gets a batch of its own. */
   readonly auth: readonly AuthEffect[];
   /** Highest source revision that was compacted. */
   readonly compactRevision: number | undefined;
 }
 
-/** One entry that does not fit into a transaction, and the batch that it would be without limits. */
+/**
+ * An entry that does not fit into a transaction, and the batch that it would form without limits.
+ */
 export interface OversizeEntry {
   readonly entry: EntryEffects;
   readonly batch: Batch;
@@ -45,8 +50,8 @@ export function hasEffects(batch: Batch): boolean {
 }
 
 /**
- * Returns true when the batch may be sent before earlier ones are confirmed: it only writes keys, and needs no lease or
- * auth request before or after it.
+ * Returns true if the batch may be sent before earlier ones are confirmed: it only writes keys, and
+ * needs no lease or auth request.
  */
 export function isPlain(batch: Batch): boolean {
   const { ops, grants, revokes, brief, auth } = batch;
@@ -54,8 +59,9 @@ export function isPlain(batch: Batch): boolean {
 }
 
 /**
- * Takes as many entries of `queue` from `from` on as fit into one transaction, at least one. An entry is
- * never split here: one that is too large alone comes back as `oversize`, with nothing taken before it.
+ * Takes as many entries from `queue`, starting at `from`, as fit into one transaction. Entries are
+ * never split here: one that is too large on its own is returned as `oversize`, once it is first in
+ * line.
  */
 export function planBatch(
   queue: readonly EntryEffects[],
@@ -92,7 +98,7 @@ class BatchBuilder {
     return this.#auth.length > 0;
   }
 
-  /** True when what was gathered has to be at the destination before `entry` begins. */
+  /** True if the batch so far must be committed before `entry` is applied. */
   mustPrecede({ effects }: EntryEffects): boolean {
     return effects.some(
       effect =>
@@ -102,7 +108,7 @@ class BatchBuilder {
     );
   }
 
-  /** Rough and on the safe side: overwritten operations are counted twice. */
+  /** A conservative estimate: operations that overwrite each other are all counted. */
   wouldExceed({ effects }: EntryEffects, limits: TxnLimits): boolean {
     let bytes = this.#opBytes;
     let ops = this.ops.size;
@@ -142,7 +148,7 @@ class BatchBuilder {
           this.#brief.delete(effect.id);
           break;
         case 'lease-revoke':
-          // Granted and revoked within one batch: the destination never needs it.
+          // Granted and revoked within one batch, so the destination never needs it.
           if (this.#grants.delete(effect.id)) this.#brief.add(effect.id);
           else this.#revokes.add(effect.id);
           break;

@@ -2,21 +2,22 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import { deleteOf, type KeyOp } from './key-op.ts';
 import { type HeldKey, type KeyPage, mergePages, PageCursor } from './page-cursor.ts';
 
-/** A piece of the difference: `ops` make the destination right up to `reached`, that key included. */
+/** One chunk of a difference. `ops` bring the destination up to date through the key `reached`. */
 export interface DifferencePiece {
   readonly ops: readonly (readonly [ByteString, KeyOp])[];
   readonly reached: ByteString;
-  /** Keys of the target that this piece covers. */
+  /** Number of wanted keys that this chunk covers. */
   readonly compared: number;
 }
 
 /**
- * Yields the operations that turn `held` into `wanted`: puts for keys that are missing or differ in value or lease,
- * deletes for keys that are not wanted. Both sides ascend by key; memory holds a page of each. Pure but for the pages
- * it is given. Errors: INTERNAL when a side does not ascend.
+ * Yields the operations that turn `existing` into `wanted`: puts for keys that are missing or
+ * differ in value or lease, and deletes for keys that are not wanted. Both inputs must be sorted by
+ * key. Only one page of each is in memory at a time.
  *
- * @param mayDelete false keeps a key that is not wanted
- * @param sharesKeys true = each operation names the lease that it expects its key to have: see `was` of KeyOp
+ * @param mayDelete returns false to keep an unwanted key
+ * @param sharesKeys if true, each operation is conditional on its key's current lease; see
+ *   `expectedLease` in KeyOp
  */
 export async function* difference(
   held: AsyncIterable<KeyPage>,

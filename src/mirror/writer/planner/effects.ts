@@ -5,11 +5,11 @@ import type { Effect, EntryEffects } from '../types.ts';
 import { renamedAuth, renamedMutation } from './renamed-auth.ts';
 
 /**
- * Returns an entry's effects at the destination. Changes of the key space go through the filter;
- * leases are all granted there, whatever the filter says: a key may be bound to any of them later.
+ * Returns an entry's effects at the destination. Key changes go through the filter. Leases are
+ * granted regardless of the filter, because a replicated key may be bound to any of them later.
  *
  * @param state the source's state before the entry
- * @param entry the entry as it is in the source's log
+ * @param entry the entry as it appears in the source's log
  */
 export function effectsOf(
   position: Position,
@@ -32,7 +32,10 @@ export function effectsOf(
   return applied.range === undefined || !filter.isIdentity ? all : { ...all, range: applied.range };
 }
 
-/** A record may name a lease that is gone. The destination would refuse that lease forever, so the key has none there. */
+/**
+ * A record may refer to a lease that no longer exists. The destination would always refuse that
+ * lease, so the key is written without one.
+ */
 function liveLease(
   id: bigint,
   state: Pick<StateReader, 'getLease'>,

@@ -19,21 +19,27 @@ import { leasesOfOurs, opBytes, plainBytes, type TxnOp } from './key-op.ts';
 
 interface GuardedTxn {
   readonly checkpointKey: ByteString;
-  /** The transaction does nothing unless the checkpoint key has this version; 0 = does not exist. */
+  /**
+   * The transaction applies only if the checkpoint key has this version; 0 means that it does not
+   * exist.
+   */
   readonly guardVersion: number;
-  /** The transaction also does nothing unless this key was created at this revision; undefined = nobody else may lead. */
+  /** With --ha: the transaction also requires that this key was created at this revision. */
   readonly fence?: Fence | undefined;
-  /** The value that the checkpoint key must have besides; undefined = it follows from the version. */
+  /** The value that the checkpoint key must also have; undefined if the version implies it. */
   readonly guardValue?: Uint8Array | undefined;
   readonly checkpoint: Uint8Array;
   readonly ops: ReadonlyMap<ByteString, TxnOp>;
 }
 
-/** Request bytes of a batch: guard, operations, checkpoint. Few operations lie flat, many in nested transactions. */
+/**
+ * Encodes a batch as a Txn request: guard, operations, checkpoint. Operations that exceed one
+ * transaction's limit are spread over nested transactions.
+ */
 export function encodeTxn(txn: GuardedTxn, limits: TxnLimits): Uint8Array {
   const { checkpointKey, guardVersion, guardValue, fence, checkpoint, ops } = txn;
   const lists = listsOf(ops, limits.childOps);
-  // All room at once: growing would copy the request several times over.
+  // Allocate once: growing the buffer would copy the request several times.
   const writer = new Writer(roomFor(txn, lists));
   writeVersionCompare(writer, checkpointKey, guardVersion);
   if (guardValue !== undefined) writeValueCompare(writer, checkpointKey, guardValue);
@@ -55,13 +61,15 @@ export function encodeTxn(txn: GuardedTxn, limits: TxnLimits): Uint8Array {
   return writer.take();
 }
 
-/** Operations that lie in one transaction, one behind the other. */
+/** A run of consecutive operations that share one transaction. */
 interface OpList {
   readonly ops: number;
   readonly bytes: number;
 }
 
-/** How operations are spread over nested transactions; a single list lies flat. */
+/**
+ * Distributes the operations over nested transactions. A single list is written without nesting.
+ */
 function listsOf(ops: GuardedTxn['ops'], childOps: number): OpList[] {
   const most = childOps === 0 ? Number.POSITIVE_INFINITY : childOps;
   const lists: OpList[] = [];
@@ -79,7 +87,7 @@ function listsOf(ops: GuardedTxn['ops'], childOps: number): OpList[] {
   return lists;
 }
 
-/** Bytes that are enough for the request. */
+/** An upper bound on the size of the request. */
 function roomFor(txn: GuardedTxn, lists: readonly OpList[]): number {
   const { checkpointKey, checkpoint, guardValue, fence } = txn;
   const keys = 3 * checkpointKey.length + (fence?.key.length ?? 0);
@@ -88,7 +96,7 @@ function roomFor(txn: GuardedTxn, lists: readonly OpList[]): number {
   return envelope + opsBytes + FIELDS_BYTES;
 }
 
-/** Tags and lengths of guard and checkpoint, with room to spare. */
+/** Covers the protobuf tags and lengths of the guard and checkpoint, with room to spare. */
 const FIELDS_BYTES = 128;
 
 function writeOp(writer: Writer, key: ByteString, op: TxnOp): void {

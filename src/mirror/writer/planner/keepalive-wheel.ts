@@ -1,9 +1,12 @@
-/** One turn of the wheel covers any usual TTL: leases that are due later go round again. */
+/**
+ * One revolution covers any usual TTL. Leases that are due later stay in their slot for further
+ * revolutions.
+ */
 const SLOTS = 512;
 
 /**
- * When each lease is due for its next keepalive, in slots of a fixed length. Adding and taking cost the
- * same however many leases there are; a lease that was removed is skipped when its slot comes.
+ * A timing wheel that tracks when each lease's next keepalive is due. Scheduling or taking a lease
+ * costs the same however many there are.
  */
 export class KeepaliveWheel {
   readonly #slots: Map<bigint, number>[] = Array.from({ length: SLOTS }, () => new Map());
@@ -16,7 +19,7 @@ export class KeepaliveWheel {
     this.#nextSlot = Math.floor(nowMs / slotMs);
   }
 
-  /** Makes the lease due at `dueMs`, instead of when it was due before. */
+  /** Makes the lease due at `dueMs`, replacing any earlier schedule. */
   schedule(id: bigint, dueMs: number): void {
     const before = this.#dueSlot.get(id);
     if (before !== undefined) this.#slots[before % SLOTS]?.delete(id);
@@ -32,17 +35,20 @@ export class KeepaliveWheel {
     this.#dueSlot.delete(id);
   }
 
-  /** Takes up to `limit` leases that are due at `nowMs`; they are scheduled again by the caller, or removed. */
+  /**
+   * Takes up to `limit` leases that are due at `nowMs`. The caller must reschedule or remove each.
+   */
   due(nowMs: number, limit: number): bigint[] {
     const ids: bigint[] = [];
     const current = Math.floor(nowMs / this.#slotMs);
-    // One turn of the wheel finds all, after however long a time without leases.
+    // One revolution visits every slot, however long the wheel was idle.
     this.#nextSlot = Math.max(this.#nextSlot, current - SLOTS + 1);
     for (; this.#nextSlot <= current; this.#nextSlot += 1) {
       for (const [id, slot] of this.#slots[this.#nextSlot % SLOTS] ?? []) {
         if (slot > this.#nextSlot) continue;
         if (ids.length >= limit) return ids;
-        // The lease stays in `#dueSlot`: a large map whose keys come and go is rebuilt all the time.
+        // Leave the lease in `#dueSlot`. A large Map with frequent deletes and inserts is
+        // constantly rehashed.
         this.#slots[slot % SLOTS]?.delete(id);
         ids.push(id);
       }

@@ -9,10 +9,11 @@ import {
 } from '../../../etcd/wire/txn-encode.ts';
 
 /**
- * An operation that brings a key, or the keys of a range, to their state at the source.
+ * An operation that brings a key, or a range of keys, to its state at the source.
  *
- * `was` is set where others may have keys of the same names: the lease that our key has at the destination before the
- * operation, as far as we know. A key that is bound to another lease is somebody else's, and left alone.
+ * `expectedLease` is set if other writers may use the same key names. It is the lease that the
+ * replicated key should have at the destination before the operation. A key that is bound to
+ * another lease is foreign, and is left alone.
  */
 export type KeyOp =
   | {
@@ -23,21 +24,24 @@ export type KeyOp =
     }
   | { readonly kind: 'delete'; readonly rangeEnd: ByteString; readonly was?: bigint };
 
-/** An operation of a transaction: a KeyOp, or `bind`, which gives a key another lease (0 = none) and keeps its value. */
+/**
+ * An operation in a transaction: a KeyOp, or `bind`, which changes a key's lease (0 for none) and
+ * keeps its value.
+ */
 export type TxnOp = KeyOp | { readonly kind: 'bind'; readonly lease: bigint };
 
 const DELETE_KEY: KeyOp = { kind: 'delete', rangeEnd: '' as ByteString };
 
-/** @param was see KeyOp */
 export function deleteOf(was?: bigint): KeyOp {
   return was === undefined ? DELETE_KEY : { ...DELETE_KEY, was };
 }
 
-/** Framing of nested transactions, spread over their operations, rounded up. */
+/** Per-operation share of the framing of nested transactions, rounded up. */
 const NESTING_BYTES = 1;
 
 /**
- * Returns the operation that gives a key the source's record at the destination; a delete when there is no record.
+ * Returns the put that writes a source record to the destination, or a delete if there is no
+ * record.
  *
  * @param liveLease see liveLeases
  */
@@ -46,14 +50,20 @@ export function opOf(record: KeyRecord | undefined, liveLease: (id: bigint) => b
   return { kind: 'put', value: record.value, lease: liveLease(record.lease) };
 }
 
-/** The leases under which a key at the destination counts as ours; undefined = it is ours whatever its lease. */
+/**
+ * Returns the leases under which the destination's key counts as this pair's, or undefined if the
+ * operation is unconditional.
+ */
 export function leasesOfOurs(op: TxnOp): readonly bigint[] | undefined {
   if (op.kind === 'bind' || op.was === undefined) return undefined;
   if (op.kind === 'delete') return [op.was];
   return [...new Set([0n, op.was, op.lease])];
 }
 
-/** Merges two operations on a key into one: the second, with the `was` of the first. */
+/**
+ * Merges two operations on one key. The result is the second, with the `expectedLease` of the
+ * first.
+ */
 export function inPlaceOf(before: KeyOp, op: KeyOp): KeyOp {
   return before.was === undefined || before.was === op.was ? op : { ...op, was: before.was };
 }
@@ -70,12 +80,12 @@ export function plainBytes(key: ByteString, op: TxnOp): number {
   return op.kind === 'delete' ? deleteOpBytes(key, op.rangeEnd) : bindOpBytes(key, op.lease);
 }
 
-/** Returns true when so many operations of so many bytes fit into one transaction. */
+/** Returns true if this many operations, of this total size, fit into one transaction. */
 export function fitsRequest(ops: number, bytes: number, { maxOps, maxBytes }: TxnLimits): boolean {
   return ops <= maxOps && bytes + NESTING_BYTES * ops <= maxBytes;
 }
 
-/** Cuts operations into transactions that fit, in order. */
+/** Splits operations into transactions that fit, preserving their order. */
 export function splitOps(
   ops: ReadonlyMap<ByteString, KeyOp>,
   limits: TxnLimits,
@@ -97,11 +107,11 @@ export function splitOps(
   return parts;
 }
 
-/** Gathers operations until they are worth a transaction. */
+/** Buffers operations until there are enough for a batch. */
 export class OpBuffer {
   readonly #limits: TxnLimits;
   #ops = new Map<ByteString, KeyOp>();
-  /** A key that comes twice counts twice. */
+  /** A key that is added twice is counted twice. */
   #bytes = 0;
 
   constructor(limits: TxnLimits) {
@@ -121,7 +131,10 @@ export class OpBuffer {
     this.#bytes += opBytes(key, op);
   }
 
-  /** Hands over what was gathered; the last one may be too large for a single transaction. */
+  /**
+   * Returns and clears the buffered operations. The last one may have pushed them over the limit of
+   * a single transaction.
+   */
   take(): { readonly ops: ReadonlyMap<ByteString, KeyOp>; readonly bytes: number } {
     const taken = { ops: this.#ops, bytes: this.#bytes };
     this.#ops = new Map();

@@ -1,34 +1,40 @@
-/** Batches under way at once at most: eight megabytes. */
+/** At most eight megabytes in flight. */
 const MAX_UNDER_WAY = 16;
 /**
- * Batches that follow each other so closely keep their order at the server, nearly always: it handles each
- * request in a goroutine of its own.
+ * Batches this far apart almost always stay in order at the server, which handles each request in
+ * its own goroutine.
  */
 const LEAST_GAP_MS = 4;
 const MAX_GAP_MS = 32;
-/** Largest gap, as a share of the answer time. With a larger one the server would run out of work. */
+/**
+ * The largest gap as a fraction of the round-trip time. A larger one would leave the server idle.
+ */
 const MAX_GAP_SHARE = 0.6;
-/** Batches in order after which a gap that was widened is tried narrower. */
+/** A widened gap is halved again after this many batches have arrived in order. */
 const NARROW_AFTER = 32;
-/** Two, so that the server has the next batch at hand when it finishes one. */
+/** Two, so that the server has the next batch ready when it finishes one. */
 const LEAST_UNDER_WAY = 2;
-/** How long a measured answer time is used. Then one batch is sent alone to measure it again. */
+/**
+ * How long a measured round-trip time is used. After that, one batch is sent alone to measure it
+ * again.
+ */
 const MEASURE_AGAIN_MS = 1_000;
 
 /**
- * Decides when the next batch may be sent while others are under way: as many as fit into one round trip, some
- * milliseconds apart. That is one or two where answers come at once, several over a long distance. More would only
- * queue up at the server; without a gap they would overtake each other. Pure: the caller passes the time.
+ * Decides when the next batch may be sent while others are in flight. It allows as many as fit into
+ * one round trip, a few milliseconds apart: one or two on a fast link, several over a long
+ * distance. More would only queue at the server, and without a gap they would overtake each other.
+ * The caller supplies the time.
  */
 export class Pacing {
   #gapMs = LEAST_GAP_MS;
   #sentMs = Number.NEGATIVE_INFINITY;
-  /** Round trip of a batch that was sent with nothing under way, so that none waited in front of it. */
+  /** Round-trip time of a batch that was sent with nothing in flight, so it excludes queueing. */
   #answerMs = 0;
   #measuredMs = Number.NEGATIVE_INFINITY;
   #inOrder = 0;
 
-  /** Milliseconds until the next batch may be sent; Infinity = not before one under way is answered. */
+  /** Milliseconds until the next batch may be sent; Infinity if a response must arrive first. */
   waitMs(underWay: number, nowMs: number): number {
     if (underWay === 0) return 0;
     if (underWay >= this.#window(nowMs)) return Number.POSITIVE_INFINITY;
@@ -40,7 +46,7 @@ export class Pacing {
     this.#sentMs = nowMs;
   }
 
-  /** @param wasAlone nothing was under way when it was sent */
+  /** @param wasAlone true if nothing else was in flight when the batch was sent */
   answered(tookMs: number, wasAlone: boolean, nowMs: number): void {
     if (wasAlone) {
       this.#answerMs = tookMs;
@@ -52,7 +58,7 @@ export class Pacing {
     this.#gapMs = Math.max(LEAST_GAP_MS, this.#gapMs / 2);
   }
 
-  /** Widens the gap after a batch has overtaken another: they were too close. */
+  /** Widens the gap after a batch has overtaken another. */
   overtaken(): void {
     this.#inOrder = 0;
     this.#gapMs = Math.min(MAX_GAP_MS, this.#gapMs * 2);

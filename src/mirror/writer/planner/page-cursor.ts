@@ -1,16 +1,16 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 
-/** The value and lease of a key, which is all that is replicated of it. `lease` 0n = bound to none. */
+/** The parts of a key that are replicated: its value and its lease (0n for none). */
 export interface HeldKey {
   readonly value: Uint8Array;
   readonly lease: bigint;
 }
 
-/** Keys of the destination ascending, with what they hold. */
+/** Destination keys in ascending order, with their contents. */
 export type KeyPage = readonly (readonly [ByteString, HeldKey])[];
 
-/** Walks through pages, one in memory. */
+/** Iterates over paged keys, holding one page in memory. */
 export class PageCursor {
   readonly #pages: AsyncIterator<KeyPage>;
   #page: KeyPage = [];
@@ -27,7 +27,7 @@ export class PageCursor {
     return this.#page[this.#at];
   }
 
-  /** False where the page is used up and there may be another. */
+  /** False if the current page is exhausted and another may follow. */
   get isFilled(): boolean {
     return this.#ended || this.#at < this.#page.length;
   }
@@ -36,7 +36,10 @@ export class PageCursor {
     this.#at += 1;
   }
 
-  /** Errors: INTERNAL when the keys do not ascend: what is missing and what is left over could not be told then. */
+  /**
+   * Loads the next page if needed. Throws INTERNAL if the keys are out of order, since missing and
+   * extra keys could not be identified then.
+   */
   async fill(): Promise<void> {
     while (!this.isFilled) {
       const { done, value } = await this.#pages.next();
@@ -51,16 +54,17 @@ export class PageCursor {
 
   #requireOrder(page: KeyPage): void {
     for (const [key] of page) {
-      if (key <= this.#last) throw new SyncerError('INTERNAL', 'keys to compare do not ascend');
+      if (key <= this.#last) throw new SyncerError('INTERNAL', 'the keys to compare are not in ascending order');
       this.#last = key;
     }
   }
 }
 
 /**
- * Merge join of two cursors: calls `visit` for each key in ascending order, with undefined for a side that lacks it. Stops
- * when either cursor needs `fill`, because that side's following keys are not known yet. Returns the last key visited;
- * undefined = none, which for filled cursors means that both have ended.
+ * Merge-joins two cursors: calls `visit` for each key in ascending order, with undefined for a side
+ * that lacks it. Stops when either cursor needs `fill`, because that side's next keys are not known
+ * yet. Returns the last key visited. If both cursors were filled, undefined means that both have
+ * ended.
  */
 export function mergePages(
   left: PageCursor,

@@ -4,7 +4,10 @@ import type { KeyFilter } from '../../../base/model/key-filter.ts';
 
 const READWRITE = 2;
 
-/** Users and roles as the destination is to have them: permissions name keys as they are called there. */
+/**
+ * Returns the users and roles that the destination should have, with permissions mapped to the
+ * destination's key names.
+ */
 export function renamedAuth(auth: AuthState, filter: KeyFilter): AuthState {
   if (!filter.renames) return auth;
   const roles = new Map<ByteString, Role>();
@@ -15,8 +18,8 @@ export function renamedAuth(auth: AuthState, filter: KeyFilter): AuthState {
 }
 
 /**
- * Translates an auth change of the source to the destination's key names. `after` is the state that it leads to,
- * renamed already. undefined = the change is about keys that have no name at the destination.
+ * Translates an auth change to the destination's key names. `after` is the resulting state, already
+ * renamed. Returns undefined if the change concerns only keys that have no name at the destination.
  */
 export function renamedMutation(
   mutation: AuthMutation,
@@ -29,14 +32,18 @@ export function renamedMutation(
   const { key, rangeEnd } = isGrant ? mutation.permission : mutation;
   const range = filter.mapRange(key, rangeEnd);
   if (range === undefined) return undefined;
-  // Several permissions of the source may map to one at the destination, which stays until the last of them goes.
+  // Several source permissions may map to one at the destination, which stays until the last of
+  // them is revoked.
   const permission = after.roles.get(name)?.permissions.find(held => isSameRange(held, range));
   return permission === undefined
     ? { kind: 'role-revoke-permission', name, ...range }
     : { kind: 'role-grant-permission', name, permission };
 }
 
-/** Renames permissions, and merges those that map to the same range into one with all their rights. */
+/**
+ * Renames permissions, and merges those that map to the same range into one with their combined
+ * access.
+ */
 function renamedPermissions(permissions: readonly Permission[], filter: KeyFilter): Permission[] {
   const renamed: Permission[] = [];
   for (const { permType, key, rangeEnd } of permissions) {

@@ -14,14 +14,16 @@ const READ_BYTES = 256 * 1024;
 
 export interface RaftStepsOptions {
   readonly log: SegmentedLog;
-  /** The state after the entry before the one that is being decided. */
+  /** The state just before the entry being decided. */
   readonly state: State;
-  /** Returns the profile by which the members have applied the next entry. */
+  /** Returns the profile that the source's members applied the next entry with. */
   readonly profile: () => SourceProfile;
   readonly settler: Settler;
 }
 
-/** The committed entries of a raft log, and what etcd did with each of them. */
+/**
+ * Reads committed entries from the raft log and works out the effect that each had at the source.
+ */
 export class RaftSteps implements Steps<Entry> {
   readonly #options: RaftStepsOptions;
   readonly #entries: ReadAhead;
@@ -34,11 +36,13 @@ export class RaftSteps implements Steps<Entry> {
   async read(from: number, to: number): Promise<readonly Entry[]> {
     const { base } = this.#options.log;
     if (from > base.index) return await this.#entries.read(from, to);
-    const text = `the state is at entry ${from - 1}, the log begins behind ${base.index}`;
+    const text = `the local state is at entry ${from - 1}, but the local log starts after entry ${base.index}`;
     throw new SyncerError('STATE_BEHIND_CHECKPOINT', text);
   }
 
-  /** Returns a promise when the entry needs very many keys read, or is ambiguous and goes to the settler. */
+  /**
+   * Synchronous unless the entry needs many keys read, or is ambiguous and goes to the resolver.
+   */
   decide(entry: Entry): Applied | Promise<Applied> {
     const { state, profile, settler } = this.#options;
     const applying = applyInTurns(entry, state, settler.profileOf(entry, profile()));
@@ -55,9 +59,10 @@ export class RaftSteps implements Steps<Entry> {
 }
 
 /**
- * Decides what an entry did (`applyEntry`), synchronously for nearly every entry. Returns a promise when the entry
- * deletes so many keys that reading them would hold up the event loop: they are then read over several turns first. The
- * state must not advance until the promise has settled.
+ * Computes an entry's effect with `applyEntry`, synchronously for almost every entry. If the entry
+ * deletes so many keys that reading them would block the event loop, they are first read over
+ * several turns and a promise is returned. The caller must not advance the state until that promise
+ * settles.
  */
 export function applyInTurns(
   entry: Entry,

@@ -11,7 +11,10 @@ const POLL_MS = 20;
 /** How long to wait for a member that has not applied the entry yet. */
 const BEHIND_MS = 5_000;
 
-/** The member of the source whose word counts for ambiguous entries, asked through its client URL. */
+/**
+ * Client for the member named by --reference-member, whose result wins when members may have
+ * applied an entry differently.
+ */
 export class ReferenceMember {
   readonly #client: Pick<EtcdClient, 'range' | 'status'>;
 
@@ -19,20 +22,22 @@ export class ReferenceMember {
     this.#client = client;
   }
 
-  /** Waits until the member has applied the entry. Errors: those of the client, SOURCE_REFUSED on timeout. */
+  /** Waits until the member has applied the entry. Throws SOURCE_REFUSED on timeout. */
   async hasApplied(index: number): Promise<void> {
     const deadline = performance.now() + BEHIND_MS;
     for (;;) {
       const applied = toNumber((await this.#client.status()).raftAppliedIndex);
       if (applied >= index) return;
       if (performance.now() > deadline) {
-        throw new SyncerError('SOURCE_REFUSED', `it has applied entries up to ${applied} only`);
+        throw new SyncerError('SOURCE_REFUSED', `the reference member has only applied entries up to ${applied}`);
       }
       await sleep(POLL_MS);
     }
   }
 
-  /** Reads the keys at a revision from this member alone, without the quorum. Errors: those of the client. */
+  /**
+   * Reads the keys at a revision. The reads are serializable, so they reflect this member alone.
+   */
   async at(revision: number, keys: readonly ByteString[]): Promise<Observed> {
     try {
       const records = await Promise.all(keys.map(key => this.#record(key, revision)));

@@ -10,9 +10,15 @@ import type { Entry } from '../../../etcd/wire/types.ts';
 import type { SettledReadings } from '../../../storage/data-dir/resolved-entries.ts';
 import type { ReferenceMember } from './reference-member.ts';
 
-/** How long a member that could not be asked is left alone, so that later entries do not wait for it in vain. */
+/**
+ * How long to skip the reference member after a failed request, so that later entries do not each
+ * wait for it.
+ */
 const PAUSE_MS = 30_000;
-/** Length limit of an entry's description, which may list thousands of operations. */
+/**
+ * Maximum length of an entry's description in a log line. An entry may hold thousands of
+ * operations.
+ */
 const MAX_TEXT = 2_000;
 
 interface SettlerOptions {
@@ -23,7 +29,9 @@ interface SettlerOptions {
 }
 
 /**
- * Decides ambiguous entries as the reference member did; an undecided one is reported and keeps its default reading.
+ * Settles ambiguous entries: those with several readings, because the source's members may have
+ * applied them differently. The reference member's reading wins. If it cannot be determined, the
+ * entry is reported and keeps its default reading.
  */
 export class Settler {
   readonly #options: SettlerOptions;
@@ -34,8 +42,9 @@ export class Settler {
   }
 
   /**
-   * Returns the profile to apply an entry with. If a reading was settled for it, before a restart or by the replica that
-   * writes, only that reading counts, whatever the members run by now; otherwise `profile` is returned.
+   * Returns the profile to apply an entry with. A reading that was already settled, before a
+   * restart or by the active instance, is final regardless of the versions that the members run
+   * now. Otherwise returns `profile`.
    */
   profileOf({ index, term }: Entry, profile: SourceProfile): SourceProfile {
     const reading = this.#options.settled.of(index, term);
@@ -43,10 +52,11 @@ export class Settler {
   }
 
   /**
-   * Returns the entry as the reference member has applied it; failing that, reports it and returns `applied`. If there is
-   * a reference member, the reading is stored durably in both cases, so a replay gets it without asking again.
+   * Returns the entry's effect on the reference member. If that is unknown, logs ENTRY_AMBIGUOUS
+   * and returns `applied`. Whenever a reference member is configured, the chosen reading is stored
+   * durably so that a replay does not ask again.
    *
-   * @param durable entries up to it are never applied again. Errors: DATA_DIR.
+   * @param durable index up to which entries are never replayed
    */
   async settle(
     entry: Entry,
@@ -68,7 +78,7 @@ export class Settler {
     }
     const { reading } = answer;
     await settled.keep({ index, term, reading }, durable);
-    logger.info({ ...facts, reading }, 'an ambiguous entry is settled by the reference member');
+    logger.info({ ...facts, reading }, 'settled an ambiguous entry using the reference member');
     return answer.applied;
   }
 
@@ -78,27 +88,31 @@ export class Settler {
     const reference = why === '' ? {} : { reference: why };
     this.#options.logger.warn(
       { code: 'ENTRY_AMBIGUOUS', ...facts, readings, taken, ...reference },
-      'members may disagree on an entry',
+      'source members may have applied an entry differently',
     );
   }
 
-  /** Returns the reference member's reading, or the reason why there is none: '' when no such member is configured. */
+  /**
+   * Returns the reference member's reading, or the reason why there is none. The reason is '' if no
+   * reference member is configured.
+   */
   async #ask(entry: Entry, applied: Applied, before: StateReader): Promise<Alternative | string> {
     const { reference } = this.#options;
     if (reference === undefined) return '';
     const keys = keysToAsk(applied);
-    if (keys.length === 0) return 'the entry changes no keys by any reading';
-    if (performance.now() < this.#pausedUntilMs) return 'not asked: it did not answer just now';
+    if (keys.length === 0) return 'the entry changes no keys under any reading';
+    if (performance.now() < this.#pausedUntilMs) return 'not queried, because a recent request failed';
     try {
       await reference.hasApplied(entry.index);
       const { revision } = before;
       if (!agreesBefore(await reference.at(revision, keys), before)) {
-        return `its keys at revision ${revision} are not ours: it has departed before`;
+        return `its keys at revision ${revision} differ from the local state, so it diverged before this entry`;
       }
       const found = readingOf(applied, await reference.at(revision + 1, keys), before);
-      return found ?? 'what it holds does not tell';
+      return found ?? 'its keys do not identify a reading';
     } catch (error) {
-      // "Compacted" is an answer, so no pause: the member may still have the revisions of the next entry.
+      // A compaction error shows that the member is up, and it may still have the next entry's
+      // revisions, so do not pause.
       const isCompacted = isEtcdError(error, 'required revision has been compacted');
       if (!isCompacted) this.#pausedUntilMs = performance.now() + PAUSE_MS;
       return `${toSyncerError(error).code}: ${errorText(error)}`;

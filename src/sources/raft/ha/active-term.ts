@@ -16,24 +16,33 @@ import { handOverSeat, noteCaughtUp, noteSeatPromoted, takeReplicaSeat } from '.
 interface SharedSeatOptions {
   readonly source: SourceAccess;
   readonly storage: Storage;
-  /** The seat on which the source's leader counts on entries that our log lacks. */
+  /**
+   * A learner that cannot be resumed, because the leader expects it to have entries that the local
+   * log lacks.
+   */
   readonly lostSeat: bigint | undefined;
-  /** True when a promotion waits for the seat: without one it takes the source for dead. */
+  /**
+   * True if a promotion is waiting for the learner. Without one, the promotion would treat the
+   * source as dead.
+   */
   readonly isHurried: boolean;
   readonly signal: AbortSignal;
   readonly onRetry: (error: SyncerError) => void;
-  /** Called before another learner is added to the source. Rejects when a seat would be of no use. */
+  /**
+   * Called before a new learner is added to the source. Rejects if replication could not start
+   * anyway.
+   */
   readonly ready: (clusterId: bigint) => Promise<void>;
 }
 
-/** Manages the seat that all replicas share in the source, during one term of leadership. */
+/** Manages the learner that all --ha instances share, for one term as the active instance. */
 export class SeatLead {
   readonly leadership: Leadership;
   readonly signal: AbortSignal;
   readonly clusterId: bigint;
   readonly #context: Context;
   readonly #options: Term<Storage>;
-  /** Aborted when the seat record is ours to write no longer. */
+  /** Aborted once this instance may no longer write the learner record. */
   readonly #handedOver = new AbortController();
   #storage: Storage | undefined;
 
@@ -46,41 +55,47 @@ export class SeatLead {
     this.clusterId = options.clusterId;
   }
 
-  /** Hands out the standby's storage once, for the first seat of the term. The caller must close it. */
+  /**
+   * Returns the storage that the instance kept while it was passive, on the first call only. The
+   * caller must close it.
+   */
   takeStorage(): Storage | undefined {
     const storage = this.#storage;
     this.#storage = undefined;
     return storage;
   }
 
-  /** True when this much silence means that the instance has lost the source. */
+  /** Returns true if this long without contact means that the instance has lost the source. */
   isDeaf(silentMs: number | undefined): boolean {
     return this.#options.instance.isDeaf(silentMs);
   }
 
-  /** Resigns from leadership; call when nothing is written any more and the seat is handed over. */
+  /**
+   * Steps down as the active instance. Call after all writes have stopped and the learner is handed
+   * over.
+   */
   async resign(): Promise<void> {
     await this.#options.resign();
   }
 
-  /** Ends the term: closes the storage if nobody has taken it. */
+  /** Ends the term, closing the storage if `takeStorage` was never called. */
   async close(): Promise<void> {
     const storage = this.takeStorage();
     if (storage !== undefined) await closeStorage(storage);
   }
 
-  /** Errors: as of takeReplicaSeat, DATA_DIR; unreachable is retried. */
+  /** Resumes or replaces the shared learner, retrying while the source is unreachable. */
   async takeSeat({ source, storage, ...given }: SharedSeatOptions): Promise<Seat> {
     const { config, logger } = this.#context;
     const { clusterId } = this;
     const { client } = source;
     if (client === undefined) {
-      throw new SyncerError('CONFIG_INVALID', 'name the source with --source-endpoints');
+      throw new SyncerError('CONFIG_INVALID', '--source-endpoints is required with --ha');
     }
     const { log, state } = storage;
     const knownPeers = [...state.membership.members.values()].flatMap(member => member.peerUrls);
-    // Wait only once: if an attempt fails after the wait, we must stand back, as another replica may reach the source
-    // better.
+    // Back off only once. If an attempt fails after the wait, this instance must step down, because
+    // another one may have a better connection to the source.
     let hasWaited = false;
     const onWait = (delayMs: number): void => {
       hasWaited = true;
@@ -108,7 +123,7 @@ export class SeatLead {
     const seat = await retry(attempt, {
       logger,
       signal: given.signal,
-      what: 'take the seat of the replicas',
+      what: 'acquire the shared learner',
       maxDelayMs: 2_000,
       onRetry: given.onRetry,
     });
@@ -118,22 +133,27 @@ export class SeatLead {
     return seat;
   }
 
-  /** Somebody has made a voter of the seat: no replica takes another by itself. Errors: as of takeReplicaSeat. */
+  /**
+   * Records that the learner was promoted to voter, so that no instance adds another automatically.
+   */
   async notePromoted(memberId: bigint): Promise<void> {
     await noteSeatPromoted(this.#record, memberId);
   }
 
-  /** Records that we have caught up, so that the next seat is not delayed. */
+  /** Records that the learner has caught up, which resets the backoff for adding the next one. */
   caughtUp(): void {
     const { logger } = this.#context;
     const signal = AbortSignal.any([this.signal, this.#handedOver.signal]);
-    const what = 'note that we caught up';
+    const what = 'record that the learner caught up';
     retry(() => noteCaughtUp(this.#record), { logger, signal, what }).catch((error: unknown) => {
       if (!signal.aborted) logger.info({ reason: errorText(error) }, `could not ${what}`);
     });
   }
 
-  /** Hands the seat over; call when we acknowledge no more and all is durable. A failure only costs a new seat. */
+  /**
+   * Hands the learner over to the next active instance. Call once acknowledgements have stopped and
+   * the log is durable. If this fails, the next instance just adds a new learner.
+   */
   async handOver(seat: Seat, { log }: Storage): Promise<void> {
     const { logger } = this.#context;
     this.#handedOver.abort();
@@ -142,7 +162,7 @@ export class SeatLead {
     try {
       await handOverSeat(this.#record, seat.memberId, left);
     } catch (error) {
-      logger.info({ reason: errorText(error) }, 'could not hand over the seat');
+      logger.info({ reason: errorText(error) }, 'could not hand over the learner');
     }
   }
 
@@ -157,7 +177,10 @@ export class SeatLead {
   }
 }
 
-/** A vote that the seat has given binds whoever has the seat. */
+/**
+ * Adopts the previous instance's term and vote: a vote binds the member, whichever instance runs
+ * it.
+ */
 async function adopt(log: SegmentedLog, { hardTerm, vote }: HandOver): Promise<void> {
   const { hardState } = log;
   if (hardTerm < hardState.term) return;

@@ -6,17 +6,21 @@ import type { RunningSyncer } from '../../../server/admin-client.ts';
 import { broken, FeedDecoder } from './feed-frames.ts';
 import { LOG_PATH, STATE_PATH } from './log-feed.ts';
 
-/** The writer copies its state to its own disk first, and sends empty parts meanwhile. */
+/**
+ * The active instance first copies its state to its own disk, and sends empty parts in the
+ * meantime.
+ */
 const COPY_TIMEOUT_MS = 120_000;
 /**
- * Bytes of a copy that are flushed to disk at a time. With one flush at the end, the writer would have dropped the log
- * after the copy by then (`INSTALL_MS`); with large flushes, it would take us for stuck (`STUCK_MS`).
+ * A state copy is fsynced in chunks of this size. A single fsync at the end could outlast the time
+ * for which the active instance keeps the log after the copy (`INSTALL_MS`). Large fsyncs would
+ * make it drop this instance as stuck (`STUCK_MS`).
  */
 const FLUSH_BYTES = 16 * 1024 ** 2;
 
 /**
- * The writer's log behind `from`, as frames. Errors: those of RunningSyncer.stream, STANDBY_COLD in place of fatal ones;
- * STATUS_UNREACHABLE when it breaks off.
+ * Opens a stream of frames with the active instance's log after `from`. Fatal errors become
+ * STANDBY_COLD. The stream throws STATUS_UNREACHABLE if it is interrupted.
  */
 export async function openLog(
   writer: RunningSyncer,
@@ -25,22 +29,22 @@ export async function openLog(
   signal: AbortSignal,
 ): Promise<AsyncIterable<Buffer>> {
   const path = `${LOG_PATH}?from=${from.index}&term=${from.term}`;
-  const stream = await withoutFatalErrors("the writer's log", () =>
+  const stream = await withoutFatalErrors("the active instance's log", () =>
     writer.stream({ path, asOperator: true, timeoutMs, signal }),
   );
   return chunksOf(stream, writer.url);
 }
 
 /**
- * Writes a copy of the writer's state to `dir`, which must not be there. Errors: those of RunningSyncer.stream,
- * STATUS_UNREACHABLE when it breaks off, STANDBY_COLD in place of fatal ones.
+ * Downloads a copy of the active instance's state into `dir`, which must not exist. Fatal errors
+ * become STANDBY_COLD. Throws STATUS_UNREACHABLE if the stream is interrupted.
  */
 export async function receiveState(
   writer: RunningSyncer,
   dir: string,
   signal: AbortSignal,
 ): Promise<void> {
-  await withoutFatalErrors(`a copy of the writer's state to ${dir}`, async () => {
+  await withoutFatalErrors(`a copy of the active instance's state into ${dir}`, async () => {
     const stream = await writer.stream({
       path: STATE_PATH,
       asOperator: true,
@@ -52,8 +56,8 @@ export async function receiveState(
 }
 
 /**
- * An error of the writer, or a lack of room for its state, must not end this standby, which can still take over. Errors:
- * STANDBY_COLD in place of fatal ones.
+ * Runs `load`, converting fatal errors to STANDBY_COLD. An error at the active instance, or a lack
+ * of disk space for its state, must not stop a passive instance, which can still take over.
  */
 export async function withoutFatalErrors<T>(what: string, take: () => Promise<T>): Promise<T> {
   try {
@@ -61,23 +65,25 @@ export async function withoutFatalErrors<T>(what: string, take: () => Promise<T>
   } catch (error) {
     const { code, message } = toSyncerError(error);
     if (!isFatal(code)) throw error;
-    const text = `could not take ${what}: ${message}`;
+    const text = `could not load ${what}: ${message}`;
     throw new SyncerError('STANDBY_COLD', text, {}, { cause: error });
   }
 }
 
-/** True when a standby can't go on after this error: its own log or state is at fault, or the source's entries are. */
+/**
+ * Returns true if a passive instance cannot continue after this error, because its own log or
+ * state, or the source's entries, are at fault.
+ */
 export function isFatal(code: ErrorCode): boolean {
   const { about, effect } = ERROR_CODES[code];
   return effect === 'stops' && (about === 'local' || isOfSource(code));
 }
 
-/** Errors: STATUS_UNREACHABLE when it breaks off. */
 async function* chunksOf(stream: AsyncIterable<unknown>, url: string): AsyncGenerator<Buffer> {
   try {
     for await (const chunk of stream) yield chunk as Buffer;
   } catch (error) {
-    const text = `${url}: the stream broke off: ${errorText(error)}`;
+    const text = `${url}: the stream was interrupted: ${errorText(error)}`;
     throw new SyncerError('STATUS_UNREACHABLE', text, {}, { cause: error });
   }
 }
@@ -95,7 +101,7 @@ async function writeParts(stream: AsyncIterable<Buffer>, dir: string): Promise<v
           await file.writeFile(frame.bytes);
           unflushed += frame.bytes.length;
         } else if (frame.kind === 'end') isWhole = true;
-        else throw broken(`${frame.kind} among the parts of a file`);
+        else throw broken(`unexpected ${frame.kind} frame in a state copy`);
       }
       if (unflushed < FLUSH_BYTES) continue;
       await file.datasync();
@@ -105,5 +111,5 @@ async function writeParts(stream: AsyncIterable<Buffer>, dir: string): Promise<v
   } finally {
     await file.close();
   }
-  if (!isWhole) throw broken('a file that is cut off');
+  if (!isWhole) throw broken('truncated state copy');
 }

@@ -7,42 +7,44 @@ import type { VersionEra } from '../../../storage/data-dir/known-versions.ts';
 import type { SettledEntries } from '../../../storage/data-dir/resolved-entries.ts';
 
 /*
- * The frames that a writer sends to its standbys, integers big-endian:
+ * Wire format of the feed from the active instance to passive instances. Integers are big-endian.
  *
- *   frame   u32 payload length, u32 CRC-32 of all that follows in the frame, u8 type, payload
+ *   frame   u32 payload length, u32 CRC-32 of the rest of the frame, u8 type, payload
  *
- *   1 entries     of the log, consecutive: { u48 index, u48 term, u8 type, u32 length, data }*
+ *   1 entries     consecutive log entries: { u48 index, u48 term, u8 type, u32 length, data }*
  *   2 positions   JSON, see FeedPositions
- *   3 part        bytes of a file
- *   4 end         nothing follows: all was sent
+ *   3 part        a chunk of a file
+ *   4 end         no payload; the stream is complete
  */
 
 const HEADER_BYTES = 9;
 const ENTRY_HEADER_BYTES = 17;
-/** Size limit of a payload, equal to that of a record of the log. */
+/** Maximum payload size, the same as for a log record. */
 const MAX_PAYLOAD_BYTES = 512 * 1024 * 1024;
 const FrameType = { Entries: 1, Positions: 2, Part: 3, End: 4 } as const;
 
-/** Where the writer stands. */
+/** The active instance's progress. Sent as JSON, so the field names are part of the wire format. */
 export interface FeedPositions {
   readonly commit: number;
   readonly confirmed: number;
   /** Index of the last checkpoint that the destination has confirmed. */
   readonly checkpoint: number;
-  /** raft's term. */
+  /** The raft term. */
   readonly term: number;
-  /** The versions that the source's members run, and how many vote: how entries are applied depends on both. */
+  /** The members' etcd versions and the number of voters. Both affect how entries are applied. */
   readonly versions: readonly string[];
   readonly voters: number;
-  /** The versions that they ran before, oldest first; writers of an earlier etcd-syncer leave it out. */
+  /** The members' previous versions, oldest first. Older etcd-syncer releases omit this field. */
   readonly eras?: readonly VersionEra[];
-  /** The writer does not hear the source. */
+  /** True if the active instance has lost contact with the source. */
   readonly isDeaf?: boolean;
-  /** AskedStand.levelSeconds of the writer. */
+  /** Seconds since the active instance was last caught up with the source, in steps of ten. */
   readonly levelSeconds?: number | undefined;
-  /** Changes of users and roles that are held; left out when unchanged. */
+  /** User and role changes that are on hold. Omitted when unchanged. */
   readonly held?: readonly HeldItem[];
-  /** The settled readings of ambiguous entries, at least up to `confirmed`; left out when unchanged. */
+  /**
+   * The settled readings of ambiguous entries, at least up to `confirmed`. Omitted when unchanged.
+   */
   readonly settled?: SettledEntries;
 }
 
@@ -93,14 +95,18 @@ function seal(frame: Buffer, type: number): Buffer {
   return frame;
 }
 
-/** Cuts a stream into frames. */
+/** Splits a byte stream into frames. */
 export class FeedDecoder {
   #chunks: Buffer[] = [];
   #bytes = 0;
-  /** Bytes of the frame that is being gathered; those of a header, until its length is known. */
+  /**
+   * Size of the frame being assembled, or of a header while the frame's length is still unknown.
+   */
   #needed = HEADER_BYTES;
 
-  /** The frames that are complete with this chunk. Errors: STANDBY_STREAM. */
+  /**
+   * Returns the frames that this chunk completes. Throws STANDBY_STREAM if the stream is corrupt.
+   */
   push(chunk: Buffer): FeedFrame[] {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
@@ -108,7 +114,7 @@ export class FeedDecoder {
     while (this.#bytes >= this.#needed) {
       const bytes = this.#gathered();
       const length = bytes.readUInt32BE(0);
-      if (length > MAX_PAYLOAD_BYTES) throw broken(`a frame of ${length} bytes`);
+      if (length > MAX_PAYLOAD_BYTES) throw broken(`oversized frame of ${length} bytes`);
       this.#needed = HEADER_BYTES + length;
       if (bytes.length < this.#needed) break;
       frames.push(decode(bytes.subarray(0, this.#needed)));
@@ -129,7 +135,7 @@ export class FeedDecoder {
 }
 
 function decode(frame: Buffer): FeedFrame {
-  if (crc32(frame.subarray(8)) !== frame.readUInt32BE(4)) throw broken('a wrong checksum');
+  if (crc32(frame.subarray(8)) !== frame.readUInt32BE(4)) throw broken('checksum mismatch');
   const payload = frame.subarray(HEADER_BYTES);
   switch (frame.readUInt8(8)) {
     case FrameType.Entries:
@@ -141,16 +147,16 @@ function decode(frame: Buffer): FeedFrame {
     case FrameType.End:
       return { kind: 'end' };
     default:
-      throw broken(`a frame of type ${frame.readUInt8(8)}`);
+      throw broken(`unknown frame type ${frame.readUInt8(8)}`);
   }
 }
 
 function decodeEntries(payload: Buffer): Entry[] {
   const entries: Entry[] = [];
   for (let at = 0; at < payload.length; ) {
-    if (payload.length - at < ENTRY_HEADER_BYTES) throw broken('an entry that is cut off');
+    if (payload.length - at < ENTRY_HEADER_BYTES) throw broken('truncated entry');
     const end = at + ENTRY_HEADER_BYTES + payload.readUInt32BE(at + 13);
-    if (end > payload.length) throw broken('an entry that is cut off');
+    if (end > payload.length) throw broken('truncated entry');
     entries.push({
       type: payload.readUInt8(at + 12),
       term: uint48At(payload, at + 6),
@@ -167,21 +173,20 @@ function decodePositions(payload: Buffer): FeedPositions {
   try {
     json = JSON.parse(payload.toString('utf8'));
   } catch {
-    throw broken('positions that are not JSON');
+    throw broken('positions frame is not valid JSON');
   }
   const fields = (typeof json === 'object' && json !== null ? json : {}) as FeedPositions;
   const { commit, confirmed, checkpoint, term, voters, versions } = fields;
   const numbers = [commit, confirmed, checkpoint, term, voters];
   if (!numbers.every(value => Number.isSafeInteger(value) && value >= 0)) {
-    throw broken('positions without a number');
+    throw broken('positions frame has a missing or invalid number');
   }
   if (!Array.isArray(versions) || !versions.every(version => typeof version === 'string')) {
-    throw broken('positions without versions');
+    throw broken('positions frame has no valid list of versions');
   }
   return fields;
 }
 
-/** The error for a stream whose bytes can't be what the writer sent. */
 export function broken(what: string): SyncerError {
-  return new SyncerError('STANDBY_STREAM', `the stream of the writer holds ${what}`);
+  return new SyncerError('STANDBY_STREAM', `corrupt stream from the active instance: ${what}`);
 }

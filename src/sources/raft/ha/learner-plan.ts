@@ -3,28 +3,37 @@ import type { Member } from '../../../base/model/changes.ts';
 import type { SeatRecord } from '../../../mirror/ha/learner-record.ts';
 import { hasUrl } from '../source-members.ts';
 
-/** The facts from which a replica that begins to lead chooses its seat. */
+/** What a newly active instance needs to know to choose its learner. */
 export interface SeatFacts {
   readonly record: SeatRecord | undefined;
   /** All members of the source. */
   readonly members: readonly Member[];
   readonly replicaId: string;
-  /** Our own peer URLs. */
+  /** This instance's peer URLs. */
   readonly peerUrls: readonly string[];
-  /** True when our log holds this entry. */
+  /** Returns true if the local log contains this entry. */
   readonly holds: (index: number, term: number) => boolean;
-  /** The seat on which the source's leader counts on entries that our log lacks. */
+  /**
+   * A learner that cannot be resumed, because the leader expects it to have entries that the local
+   * log lacks.
+   */
   readonly lostSeat: bigint | undefined;
 }
 
 interface SeatPlan {
-  /** The seat to go on with; undefined = a new one. */
+  /** The learner to resume, or undefined to add a new one. */
   readonly keep: bigint | undefined;
-  /** Learners that were seats of our replicas. */
+  /** Learners left behind by instances of this pair. */
   readonly remove: readonly bigint[];
-  /** A seat that was promoted and has removed itself: after that only an operator may add another. */
+  /**
+   * A learner that was promoted to voter and removed itself. After that, only an operator may add
+   * another.
+   */
   readonly promoted: bigint | undefined;
-  /** Delay before a new seat is added, in milliseconds: fruitless seats must not come and go all the time. */
+  /**
+   * Backoff before adding a new learner, so that learners that never catch up do not churn the
+   * source's membership.
+   */
   readonly delayMs: number;
 }
 
@@ -32,11 +41,13 @@ const FIRST_DELAY_MS = 1_000;
 const MAX_DELAY_MS = 60_000;
 
 /**
- * Which seat of the source a new leader takes. A seat is resumed only by whoever holds all that was
- * acknowledged on it: a leader of 3.6 and later never sends that again. Members are removed only when they
- * are learners with a peer URL of our replicas and no other.
+ * Decides which learner a newly active instance uses. An instance may resume a learner only if it
+ * has every entry that the learner acknowledged, because leaders from etcd 3.6 on never resend
+ * those. A member is removed only if it is a learner and all its peer URLs belong to this pair's
+ * instances.
  *
- * Errors: those of refuseServer; SEAT_PROMOTED when a seat of another replica is a voter: removing it is for people to decide.
+ * Throws SEAT_PROMOTED if another instance's learner is now a voter: removing a voter is the
+ * operator's decision.
  */
 export function planSeat(facts: SeatFacts): SeatPlan {
   const { record, members, peerUrls } = facts;
@@ -53,37 +64,41 @@ export function planSeat(facts: SeatFacts): SeatPlan {
   if (voter !== undefined) {
     const id = voter.id.toString(16);
     const command = `etcdctl member remove ${id}`;
-    // A source of one member commits nothing without its second voter, the removal included.
-    const start = `start the replica at ${voter.peerUrls.join(', ')} again with its data directory`;
-    const text = `the seat ${id} of another replica was promoted, and nobody votes for it: ${start}; or, if the source has a leader, run: ${command}`;
+    // A source that had one member cannot commit anything without its second voter, not even that
+    // voter's removal.
+    const start = `restart the instance at ${voter.peerUrls.join(', ')} with its data directory`;
+    const text = `learner ${id} of another instance was promoted to voter, and no process is voting for it: ${start}; or, if the source has a leader, run: ${command}`;
     throw new SyncerError('SEAT_PROMOTED', text, { command });
   }
   const fruitless = keep === undefined ? (record?.fruitless ?? 0) : 0;
   const delayMs =
     fruitless === 0 ? 0 : Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** (fruitless - 1));
-  // If a learner of ours exists, an operator has added it on purpose after the promoted one.
+  // If a learner with one of the pair's URLs exists, an operator added it deliberately after the
+  // promoted one.
   const promoted = ours.length === 0 ? record?.promoted : undefined;
   return { keep: keep?.id, remove: others.map(({ id }) => id), promoted, delayMs };
 }
 
-/** True when our log holds all that was ever acknowledged on the seat. */
+/** Returns true if the local log has every entry that this learner ever acknowledged. */
 function mayGoOn(memberId: bigint, facts: SeatFacts): boolean {
   const { record, replicaId, holds, lostSeat } = facts;
   if (memberId === lostSeat) return false;
-  // No replica has recorded using this seat: it was added by hand for us, or dates from running a single replica.
+  // No instance has recorded using this learner: it was added manually, or dates from running a
+  // single instance.
   if (record === undefined || record.memberId !== memberId) return true;
   if (record.replicaId === replicaId) return true;
   return record.handOver !== undefined && holds(record.handOver.index, record.handOver.term);
 }
 
 /**
- * Refuses a member with client URLs: it is an etcd server, since our seats never have any. Taking it for a seat would
- * mean speaking in its name, and having it removed as a promoted seat. Errors: CONFIG_INVALID.
+ * Throws CONFIG_INVALID for a member with client URLs. etcd-syncer's learner never has any, so such
+ * a member is a real etcd server. Mistaking it for the learner would impersonate it, and then
+ * remove it as a promoted learner.
  */
 export function refuseServer({ id, peerUrls, clientUrls }: Member): void {
   if (clientUrls.length === 0) return;
   throw new SyncerError(
     'CONFIG_INVALID',
-    `${peerUrls.join(', ')} is member ${id.toString(16)}, an etcd server: name an address of this host's own with --initial-advertise-peer-urls`,
+    `${peerUrls.join(', ')} belongs to member ${id.toString(16)}, which is an etcd server: set --initial-advertise-peer-urls to an address of this host`,
   );
 }

@@ -24,15 +24,18 @@ export const STATE_PATH = '/ha/state';
 
 const READ_BYTES = 512 * 1024;
 const PART_BYTES = 1024 * 1024;
-/** Positions are sent no more often than this, and at least every BEAT_MS. */
+/** Positions are sent at most this often, and at least every HEARTBEAT_MS. */
 const POSITIONS_MS = 50;
 const BEAT_MS = 500;
-/** A standby that takes nothing for so long is given up. */
+/** A passive instance that reads nothing for this long is disconnected. */
 const STUCK_MS = 10_000;
-/** How long standbys get to receive the rest of the log when we stop. */
+/** How long passive instances have to receive the rest of the log at shutdown. */
 const FINISH_MS = 2_000;
 const MAX_STANDBYS = 16;
-/** How long the log after a copy of the state is kept, while the standby writes the copy to its disk. */
+/**
+ * How long the entries after a state copy are retained while the passive instance installs the
+ * copy.
+ */
 const INSTALL_MS = 60_000;
 
 interface LogFeedOptions {
@@ -43,7 +46,7 @@ interface LogFeedOptions {
   readonly logger: Logger;
 }
 
-/** A standby that is being fed. */
+/** A connected passive instance. */
 interface Follower {
   next: number;
   wake: () => void;
@@ -51,13 +54,14 @@ interface Follower {
 }
 
 /**
- * The writer's side of warm standbys: sends each the log from where it stands, committed entries first and,
- * when we end, all that we acknowledged; and a copy of the state to one whose entries are gone here.
+ * Runs in the active instance and keeps passive instances warm. It streams committed entries to
+ * each from its own position and, at shutdown, every entry that was acknowledged. An instance that
+ * needs entries that were already trimmed gets a copy of the state instead.
  */
 export class LogFeed {
   readonly #options: LogFeedOptions;
   readonly #followers = new Set<Follower>();
-  /** The indexes of the copies of the state that are being sent or installed. */
+  /** Indexes of the state copies that are being sent or installed. */
   readonly #copies = new Set<{ readonly index: number }>();
   #isCopying = false;
   #isEnding = false;
@@ -70,7 +74,7 @@ export class LogFeed {
     return this.#followers.size;
   }
 
-  /** Entries up to here are wanted by no standby any more. */
+  /** No passive instance needs the entries up to this index. */
   get unneededUpTo(): number {
     let least = Number.POSITIVE_INFINITY;
     for (const { index } of this.#copies) least = Math.min(least, index);
@@ -78,12 +82,15 @@ export class LogFeed {
     return least;
   }
 
-  /** Entries were committed or confirmed. */
+  /** Call when entries have been committed or confirmed. */
   notify(): void {
     for (const { wake } of this.#followers) wake();
   }
 
-  /** Gives all standbys the rest of the log, which must not grow any more, and ends their streams. */
+  /**
+   * Sends the rest of the log to all passive instances and ends their streams. The log must have
+   * stopped growing.
+   */
   async finish(): Promise<void> {
     this.#isEnding = true;
     this.notify();
@@ -92,9 +99,9 @@ export class LogFeed {
   }
 
   /**
-   * Streams the log behind the position in the query, until the standby or we end.
-   * Errors: STANDBY_BEHIND when entries are gone here that the standby lacks, STANDBY_EARLY when we lack some
-   * that it has.
+   * Streams the log after the position in the query until either side stops. Throws STANDBY_BEHIND
+   * if the passive instance needs entries that were trimmed, and STANDBY_EARLY if it is ahead of
+   * this instance or cannot be served right now.
    */
   async sendLog(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { log, logger } = this.#options;
@@ -102,10 +109,10 @@ export class LogFeed {
     const [from, term] = [natural(query.get('from')), natural(query.get('term'))];
     const { commit } = this.#options.positions();
     if (this.#isEnding || this.#followers.size >= MAX_STANDBYS || from > commit) {
-      throw new SyncerError('STANDBY_EARLY', `the writer stands at entry ${commit}`);
+      throw new SyncerError('STANDBY_EARLY', `the active instance, at entry ${commit}, cannot send its log right now`);
     }
     if (from < log.base.index || log.termAt(from) !== term) {
-      const text = `the writer's log begins behind entry ${log.base.index}, or has another ${from}`;
+      const text = `the active instance's log starts after entry ${log.base.index}, or has a different term at entry ${from}`;
       throw new SyncerError('STANDBY_BEHIND', text);
     }
     let end: () => void = () => undefined;
@@ -117,12 +124,12 @@ export class LogFeed {
       }),
     };
     this.#followers.add(follower);
-    logger.info({ index: from, address: request.socket.remoteAddress }, 'a standby follows');
+    logger.info({ index: from, address: request.socket.remoteAddress }, 'passive instance connected');
     try {
       begin(response);
       await this.#feed(follower, response);
     } catch (error) {
-      logger.info({ reason: errorText(error) }, 'a standby follows no more');
+      logger.info({ reason: errorText(error) }, 'passive instance disconnected');
       response.destroy();
     } finally {
       this.#followers.delete(follower);
@@ -131,15 +138,15 @@ export class LogFeed {
   }
 
   /**
-   * Streams the state as it is in the store. Errors: STANDBY_EARLY while the log does not begin where it is, or the disk
-   * has no room for a copy.
+   * Streams a copy of the state store. Throws STANDBY_EARLY if the log does not reach back to the
+   * state's index, or the disk has no space for a copy.
    */
   async sendState(_: IncomingMessage, response: ServerResponse): Promise<void> {
     const { state, log, dataDir, logger } = this.#options;
     await this.#requireRoom();
     const { index } = state.confirmed;
     if (this.#isCopying || this.#isEnding || log.base.index > index) {
-      throw new SyncerError('STANDBY_EARLY', 'the writer cannot copy its state just now');
+      throw new SyncerError('STANDBY_EARLY', 'the active instance cannot copy its state right now');
     }
     const dir = dataDir.stateCopy;
     const copy = { index };
@@ -151,7 +158,7 @@ export class LogFeed {
       const file = await this.#copyState(dir, response);
       await chmod(file, 0o600);
       const { size } = await stat(file);
-      logger.info({ index, bytes: size }, 'sending a copy of the state to a standby');
+      logger.info({ index, bytes: size }, 'sending a copy of the state to a passive instance');
       for await (const part of createReadStream(file, { highWaterMark: PART_BYTES })) {
         await this.#write(response, partFrame(part as Buffer));
       }
@@ -164,15 +171,14 @@ export class LogFeed {
     }
   }
 
-  /** Errors: STANDBY_EARLY. */
   async #requireRoom(): Promise<void> {
     const { state, dataDir } = this.#options;
     const lack = await lackOfRoom(dataDir.path, await state.copyBytes());
     if (lack === undefined) return;
-    throw new SyncerError('STANDBY_EARLY', `the writer has no room to copy its state: ${lack}`);
+    throw new SyncerError('STANDBY_EARLY', `the active instance lacks the disk space to copy its state: ${lack}`);
   }
 
-  /** Copies the state to `dir`. A large one takes minutes, so empty parts tell the standby that it is still coming. */
+  /** Copies the state to `dir`. That can take minutes, so empty parts are sent as keepalives. */
   async #copyState(dir: string, response: ServerResponse): Promise<string> {
     begin(response);
     const beat = setInterval(() => response.write(partFrame(Buffer.alloc(0))), BEAT_MS);
@@ -223,7 +229,7 @@ export class LogFeed {
   }
 
   async #write(response: ServerResponse, frame: Buffer): Promise<void> {
-    if (response.destroyed) throw new Error('it has gone');
+    if (response.destroyed) throw new Error('the connection was closed');
     if (response.write(frame)) return;
     const abort = new AbortController();
     const signal = withTimeout(abort.signal, STUCK_MS);
@@ -231,7 +237,7 @@ export class LogFeed {
       await Promise.race([
         once(response, 'drain', { signal }),
         once(response, 'close', { signal }).then(() => {
-          throw new Error('it has gone');
+          throw new Error('the connection was closed');
         }),
       ]);
     } finally {
@@ -240,7 +246,6 @@ export class LogFeed {
   }
 }
 
-/** Sends the headers of a response whose body consists of feed frames. */
 function begin(response: ServerResponse): void {
   response.writeHead(200, {
     'Content-Type': 'application/octet-stream',
@@ -262,14 +267,17 @@ async function woken(follower: Follower, ms: number): Promise<void> {
 
 function natural(text: string | null): number {
   if (text !== null && /^\d{1,15}$/.test(text)) return Number(text);
-  throw new SyncerError('HTTP_REQUEST', 'from and term must be numbers');
+  throw new SyncerError('HTTP_REQUEST', 'from and term must be non-negative integers');
 }
 
-/** The routes of the writer's feed; `feed` returns undefined while we do not write. */
+/**
+ * Returns the feed's HTTP routes. `feed` returns undefined while this instance is not the active
+ * one.
+ */
 export function feedRoutes(feed: () => LogFeed | undefined): readonly Route[] {
   const present = (): LogFeed => {
     const found = feed();
-    if (found === undefined) throw new SyncerError('STANDBY_EARLY', 'this replica does not write');
+    if (found === undefined) throw new SyncerError('STANDBY_EARLY', 'this instance is not active');
     return found;
   };
   return [

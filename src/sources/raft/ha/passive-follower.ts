@@ -21,14 +21,17 @@ const READ_BYTES = 512 * 1024;
 const SILENT_MS = 3_000;
 const RETRY_MS = 250;
 const MAX_RETRY_MS = 5_000;
-/** A copy of the state costs the writer: the next attempt waits longer. */
+/** State copies are expensive for the active instance, so they are retried less often. */
 const COPY_RETRY_MS = 5_000;
-/** The pause before another attempt when somebody first has to free disk space or repair the writer. */
+/**
+ * Retry delay for failures that need an operator to free disk space or repair the active instance.
+ */
 const MENDED_MS = 60_000;
 
 /**
- * Follows the replica that writes: keeps its log, and the state up to what the destination has confirmed. Where
- * entries are gone it takes a copy of the writer's state. Nothing of it ever reaches source or destination.
+ * Keeps a passive instance warm. It mirrors the active instance's log, and applies entries to the
+ * local state as far as the destination has confirmed them. If the entries it needs were trimmed,
+ * it downloads a copy of the state. It never writes to the source or the destination.
  */
 export class Standby implements Follower<Storage> {
   readonly #context: RunContext;
@@ -46,13 +49,16 @@ export class Standby implements Follower<Storage> {
   readonly #versions: SourceVersions;
   #lastVersions = '';
   #next = 0;
-  /** Last entry of our log that the writer is known to have too: later ones may never have been committed. */
+  /**
+   * Last local entry that the active instance is known to have too. Later entries may never have
+   * been committed.
+   */
   #shared = 0;
   #isFull = false;
   #positions: FeedPositions | undefined;
   #doubtsWriter = false;
   #heardMs = Number.NEGATIVE_INFINITY;
-  /** How long this writer is left alone, because a copy of its state has failed. */
+  /** Extra delay before contacting the same active instance again after a failed state copy. */
   #restMs = 0;
 
   constructor(context: RunContext, storage: Storage) {
@@ -74,7 +80,10 @@ export class Standby implements Follower<Storage> {
     this.#running = this.#run();
   }
 
-  /** Sets the writer to follow. While nobody leads, the last one is kept: it may have more to send. */
+  /**
+   * Sets the active instance to follow. While none is active, the last one is still followed, since
+   * it may have more to send.
+   */
   follow(url: string): void {
     if (url === this.#url) return;
     this.#url = url;
@@ -82,12 +91,11 @@ export class Standby implements Follower<Storage> {
     this.#wake();
   }
 
-  /** The error that has stopped this standby; undefined = it is running. */
+  /** The error that stopped this follower; undefined while it is running. */
   get failure(): SyncerError | undefined {
     return this.#failure;
   }
 
-  /** The number of the source's history that the log and the state belong to. */
   get state(): State {
     return this.#storage.state;
   }
@@ -96,12 +104,17 @@ export class Standby implements Follower<Storage> {
     return this.#storage.history;
   }
 
-  /** Drops what was kept of a former history, now that the destination holds one history completely. */
+  /**
+   * Drops the state of a former history, now that the destination has been fully resynchronized.
+   */
   async compared(): Promise<void> {
     await this.#storage.former.drop();
   }
 
-  /** True when the writer says that it does not hear the source, or has no log to offer: it may lack a seat. */
+  /**
+   * True if the active instance reports that it has lost the source, or has no log to send. It may
+   * have no learner.
+   */
   get doubtsWriter(): boolean {
     return this.#doubtsWriter && !this.#abort.signal.aborted;
   }
@@ -110,7 +123,7 @@ export class Standby implements Follower<Storage> {
     return this.wasWarm(0);
   }
 
-  /** True when the standby was warm `agoMs` milliseconds ago or at any time since. */
+  /** Returns true if this instance was warm at any time in the last `agoMs` milliseconds. */
   wasWarm(agoMs: number): boolean {
     return this.#lag !== undefined && performance.now() - this.#heardMs < agoMs + SILENT_MS;
   }
@@ -129,7 +142,7 @@ export class Standby implements Follower<Storage> {
     await this.stop();
   }
 
-  /** Stops following, and returns the storage with everything durable. */
+  /** Stops following and returns the storage, with everything durable. */
   async stop(): Promise<Storage> {
     this.#abort.abort();
     this.#stream.abort();
@@ -169,7 +182,7 @@ export class Standby implements Follower<Storage> {
     }
   }
 
-  /** Sleeps, but ends early when there is another writer to follow or we stop. */
+  /** Sleeps, waking early if the active instance changes or the follower stops. */
   async #pause(delayMs: number): Promise<void> {
     const { signal } = this.#stream;
     await sleep(delayMs, undefined, { signal }).catch(() => undefined);
@@ -179,7 +192,7 @@ export class Standby implements Follower<Storage> {
     const { logger, errors } = this.#context;
     errors.note(error);
     this.#doubtsWriter = error.code === 'STANDBY_EARLY';
-    logger.info({ code: error.code, reason: error.message }, 'does not follow the writer');
+    logger.info({ code: error.code, reason: error.message }, 'could not follow the active instance');
     if (isFatal(error.code)) this.#failure = error;
   }
 
@@ -200,12 +213,12 @@ export class Standby implements Follower<Storage> {
 
   async #followLog(writer: RunningSyncer, signal: AbortSignal): Promise<void> {
     const { log, state } = this.#storage;
-    // Entries after the commit index were never known to be committed: the writer sends them again.
+    // Entries after the commit index may never have been committed, so request them again.
     const commit = Math.min(log.hardState.commit, log.lastIndex);
     const from = Math.max(commit, state.confirmed.index, log.base.index);
     const position = { index: from, term: log.termAt(from) ?? 0 };
     const stream = await openLog(writer, position, SILENT_MS, signal);
-    this.#context.logger.info({ index: from, url: writer.url }, 'following the writer');
+    this.#context.logger.info({ index: from, url: writer.url }, 'following the active instance');
     this.#next = from + 1;
     this.#shared = from;
     this.#isFull = false;
@@ -217,16 +230,18 @@ export class Standby implements Follower<Storage> {
     }
   }
 
-  /** Returns only when the frames are durable, so entries that we can't keep up with wait at the writer. */
+  /**
+   * Resolves only once the frames are durable, which applies backpressure to the active instance.
+   */
   async #takeFrames(frames: readonly FeedFrame[]): Promise<void> {
     const { log } = this.#storage;
     let positions: FeedPositions | undefined;
     let hasEntries = false;
     for (const frame of frames) {
       if (frame.kind === 'entries') hasEntries = this.#append(frame.entries) || hasEntries;
-      // Later frames leave out the fields that have not changed.
+      // Later frames omit unchanged fields.
       else if (frame.kind === 'positions') positions = { ...positions, ...frame.positions };
-      else if (frame.kind === 'part') throw broken('a part of a file among entries');
+      else if (frame.kind === 'part') throw broken('unexpected file part in the log stream');
     }
     if (hasEntries) await log.sync();
     if (positions !== undefined) await this.#followPositions(positions);
@@ -235,13 +250,14 @@ export class Standby implements Follower<Storage> {
   #append(entries: readonly Entry[]): boolean {
     const { log } = this.#storage;
     for (const { index } of entries) {
-      if (index !== this.#next) throw broken(`entry ${index} in place of ${this.#next}`);
+      if (index !== this.#next) throw broken(`received entry ${index}, expected ${this.#next}`);
       this.#next += 1;
     }
-    // A tail that is not the writer's is replaced even in a full log: nothing else would ever free its room.
+    // Overwrite an unverified tail even if the log is full, because nothing else would ever free
+    // its space.
     const hasOwnTail = log.lastIndex > this.#shared;
     if (log.sizeBytes >= this.#context.config.logMaxSize && !hasOwnTail) this.#isFull = true;
-    // Entries are dropped, but positions are still followed: they let the log be trimmed.
+    // Drop the entries but keep processing positions, which allow the log to be trimmed.
     if (this.#isFull) return false;
     log.append(entries);
     this.#shared = log.lastIndex;
@@ -255,7 +271,8 @@ export class Standby implements Follower<Storage> {
     this.#positions = positions;
     this.#doubtsWriter = positions.isDeaf === true;
     if (!this.#doubtsWriter) this.#heard.note();
-    // The writer was level with the source; we are too only if our log has all that the writer has committed.
+    // This instance shares the active one's caught-up time only if it has every entry that the
+    // active one has committed.
     if (positions.levelSeconds !== undefined && positions.commit <= this.#shared) {
       this.#level.note(positions.levelSeconds * 1_000);
     }
@@ -274,15 +291,18 @@ export class Standby implements Follower<Storage> {
     await state.confirm(state.resolved.index, positions.checkpoint);
     await log.trim(state.durable.index);
     if (this.#isFull && log.sizeBytes < config.logMaxSize) {
-      throw new SyncerError('STANDBY_EARLY', 'our log was full, and is not any more');
+      throw new SyncerError('STANDBY_EARLY', 'the local log has space again; reconnecting to fetch the dropped entries');
     }
   }
 
-  /** Stores the writer's settled readings durably before their entries are applied: we may have to apply them again. */
+  /**
+   * Stores the active instance's settled readings durably before their entries are applied, since a
+   * restart may replay them.
+   */
   async #learnSettled(entries: SettledEntries): Promise<void> {
     const { state, settled } = this.#storage;
     if (state.confirmed.index < entries.forgotten) {
-      const text = `the writer has forgotten how it settled entries up to ${entries.forgotten}`;
+      const text = `the active instance no longer has its decisions on ambiguous entries up to ${entries.forgotten}`;
       throw new SyncerError('STANDBY_BEHIND', text);
     }
     await settled.replace(entries);
@@ -302,7 +322,10 @@ export class Standby implements Follower<Storage> {
     }
   }
 
-  /** Stores the members' versions: once the source is dead, nobody else can tell how its entries were applied. */
+  /**
+   * Stores the members' versions. If the source dies, they are the only record of how it applied
+   * its entries.
+   */
   async #learnVersions({ versions, voters, eras }: FeedPositions): Promise<void> {
     const learned = JSON.stringify([versions, voters, eras]);
     if (learned === this.#lastVersions) return;
@@ -311,7 +334,9 @@ export class Standby implements Follower<Storage> {
     await this.#versions.idle();
   }
 
-  /** Replaces our state by the writer's, and begins the log behind it. */
+  /**
+   * Replaces the local state with a copy of the active instance's, and restarts the log after it.
+   */
   async #copyState(writer: RunningSyncer, signal: AbortSignal): Promise<void> {
     const { config, logger } = this.#context;
     const storage = this.#storage;
@@ -320,10 +345,10 @@ export class Standby implements Follower<Storage> {
     await rm(dir, { recursive: true, force: true });
     try {
       await receiveState(writer, dir, signal);
-      // Another release may write a format that we don't know.
+      // The active instance may run a release with a different state format.
       const index = await withoutFatalErrors(`the copy in ${dir}`, () => state.indexOfCopy(dir));
       if (index <= state.confirmed.index) {
-        throw new SyncerError('STANDBY_EARLY', 'the state of the writer is no newer than ours');
+        throw new SyncerError('STANDBY_EARLY', "the active instance's state is not newer than the local one");
       }
       await state.adoptCopy(dir, index);
     } catch (error) {
@@ -335,6 +360,6 @@ export class Standby implements Follower<Storage> {
     }
     await log.reset(state.confirmed);
     await snapshots.removeUpTo(state.confirmed.index);
-    logger.info({ index: state.confirmed.index }, 'took a copy of the state of the writer');
+    logger.info({ index: state.confirmed.index }, "installed a copy of the active instance's state");
   }
 }

@@ -26,37 +26,41 @@ import { planSeat, type SeatFacts } from './learner-plan.ts';
 export interface ReplicaSeatOptions extends Omit<SeatOptions, 'join' | 'source'> {
   readonly source: EtcdClient;
   readonly clusterId: bigint;
-  /** Builds the error that explains why no seat is added after one was promoted. */
+  /** Builds the error that explains why a learner that was promoted to voter is not replaced. */
   readonly explainPromoted: (memberId: bigint) => Promise<SyncerError>;
-  /** Client of the destination, where the seat is written down. */
+  /** Client for the destination, which stores the learner record. */
   readonly client: EtcdClient;
   readonly recordKey: ByteString;
   readonly leadership: Leadership;
   readonly replicaId: string;
   readonly holds: SeatFacts['holds'];
   readonly lostSeat: bigint | undefined;
-  /** True when a new seat is added without delay, even if the previous ones were fruitless. */
+  /** If true, a new learner is added without backoff, even if the previous ones never caught up. */
   readonly isHurried: boolean;
-  /** Told in how many milliseconds a new seat is taken, when that has to wait. */
+  /** Called with the backoff before a new learner is added, if there is one. */
   readonly onWait: (delayMs: number) => void;
   readonly signal: AbortSignal;
 }
 
 type RecordOptions = Pick<ReplicaSeatOptions, 'client' | 'recordKey' | 'leadership' | 'replicaId'>;
 
-/** The seat of the replica that leads. */
+/** The learner of the active instance. */
 interface ReplicaSeat extends Seat {
-  /** The position at which another replica handed the seat over, for us to go on from; undefined = no hand-over. */
+  /**
+   * The position at which another instance handed the learner over; undefined if there was no
+   * handover.
+   */
   readonly handOver: HandOver | undefined;
 }
 
 /**
- * Takes the replicas' seat in the source for the one that leads: goes on with it, or has it removed and adds
- * a new one (planSeat). Everything is written down at the destination before it is done, so that whoever
- * leads next finds what a crash left over. May be called again after any error.
+ * Acquires the shared learner for the active instance: resumes it, or removes it and adds a new
+ * one, as `planLearner` decides. Each change is recorded at the destination before it is made, so
+ * the next active instance can clean up after a crash. Safe to retry after any error.
  *
- * Errors: SEAT_PROMOTED, SEAT_SLOT_TAKEN when a learner that is not ours has the place, SOURCE_CLUSTER_MISMATCH,
- * DEST_FENCED, those of the clients; SOURCE_UNREACHABLE also while the members do not agree yet.
+ * Throws SEAT_PROMOTED, SOURCE_CLUSTER_MISMATCH, DEST_FENCED, or SEAT_SLOT_TAKEN if an unrelated
+ * learner occupies the slot. Also throws SOURCE_UNREACHABLE while the members do not agree on the
+ * membership yet.
  */
 export async function takeReplicaSeat(options: ReplicaSeatOptions): Promise<ReplicaSeat> {
   const { client, recordKey, replicaId, advertiseUrls, logger } = options;
@@ -75,16 +79,18 @@ export async function takeReplicaSeat(options: ReplicaSeatOptions): Promise<Repl
   const mine = { destination, replicaId, peerUrls, handOver: undefined, fruitless };
   if (isNew) {
     if (plan.promoted !== undefined) {
-      // The message says how to add a learner with our URL, which another replica may find.
+      // The error tells the operator to add a learner with this instance's URL, so other instances
+      // must recognize that URL.
       if (record !== undefined) await note(options, { ...record, peerUrls });
       throw await options.explainPromoted(plan.promoted);
     }
     if (plan.delayMs > 0 && !options.isHurried) await pause(options, plan.delayMs);
-    // Checked for the first seat only: a takeover must not wait for members that are away.
+    // Checked for the first learner only, because a takeover must not wait for unreachable members.
     if (record === undefined)
       await refuseElsewhere(options, await discover(options.http, await peersOf(options)));
     await options.beforeAdding?.(options.clusterId);
-    // Our URL first: a learner with it is recognized as ours, should we get no further.
+    // Record the URL first, so that the new learner is recognized even if this instance crashes
+    // right after adding it.
     await note(options, { ...(record ?? { ...mine, memberId: 0n }), peerUrls });
   }
   for (const id of plan.remove) await remove(options, id);
@@ -92,21 +98,24 @@ export async function takeReplicaSeat(options: ReplicaSeatOptions): Promise<Repl
   await note(options, { ...mine, memberId });
   logger.info(
     { member_id: memberId.toString(16), is_new: isNew },
-    'the seat of the replicas is ours',
+    'acquired the shared learner',
   );
   const seat = await findSeat({ ...options, join: false, memberId });
   const isTakenOver = record?.memberId === memberId && record.replicaId !== replicaId;
   return { ...seat, handOver: isTakenOver ? record.handOver : undefined };
 }
 
-/** Records that the seat was promoted and removes itself, so no replica takes another. Errors: as of takeReplicaSeat. */
+/**
+ * Records that the learner was promoted to voter and is removing itself, so that no instance adds
+ * another.
+ */
 export async function noteSeatPromoted(options: RecordOptions, memberId: bigint): Promise<void> {
   const { record } = await readSeatRecord(options.client, options.recordKey);
   if (record?.memberId !== memberId) return;
   await note(options, { ...record, promoted: memberId });
 }
 
-/** Records that a replica has caught up on the seat, so the next seat is not delayed. Errors: as of takeReplicaSeat. */
+/** Records that the learner has caught up, which resets the backoff for adding the next one. */
 export async function noteCaughtUp(options: RecordOptions): Promise<void> {
   const { record } = await readSeatRecord(options.client, options.recordKey);
   if (record === undefined || record.fruitless === 0) return;
@@ -114,8 +123,8 @@ export async function noteCaughtUp(options: RecordOptions): Promise<void> {
 }
 
 /**
- * Leaves the seat to whoever holds what we acknowledged there. Nothing may be acknowledged any more. Errors: as of
- * takeReplicaSeat.
+ * Offers the learner to any instance whose log has every entry that it acknowledged. The caller
+ * must have stopped acknowledging entries.
  */
 export async function handOverSeat(
   options: RecordOptions,
@@ -130,13 +139,14 @@ export async function handOverSeat(
 async function pause(options: ReplicaSeatOptions, delayMs: number): Promise<void> {
   const { logger, signal, onWait } = options;
   onWait(delayMs);
-  logger.warn({ delay_ms: delayMs }, 'the last seats brought nothing: waiting before the next');
+  logger.warn({ delay_ms: delayMs }, 'previous learners never caught up; waiting before adding another');
   await sleep(delayMs, undefined, { signal });
 }
 
 /**
- * Lists the members by the client API, or by the peer ports when that does not answer: somebody may have promoted our
- * seat, and the source may have no leader without its vote.
+ * Lists the members through the client API, falling back to the peer ports. If the learner was
+ * promoted to voter, the source may have no leader without its vote, and then the client API does
+ * not answer.
  */
 async function membersOf(
   options: ReplicaSeatOptions,
@@ -148,7 +158,8 @@ async function membersOf(
   } catch (error) {
     if (knownPeers.length === 0 || toSyncerError(error).code !== 'SOURCE_UNREACHABLE') throw error;
     const members = (await discover(http, knownPeers)).flatMap(view => view.members);
-    // Members that have just started do not list our seat either, and then it may be there all the same.
+    // A member that has just started may omit the learner, so trust the peer ports only if they
+    // list it.
     if (members.some(({ id }) => id === memberId)) return members;
     throw error;
   }
@@ -169,14 +180,17 @@ async function note(
   await writeSeatRecord(client, recordKey, leadership.fence, record);
 }
 
-/** A learner does not count for the quorum: its removal takes nothing from the source. */
+/** Safe for the source, because a learner does not count towards its quorum. */
 async function remove({ source, leadership, logger }: ReplicaSeatOptions, id: bigint) {
   leadership.check();
   await removeMember(source, id);
-  logger.warn({ member_id: id.toString(16) }, 'removed the seat that another log was kept for');
+  logger.warn({ member_id: id.toString(16) }, 'removed a learner that this instance cannot resume');
 }
 
-/** @param peerUrls those of all replicas: a learner with them is ours, added late by a writer that was deposed */
+/**
+ * @param peerUrls the URLs of all instances. A learner that has them was added late by a deposed
+ *   active instance.
+ */
 async function add(options: ReplicaSeatOptions, peerUrls: readonly string[]): Promise<bigint> {
   const { source, leadership, advertiseUrls } = options;
   leadership.check();
@@ -187,7 +201,7 @@ async function add(options: ReplicaSeatOptions, peerUrls: readonly string[]): Pr
     const learners = (await listedMembers(options)).filter(({ isLearner }) => isLearner);
     if (!learners.some(learner => learner.peerUrls.every(url => peerUrls.includes(url))))
       throw error;
-    const text = 'another replica has just added a learner, which is removed at the next attempt';
+    const text = 'another instance has just added a learner; the next attempt will remove it';
     throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause: error });
   }
 }

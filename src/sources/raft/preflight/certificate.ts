@@ -11,10 +11,13 @@ import { urlOf } from '../../../etcd/client/endpoints.ts';
 import { peerCertificateFlaw } from '../peer-certificate.ts';
 
 const CHECK = 'peer certificate';
-/** A port has to be named to learn by which address we would come; nothing is sent there. */
+/** Connecting a UDP socket to find the local address requires a port. Nothing is sent to it. */
 const ANY_PORT = 9;
 
-/** Checks that members will accept our certificate, judging by its file alone: nobody is dialed. Errors: TLS_FILES. */
+/**
+ * Checks that members will accept the peer certificate. Only inspects the file; no member is
+ * contacted.
+ */
 export async function lookAtPeerCertificate(
   config: SourceConfig & SeatConfig,
   tls: TlsSource,
@@ -24,27 +27,29 @@ export async function lookAtPeerCertificate(
   if (file === undefined || cert === undefined) return [];
   const [own] = certificatesOf(cert, file);
   if (own === undefined) return [];
-  const its = `that in ${file} (${subjectOf(own)})`;
+  const its = `the certificate in ${file} (${subjectOf(own)})`;
   const [expired] = expiredOf({ cert: file }, tls.material, Date.now());
   if (expired !== undefined) {
-    const text = `${its} is valid from ${expired.from} until ${expired.until}`;
+    const text = `${its} is only valid from ${expired.from} until ${expired.until}`;
     return [failed(CHECK, 'TLS_EXPIRED', text)];
   }
   const flaw = peerCertificateFlaw(config, tls);
   if (flaw !== undefined) return [failed(CHECK, flaw.code, flaw.message)];
   const limit = limitOf(own);
   if (limit !== undefined) {
-    return [warning(CHECK, 'TLS_REFUSED', `${its} ${limit}: members that ask for one refuse us`)];
+    return [warning(CHECK, 'TLS_REFUSED', `${its} ${limit}: members that require a client certificate will reject it`)];
   }
   const from = await addressTowards(config);
   if (from !== undefined && !(await isFrom(own, from))) {
-    const text = `${its} does not name ${from}, the address that we come from: members hang up, unless they see another one`;
+    const text = `${its} does not include this host's outgoing address ${from}: members will close the connection, unless they see a different address`;
     return [warning(CHECK, 'TLS_REFUSED', text)];
   }
-  return [ok(CHECK, `${its} is for servers and clients, until ${own.validTo}`)];
+  return [ok(CHECK, `${its} is valid for server and client use until ${own.validTo}`)];
 }
 
-/** The address of this host that connections to the source begin with; undefined = it can't be told. */
+/**
+ * Returns the local address of connections to the source, or undefined if it cannot be determined.
+ */
 async function addressTowards({
   sourcePeers,
   sourceEndpoints,
@@ -58,7 +63,7 @@ async function addressTowards({
     await once(socket, 'connect');
     return socket.address().address;
   } catch {
-    // No such name, or no way there: that is for the next checks to say.
+    // Later checks report an unresolvable name or a missing route.
     return undefined;
   } finally {
     socket.close();
@@ -66,13 +71,13 @@ async function addressTowards({
 }
 
 /**
- * Warns when certificates are given but the peer port has no TLS. That is no error: a proxy in front of us may terminate
- * TLS, and the certificates are also shown to the members that we dial.
+ * Warns if certificates are configured but the peer port does not use TLS. This is not an error: a
+ * proxy may terminate TLS, and the certificate is also used for outgoing connections to members.
  */
 export function lookAtPeerPort(config: SeatConfig): readonly Finding[] {
   const { peerCertFile, peerTrustedCaFile, listenPeerUrls } = config;
   const file = peerCertFile ?? peerTrustedCaFile;
   if (file === undefined || listenPeerUrls.some(url => url.startsWith('https:'))) return [];
-  const text = `${listenPeerUrls.join(', ')} speaks no TLS and asks nobody for a certificate, though ${file} is given`;
+  const text = `${listenPeerUrls.join(', ')} does not use TLS or authenticate its clients, although ${file} is configured`;
   return [warning('peer port', 'PEER_PORT_PLAIN', text)];
 }

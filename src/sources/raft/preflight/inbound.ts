@@ -4,14 +4,18 @@ import { errorText, systemCode } from '../../../base/errors/errors.ts';
 import { type Finding, ok, unknown, warning } from '../../../base/errors/finding.ts';
 import { Condition } from '../../../base/util/condition.ts';
 
-/** The name of the check, and the code to report when nobody dials. */
-const OF_SOURCE = { check: 'source reaches us', code: 'PEER_NOT_DIALED' } as const;
-/** Members dial a learner that does not answer ten times a second; the prober every five. */
+/** The default check name, and the code to report if no member connects. */
+const OF_SOURCE = { check: 'inbound from source', code: 'PEER_NOT_DIALED' } as const;
+/**
+ * Members redial an unreachable learner ten times a second, and their prober does so every five
+ * seconds.
+ */
 const WAIT_MS = 5_000;
 
 /**
- * Checks that members of the source, or of a standby that we lead, reach our peer port: opens it for a moment and notes
- * who dials. Each connection is closed at once, so to a member the peer is down, as it was before.
+ * Checks that members of the source, or of the standby in replica mode, can reach the peer port.
+ * Listens briefly and records the addresses that connect. Each connection is closed immediately, so
+ * the members still see the peer as down.
  */
 export async function lookAtInbound(
   listenUrls: readonly string[],
@@ -21,7 +25,7 @@ export async function lookAtInbound(
   { check, code }: { readonly check: string; readonly code: ErrorCode } = OF_SOURCE,
 ): Promise<Finding> {
   if (!hasSeat) {
-    return unknown(check, `members dial ${advertised} only when the seat is there`);
+    return unknown(check, `members will only connect to ${advertised} once the learner is added`);
   }
   const addresses = new Set<string>();
   const dialed = new Condition();
@@ -35,15 +39,15 @@ export async function lookAtInbound(
     await dialed.until(() => addresses.size > 0, { signal, timeoutMs: WAIT_MS });
   } catch (error) {
     if (systemCode(error) !== 'EADDRINUSE') throw error;
-    const text = `the peer port is in use, as it is while \`run\` runs: look at the streams in \`status\` (${errorText(error)})`;
+    const text = `the peer port is in use, which is expected while \`run\` is running: check the streams in \`status\` instead (${errorText(error)})`;
     return unknown(check, text);
   } finally {
     for (const server of servers) server.close();
   }
   if (addresses.size === 0) {
-    return warning(check, code, `nobody dialed ${advertised} within ${WAIT_MS / 1_000} s`);
+    return warning(check, code, `no member connected to ${advertised} within ${WAIT_MS / 1_000} s`);
   }
-  return ok(check, `${[...addresses].join(', ')} dialed ${advertised}`);
+  return ok(check, `${[...addresses].join(', ')} connected to ${advertised}`);
 }
 
 async function listen(url: URL, onDialed: (address: string) => void): Promise<Server> {

@@ -20,7 +20,10 @@ import {
 } from './source.ts';
 import { lookAtSourceSpace, readSizes } from './source-space.ts';
 
-/** Checks that a seat in the source can be taken and kept. Errors: those of openSource; all others are findings. */
+/**
+ * Checks that etcd-syncer can join the source as a learner and remain one. Throws only if
+ * `openSource` fails; every other problem is yielded as a finding.
+ */
 export async function* lookAtRaft(
   options: LookAtSourceOptions,
 ): AsyncGenerator<Finding, SourceIdentity | undefined> {
@@ -28,7 +31,7 @@ export async function* lookAtRaft(
   yield* lookAtPeerPort(config);
   const source = await openSource(options);
   const close = (): void => source.close();
-  // Closing the source makes requests under way fail at once.
+  // Closing the source fails in-flight requests immediately.
   signal.addEventListener('abort', close);
   try {
     yield* await look('peer certificate', () => lookAtPeerCertificate(config, source.peerTls));
@@ -39,7 +42,7 @@ export async function* lookAtRaft(
   }
 }
 
-/** Returns the source's identity; undefined when it does not answer. */
+/** Returns the source's identity, or undefined if it does not answer. */
 async function* lookAtSource(
   { config, logger, signal, withInbound }: LookAtSourceOptions,
   source: SourceAccess,
@@ -62,7 +65,7 @@ async function* lookAtSource(
   yield seat;
   yield* await look('data directory', () => lookAtIdentity(config, found));
   yield* await look('source rights', () => lookAtSourceRights(source.client));
-  // Without the right to read there is nothing to be said.
+  // Skip this check if the source user may not read the keys.
   yield* await lookAtManager(source.client).catch(() => []);
   yield* await look('source v2 API', () => lookAtV2Keys(config, logger, signal));
   yield* await look('source space', () => lookAtSourceSpace(source.sizes, found.members, signal));
@@ -73,7 +76,7 @@ async function* lookAtSource(
   const ours = advertiseUrls(config);
   const own = ownMember(found.members, ours);
   if (withInbound) {
-    yield* await look('source reaches us', () =>
+    yield* await look('inbound from source', () =>
       lookAtInbound(config.listenPeerUrls, ours.join(', '), own !== undefined, signal),
     );
   }

@@ -20,20 +20,19 @@ interface ReadinessOptions {
   readonly source: SourceAccess;
   /** Cluster ID of the source. */
   readonly clusterId: bigint;
-  /** undefined = the data directory is a new one. */
+  /** undefined for a new data directory. */
   readonly storage: Storage | undefined;
   readonly signal: AbortSignal;
   readonly onRetry: (error: SyncerError) => void;
 }
 
 /**
- * Makes sure that a new seat would be of use, before it takes what is mostly the only place for a learner at the source:
- * the disk can be written, the peer port is free and reached, the destination takes what we write. A destination that is
- * away or full is waited for.
+ * Checks that replication can start before a new learner takes what is usually the source's only
+ * learner slot. The disk must be writable, the peer port free and reachable, and the destination
+ * must accept the writes. Waits for a destination that is unreachable or full.
  *
- * Errors: DATA_DIR, those of proveOwnUrls, and those that a writer fails with at its start: DEST_NOT_EMPTY,
- * DEST_PROMOTED,
- * DEST_LIMITS, SAME_CLUSTER ...
+ * Throws DATA_DIR, a peer URL error, or an error that the writer would fail with at start-up, such
+ * as DEST_NOT_EMPTY, DEST_PROMOTED, DEST_LIMITS or SAME_CLUSTER.
  */
 export async function readyForSeat(context: Context, options: ReadinessOptions): Promise<void> {
   const { config, logger } = context;
@@ -47,14 +46,14 @@ export async function readyForSeat(context: Context, options: ReadinessOptions):
   await retry(() => meetDestination(context, client, options), {
     logger,
     signal,
-    what: 'meet the destination before a seat is taken',
+    what: 'check the destination before adding a learner',
     onRetry,
   });
 }
 
 /**
- * Checks the destination without changing it. Without a checkpoint we never wrote there, so rights and limits are tried
- * too.
+ * Checks the destination without changing it. If it has no checkpoint, this pair has never written
+ * to it, so permissions and limits are checked too.
  */
 async function meetDestination(
   { config }: Context,

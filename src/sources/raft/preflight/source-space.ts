@@ -6,14 +6,20 @@ import type { DatabaseSize, DatabaseSizes } from '../../../mirror/source/databas
 import { assumedQuota, BYTES_PER_WRITE, limitOf } from '../../../mirror/source/transfer-limit.ts';
 
 const CHECK = 'source space';
-/** The time over which writes are counted. */
+/** Interval over which the write rate is measured. */
 const MEASURE_MS = 1_000;
-/** The least bandwidth expected of a link between sites, in bytes a second. */
+/** The lowest bandwidth expected between sites, in bytes per second. */
 const SLOW_LINK_BYTES = 10_000_000 / 8;
-/** With this share of the quota in use, there is no room for the writes during a snapshot's transfer. */
+/**
+ * Above this fraction of the quota, there is no room for the writes that arrive during a snapshot
+ * transfer.
+ */
 const NEARLY_FULL = 0.85;
 
-/** How large the members' databases are; the largest tells how large a snapshot is. */
+/**
+ * Returns the members' database sizes, largest first. The largest is the expected size of a
+ * snapshot.
+ */
 export async function readSizes(
   sizes: Pick<DatabaseSizes, 'read'>,
   members: readonly Member[],
@@ -22,7 +28,10 @@ export async function readSizes(
   return found.toSorted((a, b) => b.usedBytes - a.usedBytes);
 }
 
-/** Checks that the members have room to send their snapshot while clients write. Errors: the signal's reason. */
+/**
+ * Checks that a member can send a snapshot under the current write load without exceeding its
+ * quota.
+ */
 export async function lookAtSourceSpace(
   sizes: Pick<DatabaseSizes, 'read'>,
   members: readonly Member[],
@@ -35,7 +44,7 @@ export async function lookAtSourceSpace(
   return judgeSpace(before, after, performance.now() - startMs);
 }
 
-/** @param after the fullest first */
+/** @param after sorted largest first */
 export function judgeSpace(
   before: readonly DatabaseSize[],
   after: readonly DatabaseSize[],
@@ -43,26 +52,27 @@ export function judgeSpace(
 ): Finding {
   const [fullest] = after;
   if (fullest === undefined) {
-    return unknown(CHECK, 'no member tells how large its database is, by Status or /metrics');
+    return unknown(CHECK, 'no member reports its database size through Status or /metrics');
   }
   const { memberId, bytes, usedBytes, quotaBytes } = fullest;
   const entries = fullest.entries - (before.find(one => one.memberId === memberId)?.entries ?? 0);
   const writes = before.length === 0 ? 0 : Math.round((1_000 * entries) / elapsedMs);
   const quota = assumedQuota(fullest);
-  const taken = `the database takes ${formatBytes(usedBytes)}`;
-  if (quota === Number.POSITIVE_INFINITY) return ok(CHECK, `${taken}, and has no quota`);
-  const assumed = quotaBytes === undefined ? ', which is assumed: no member tells its quota' : '';
+  const taken = `the database uses ${formatBytes(usedBytes)}`;
+  if (quota === Number.POSITIVE_INFINITY) return ok(CHECK, `${taken} and has no quota`);
+  const assumed = quotaBytes === undefined ? ' (assumed, because no member reports its quota)' : '';
   const room = Math.max(0, limitOf(fullest) - usedBytes);
-  // Assume at least one write a second: an idle source may be written to while it sends a snapshot.
+  // Assume at least one write per second, because an idle source may receive writes during the
+  // transfer.
   const seconds = room / (Math.max(1, writes) * BYTES_PER_WRITE);
   const needed = bytes / Math.max(seconds, 0.001);
   const link = `${((8 * needed) / 1e6).toPrecision(2)} Mbit/s`;
   const pace =
     writes === 0
-      ? 'nothing is written just now'
-      : `at ${formatCount(writes)} writes a second a snapshot has to come within ${formatCount(Math.floor(seconds))} s`;
+      ? 'the source is currently idle'
+      : `at ${formatCount(writes)} writes per second, a snapshot must transfer within ${formatCount(Math.floor(seconds))} s`;
   const text = `${taken} of ${formatBytes(quota)}${assumed}; ${pace}`;
   if (usedBytes < NEARLY_FULL * quota && needed < SLOW_LINK_BYTES) return ok(CHECK, text);
-  const advice = `over a link of less than ${link} raise --quota-backend-bytes, or seed from a backup file`;
+  const advice = `if the link is slower than ${link}, raise --quota-backend-bytes or seed from a backup file`;
   return warning(CHECK, 'SOURCE_SPACE', `${text}: ${advice}`);
 }

@@ -16,7 +16,10 @@ import { managerOf } from '../learner-promoted.ts';
 import type { SourceAccess } from '../source-access.ts';
 import { addCommand, ownMember } from '../source-members.ts';
 
-/** Asks the source for its cluster ID and members. Errors: those of findCluster and refuseElsewhere. */
+/**
+ * Returns the source's cluster ID and members, after verifying that its client and peer URLs lead
+ * to the same cluster.
+ */
 export async function askSource(
   config: SourceConfig & SeatConfig,
   source: SourceAccess,
@@ -29,15 +32,15 @@ export async function askSource(
   return view;
 }
 
-/** Warns when the source has a manager that promotes every learner to a voter. Errors: those of the client. */
+/** Warns if the source is managed by a program that promotes every learner to voter. */
 export async function lookAtManager(client: EtcdClient | undefined): Promise<readonly Finding[]> {
   const manager = client && (await managerOf(client));
   if (manager === undefined) return [];
-  const text = `the source has keys of ${manager}: our seat would be promoted, and end. Follow an etcd that you run yourself`;
+  const text = `the source appears to be managed by ${manager}: the learner would be promoted and replication would stop. Replicate from an etcd cluster that you manage yourself`;
   return [warning('source managed by', 'SEAT_PROMOTED', text)];
 }
 
-/** Checks that the source has a seat for us, or room for one. Errors: those of refuseServer. */
+/** Checks that the learner exists in the source, or that there is a free slot for it. */
 export function lookAtSeat(
   config: SourceConfig & SeatConfig & HaConfig,
   { members }: ClusterView,
@@ -47,7 +50,7 @@ export function lookAtSeat(
   const own = ownMember(members, urls);
   if (own !== undefined) {
     refuseServer(own);
-    const text = `${own.id.toString(16)} has our peer URL`;
+    const text = `member ${own.id.toString(16)} has this instance's peer URL`;
     return own.isLearner
       ? ok(check, text)
       : failed(check, 'SEAT_PROMOTED', `${text} and is a voting member`);
@@ -55,27 +58,30 @@ export function lookAtSeat(
   const learners = members.filter(({ isLearner }) => isLearner);
   if (learners.length >= config.sourceMaxLearners) {
     const [other] = learners;
-    const text = `the source has its learner: ${other?.id.toString(16)} at ${other?.peerUrls.join(', ')}; --source=watch needs no seat`;
-    // With --ha the writing replica may hold the seat, under its own URL.
-    if (config.ha) return unknown(check, `${text}: the seat of the replicas, or somebody else's`);
+    const text = `the source has no free learner slot (--source=watch needs none): it is used by ${other?.id.toString(16)} at ${other?.peerUrls.join(', ')}`;
+    // With --ha, the active instance may hold the slot under its own URL.
+    if (config.ha) return unknown(check, `${text}, which may be the active instance`);
     return failed(check, 'SEAT_SLOT_TAKEN', text);
   }
-  if (config.join) return ok(check, 'there is room for a learner: --join adds it');
+  if (config.join) return ok(check, 'the source has a free learner slot; --join will add the learner');
   const command = addCommand(config.name, urls, config.sourceEndpoints);
-  return failed(check, 'SEAT_MISSING', `nobody has our peer URL; run: ${command}`);
+  return failed(check, 'SEAT_MISSING', `no member has this instance's peer URL; run: ${command}`);
 }
 
-/** Checks that the data directory, if it exists, belongs to this source. Errors: DATA_DIR, LOG_FORMAT, SEAT_LEFT. */
+/**
+ * Checks that the data directory, if it exists, belongs to this source. With --join, throws
+ * SEAT_LEFT if `leave` removed its learner.
+ */
 export async function lookAtIdentity(
   config: SeatConfig & ProgramConfig,
   view: ClusterView,
 ): Promise<Finding> {
   const check = 'data directory';
   const before = await config.dataDir.clusterId();
-  if (before === undefined) return ok(check, 'a new one');
+  if (before === undefined) return ok(check, 'not used yet');
   const [ours, theirs] = [before.toString(16), view.clusterId.toString(16)];
   if (ours !== theirs) {
-    const text = `belongs to cluster ${ours}, the source is ${theirs}`;
+    const text = `belongs to cluster ${ours}, but the source is cluster ${theirs}`;
     return failed(check, 'SOURCE_CLUSTER_MISMATCH', text);
   }
   const seat = await config.dataDir.identity.read();
@@ -83,27 +89,30 @@ export async function lookAtIdentity(
   return ok(check, 'belongs to this source');
 }
 
-/** Checks our user's rights at the source. Errors: those of the client. */
+/** Checks the source user's permissions. */
 export async function lookAtSourceRights(client: EtcdClient | undefined): Promise<Finding> {
   const check = 'source rights';
-  if (client === undefined) return unknown(check, 'no --source-endpoints: none are needed');
+  if (client === undefined) return unknown(check, 'none needed without --source-endpoints');
   if (client.user === undefined) return await withoutUser(client);
-  if (!(await client.authIsOn())) return ok(check, 'auth is off');
+  if (!(await client.authIsOn())) return ok(check, 'auth is disabled');
   const roles = await client.userRoles(utf8ToByteString(client.user));
-  if (roles?.includes(ROOT) === true) return ok(check, `${client.user} has the role root`);
-  const text = `${client.user} has not the role root, which --join, check and leave need`;
+  if (roles?.includes(ROOT) === true) return ok(check, `${client.user} has the root role`);
+  const text = `${client.user} lacks the root role, which --join, check and leave require`;
   return warning(check, 'SOURCE_PERMISSION', text);
 }
 
-/** Checks a source for which no user is given. Auth is only a warning then: an existing seat needs no user. */
+/**
+ * Checks a source for which no user is configured. Enabled auth is only a warning, because an
+ * existing learner needs no user.
+ */
 async function withoutUser(client: EtcdClient): Promise<Finding> {
   const check = 'source rights';
   try {
     await client.range({ key: new Uint8Array([1]), serializable: true });
   } catch (error) {
     if (!(error instanceof SyncerError) || error.code !== 'SOURCE_UNAUTHORISED') throw error;
-    const text = 'auth is on and there is no --source-user: --join, check and leave are refused';
+    const text = 'auth is enabled but --source-user is not set: --join, check and leave will be denied';
     return warning(check, error.code, text);
   }
-  return ok(check, 'auth is off');
+  return ok(check, 'auth is disabled');
 }

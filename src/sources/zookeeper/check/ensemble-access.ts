@@ -11,7 +11,7 @@ export interface EnsembleAccess extends Disposable {
   readonly connect: () => Promise<ZooKeeperClient>;
 }
 
-/** Errors: those of loadLogin and TlsSource. */
+/** Loads the login and the TLS files. No connection is made until `connect` is called. */
 export async function openEnsembleAccess(
   config: Config,
   logger: Logger,

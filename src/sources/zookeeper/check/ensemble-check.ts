@@ -30,7 +30,7 @@ import { type Scope, scopeOf } from '../scope.ts';
 import { isTtl } from '../transaction.ts';
 import { openEnsembleAccess } from './ensemble-access.ts';
 
-/** How often a differing key is looked at again while it keeps changing. */
+/** Maximum number of times a differing key is rechecked while it keeps changing. */
 const LOOKS = 5;
 const LOOK_MS = 200;
 const LOG_EVERY_MS = 10_000;
@@ -40,7 +40,7 @@ const NO_VALUE = '' as ByteString;
 export interface EnsembleCheckOptions
   extends CompareOptions,
     Pick<CheckOptions, 'share' | 'seed' | 'waitMs' | 'confirmedIndex'> {
-  /** The ID that stands for the ensemble. */
+  /** The ID derived for the ensemble; see identifyEnsemble. */
   readonly clusterId: bigint;
   /** The nodes that are replicated. */
   readonly scope: Scope;
@@ -50,7 +50,7 @@ export interface EnsembleCheckOptions
 /** The expected lease and content of a node's key at the destination. */
 interface Wanted {
   readonly lease: bigint;
-  /** See contentText; '' = it is not compared. */
+  /** See contentText; '' = the value is not compared. */
   readonly content: ByteString;
 }
 
@@ -60,11 +60,12 @@ interface Held extends HeldKey {
 }
 
 /**
- * One comparison of the destination with a ZooKeeper ensemble, as clients of both read them: nothing is believed that the
- * replicator says of itself. It writes nothing to either.
+ * Compares the destination with a ZooKeeper ensemble by reading both as a client, without relying
+ * on the replicator's own state. It writes to neither.
  *
- * A client can't read an ensemble at one point in time. So everything is read while it changes, and each difference is
- * checked again: the node is read twice, and in between the destination, once it has caught up with the first read.
+ * A client cannot read an ensemble at one point in time, so everything is read while it changes and
+ * each difference is rechecked: the node is read, then the destination once it has caught up with
+ * that read, then the node again.
  */
 export class EnsembleCheck {
   readonly #options: EnsembleCheckOptions;
@@ -103,14 +104,14 @@ export class EnsembleCheck {
     });
   }
 
-  /** How many nodes were read. */
+  /** Number of nodes read so far. */
   get progress(): { readonly done: number; readonly seconds: number } {
     return { done: this.#read, seconds: this.#seconds };
   }
 
   /**
-   * Errors: CHECK_NO_CHECKPOINT, CHECK_NO_PAIR, SOURCE_HISTORY_DIVERGED, SOURCE_PERMISSION where an ACL hides a node, others of
-   * the clients; the signal's reason.
+   * Throws CHECK_NO_CHECKPOINT, CHECK_NO_PAIR, SOURCE_HISTORY_DIVERGED, or SOURCE_PERMISSION if an
+   * ACL hides a node.
    */
   async run(): Promise<CheckReport> {
     const { destination, clusterId, onNonempty } = this.#options;
@@ -158,7 +159,10 @@ export class EnsembleCheck {
     return (performance.now() - this.#startedMs) / 1_000;
   }
 
-  /** All nodes that are replicated, by the keys that they have at the destination, and the last transaction in them. */
+  /**
+   * Reads all replicated nodes, indexed by destination key, and returns them with the last zxid
+   * that they reflect.
+   */
   async #readAll(): Promise<{ readonly nodes: Map<ByteString, Wanted>; readonly zxid: number }> {
     const { filter, maxRate } = this.#options;
     const pace = paceOf(this.#options);
@@ -180,7 +184,7 @@ export class EnsembleCheck {
     });
   }
 
-  /** The nodes that are replicated and asked for. */
+  /** The nodes that are both replicated and selected for this check. */
   get #scope(): Scope {
     const { scope, onlyPrefix } = this.#options;
     const only = pathOf(onlyPrefix);
@@ -206,7 +210,7 @@ export class EnsembleCheck {
     return withValues && isSampled(path, seed, share);
   }
 
-  /** Keys that are not as they should be, or may only be on their way. */
+  /** Returns the keys that differ, including those whose change may only be in flight. */
   async #compareAll(nodes: Map<ByteString, Wanted>): Promise<readonly ByteString[]> {
     const { destination, filter } = this.#options;
     const suspects: ByteString[] = [];
@@ -214,7 +218,7 @@ export class EnsembleCheck {
       client: destination,
       prefixes: filter.destinationPrefixes,
       after: '' as ByteString,
-      // The newest, whatever comes meanwhile: what differs is looked at again.
+      // Read the latest revision of each page: differences are rechecked anyway.
       revision: 0,
       keysOnly: !this.#options.withValues,
       map: key => (filter.isTarget(key) && this.#isAskedFor(filter.unmap(key)) ? key : undefined),
@@ -242,7 +246,10 @@ export class EnsembleCheck {
     return [...suspects, ...nodes.keys()];
   }
 
-  /** Separates real differences from changes that were on their way. Returns the last zxid that the ensemble has named. */
+  /**
+   * Separates real differences from changes that were in flight. Returns the last zxid that the
+   * ensemble reported.
+   */
   async #settle(suspects: readonly ByteString[], goesOn: boolean): Promise<number> {
     let left = suspects;
     let zxid = 0;
@@ -258,7 +265,8 @@ export class EnsembleCheck {
         const [was, there, is] = [before.nodes.get(key), held.get(key), after.nodes.get(key)];
         const differences = this.#differencesOf(key, was, there);
         if (differences.length === 0 || this.#differencesOf(key, is, there).length === 0) continue;
-        // A key that was not rewritten since the previous look already reflects all transactions before that look.
+        // A key that was not rewritten since the previous round already reflects all transactions
+        // before that round.
         const isSettled =
           isSame(was, is) || (there !== undefined && there.revision === seen.get(key));
         if (!hasArrived) this.#unsettled.add(differences);
@@ -273,7 +281,7 @@ export class EnsembleCheck {
     return zxid;
   }
 
-  /** Nodes by their keys at the destination. */
+  /** Reads the nodes for these destination keys. */
   async #nodesOf(
     keys: readonly ByteString[],
   ): Promise<{ readonly nodes: ReadonlyMap<ByteString, ClientNode>; readonly zxid: number }> {
@@ -333,7 +341,10 @@ export class EnsembleCheck {
     ];
   }
 
-  /** Records the differences, unless the key is foreign: a key that another writer has bound to its own lease stays. */
+  /**
+   * Records the differences, unless the key is foreign: a key that another writer has attached to
+   * its own lease is kept.
+   */
   async #judge(
     differences: readonly Difference[],
     node: ClientNode | undefined,
@@ -348,8 +359,8 @@ export class EnsembleCheck {
   }
 
   /**
-   * Returns true when the replicator wrote the key, that is, in the same revision as its checkpoint. undefined = that
-   * revision is compacted.
+   * Returns true when etcd-syncer wrote the key, that is, in the same revision as its checkpoint.
+   * Returns undefined if that revision is compacted.
    */
   async #isOurs({ revision }: Held): Promise<boolean | undefined> {
     const { destination } = this.#options;
@@ -368,7 +379,10 @@ export class EnsembleCheck {
     }
   }
 
-  /** Asks ZooKeeper, and starts over when the connection breaks, so that no partial answer counts. */
+  /**
+   * Runs requests against ZooKeeper, and starts over if the connection breaks, so that a partial
+   * result is never used.
+   */
   async #ask<T>(what: string, question: (client: ZooKeeperClient) => Promise<T>): Promise<T> {
     return await this.#patience.with(what, async () => {
       this.#client ??= await this.#options.connect();
@@ -391,7 +405,7 @@ function isSame(before: ClientNode | undefined, after: ClientNode | undefined): 
   );
 }
 
-/** Compares the destination with a ZooKeeper ensemble. Errors: those of EnsembleCheck and openEnsembleAccess. */
+/** Compares the destination with the configured ZooKeeper ensemble, and logs the progress. */
 export async function checkWithEnsemble(
   config: Config,
   options: Omit<CheckOptions, 'source'>,

@@ -6,8 +6,9 @@ import type { ZooKeeperClient } from '../client.ts';
 const WIDTH = 64;
 
 /**
- * Ephemeral nodes of one session below a container. Whoever is killed leaves nothing behind: the nodes go with the session, and
- * their server removes the container when it has lost them.
+ * Writes the probe's keys as ephemeral nodes of one session, under a container. A killed probe
+ * leaves nothing behind: the nodes expire with the session, and the server removes the empty
+ * container.
  */
 export class ProbedEnsemble implements ProbedSource {
   readonly #connect: () => Promise<ZooKeeperClient>;

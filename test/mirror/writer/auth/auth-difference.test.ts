@@ -14,7 +14,7 @@ import type {
 import { authDifference } from '../../../../src/mirror/writer/auth/auth-difference.ts';
 
 const [reading] = sourceProfile(['3.5.30'], 1, 2).readings;
-if (reading === undefined) throw new Error('no rules of 3.5.30');
+if (reading === undefined) throw new Error('the 3.5.30 profile has no readings');
 const { semantics } = reading;
 const name = (text: string): ByteString => text as ByteString;
 const ROOT = name('root');
@@ -26,7 +26,7 @@ const permission = fc.record({
 });
 const permissions = fc.uniqueArray(permission, {
   maxLength: 4,
-  // A second entry of the same key and end comes about in etcd by a fault only.
+  // etcd only creates a second permission with the same key and range end through a bug.
   selector: ({ key, rangeEnd }) => `${key}|${rangeEnd}`,
 });
 const rolesOf = fc.uniqueArray(fc.constantFrom(name('r1'), name('r2'), ROOT), { maxLength: 3 });
@@ -58,7 +58,7 @@ const authState: fc.Arbitrary<AuthState> = fc
         user.name,
         {
           ...user,
-          // Root can't become one without a password while auth is on: that change is held.
+          // root cannot become a passwordless user while auth is on, so that change would be held.
           noPassword: user.noPassword && user.name !== ROOT,
           password: Buffer.from(user.noPassword && user.name !== ROOT ? '' : user.password),
           roles: user.roles.filter(role => roleMap.has(role)).sort(),
@@ -78,7 +78,7 @@ function requestOf(mutation: AuthMutation): AuthRequest {
     case 'user-add':
     case 'user-change-password': {
       const { user } = mutation;
-      if (user.password === 'unknown') throw new Error('not in this test');
+      if (user.password === 'unknown') throw new Error('this test does not use unknown passwords');
       return {
         kind: mutation.kind,
         name: user.name,
@@ -100,7 +100,7 @@ function requestOf(mutation: AuthMutation): AuthRequest {
   }
 }
 
-/** Etcd's own rules: a change that it refuses is a fault of the order. */
+/** Applies the changes by etcd's own rules, which refuse any change that is in the wrong order. */
 function applied(before: AuthState, mutations: readonly AuthMutation[]): AuthState {
   let auth = before;
   for (const mutation of mutations) {
@@ -132,7 +132,7 @@ function textOf({ enabled, users, roles }: AuthState): unknown {
   };
 }
 
-test('the changes lead to the wanted users and roles by rules of etcd, and there is none once they did', () => {
+test("the changes produce the wanted state under etcd's rules, after which no difference remains", () => {
   fc.assert(
     fc.property(authState, authState, (before, after) => {
       const there = applied(before, authDifference(before, after, before));
@@ -143,7 +143,7 @@ test('the changes lead to the wanted users and roles by rules of etcd, and there
   );
 });
 
-test('without removing, what the other lacks stays, and all else is right', () => {
+test('without removals, keeps extra users and roles and corrects the rest', () => {
   fc.assert(
     fc.property(authState, authState, (before, after) => {
       const there = applied(before, authDifference(before, after, NEW_AUTH_STATE));
@@ -159,7 +159,7 @@ test('without removing, what the other lacks stays, and all else is right', () =
   );
 });
 
-test('a password that is not known is set again only when it may have changed', () => {
+test('sets an unknown password again only if it may have changed', () => {
   const user = (password: User['password']): AuthState => ({
     ...NEW_AUTH_STATE,
     users: new Map([[name('ann'), { name: name('ann'), password, roles: [], noPassword: false }]]),

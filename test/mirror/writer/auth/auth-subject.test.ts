@@ -9,7 +9,7 @@ import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
 import { AuthWriter } from '../../../../src/mirror/writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../../../../src/mirror/writer/auth/held-auth.ts';
 
-test('what is held of the switch of auth and of roles is not settled with a user whose name says the same', async () => {
+test("a user named 'auth' or 'role:r' does not resolve the held changes with those subjects", async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-subjects-'));
   const client = {
     auth: async (method: string) => {
@@ -24,7 +24,7 @@ test('what is held of the switch of auth and of roles is not settled with a user
     held,
     onUnanswered: () => undefined,
   });
-  // Nobody is told that we could log in as.
+  // The writer has no user to log in as, so this change is held.
   await writer.apply({ kind: 'enable' });
   await writer.apply({ kind: 'role-add', name: bytes('r') });
   const subjects = (): string[] => held.items.map(({ subject }) => subject).toSorted();

@@ -24,12 +24,12 @@ describe('held changes', () => {
   const password = (user: string) =>
     ({ code: 'AUTH_PASSWORD_UNKNOWN', what: `password of ${user}`, subject: user }) as const;
 
-  test('outlive the process, once each; settled from outside they are gone at once', () => {
+  test('are stored once each, and resolving them from another process takes effect immediately', () => {
     const held = new HeldAuthFiles(join(dir, 'held'));
     expect(held.items).toEqual([]);
     expect(held.hold(password('alice'))).toBe(true);
     expect(held.hold(password('alice'))).toBe(false);
-    // No name of a file.
+    // Not a valid file name.
     const odd = `../${'x'.repeat(5_000)}\0/`;
     expect(held.hold(password(odd))).toBe(true);
     const other = new HeldAuthFiles(join(dir, 'held'));
@@ -42,7 +42,7 @@ describe('held changes', () => {
     expect(other.items).toHaveLength(2);
   });
 
-  test('of one subject are settled all, or those of a code', () => {
+  test('can be resolved for a whole subject or for a single code', () => {
     const held = new HeldAuthFiles(dir);
     held.hold(password('alice'));
     held.hold({ code: 'AUTH_HELD', what: 'alice is kept', subject: 'alice' });
@@ -52,7 +52,7 @@ describe('held changes', () => {
     expect(held.items).toEqual([]);
   });
 
-  test('a directory that cannot be written is an error', () => {
+  test('fail with DATA_DIR if the directory cannot be written', () => {
     const held = new HeldAuthFiles(join(dir, 'held'));
     held.hold(password('alice'));
     const below = new HeldAuthFiles(join(dir, 'held', 'x'));
@@ -74,7 +74,7 @@ const permissions = fc
   .map(list => list.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)));
 
 describe('permission lists', () => {
-  test('the changes lead from one to the rights of the other, and touch nothing that fits', () => {
+  test('the changes produce the wanted permissions, and are empty if those already match', () => {
     fc.assert(
       fc.property(permissions, permissions, (found, wanted) => {
         const { revokes, grants } = permissionChanges(found, wanted);
@@ -88,12 +88,12 @@ describe('permission lists', () => {
     );
   });
 
-  test('equal lists are equal entry by entry; a key counts as repeated whatever its end', () => {
+  test('equality depends on order, and a key counts as repeated whatever its range end', () => {
     const [first, second]: Permission[] = [
       { permType: 0, key: bytes('a'), rangeEnd: bytes('b') },
       { permType: 0, key: bytes('a'), rangeEnd: bytes('c') },
     ];
-    if (first === undefined || second === undefined) throw new Error('two permissions');
+    if (first === undefined || second === undefined) throw new Error('expected two permissions');
     expect(areEqual([first, second], [first, second])).toBe(true);
     expect(areEqual([first, second], [second, first])).toBe(false);
     expect(grantTheSame([first, second, second], [second, first])).toBe(true);

@@ -29,7 +29,10 @@ const permission = (key: string, end: number): Permission => ({
 const short = [permission('k', 1), permission('k', 2)];
 const long = Array.from({ length: 13 }, (_, i) => permission('k', i + 1));
 
-/** What is held about the role when a member takes what it is told, and answers with these lists afterwards. */
+/**
+ * Returns the held changes for the role when a member accepts every request and then reports the
+ * `found` lists.
+ */
 async function heldAfter(
   steps: readonly (readonly [wanted: readonly Permission[], found: readonly Permission[]])[],
   change: 'grant' | 'revoke' = 'grant',
@@ -72,12 +75,12 @@ async function heldAfter(
 
 const saying = (...texts: string[]) => texts.map(text => expect.stringContaining(text));
 
-test('a list that is right again is no longer held', async () => {
+test('releases a held list once it matches again', async () => {
   expect(await heldAfter([[short, short.toReversed()]])).toEqual(saying(ORDER));
   expect(await heldAfter([[short, short]])).toEqual([]);
 });
 
-test('one thing is said of a list at a time, beside that a long one is unsure', async () => {
+test('holds one mismatch per list at a time, plus a warning that a long list is uncertain', async () => {
   const [, ...less] = long;
   expect(await heldAfter([[long, less]])).toHaveLength(2);
   expect(await heldAfter([[long, long.toReversed()]])).toEqual(
@@ -90,7 +93,7 @@ test('one thing is said of a list at a time, beside that a long one is unsure', 
 });
 
 test.each(['grant', 'revoke'] as const)(
-  'one whose order no longer matters is looked at again when it was held, %s',
+  'rechecks a held list after a %s even if its order no longer matters',
   async change => {
     await heldAfter([[long, long.toReversed()]]);
     const single = [permission('k', 2)];

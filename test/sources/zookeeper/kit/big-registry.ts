@@ -4,20 +4,23 @@ import { ManySessions } from './many-sessions.ts';
 
 const SERVICES = 100;
 
-/** What an ensemble needs for 2,000 sessions of a big registry, which send nothing to stay alive. */
+/** Ensemble settings for a large registry of 2,000 sessions that send no pings. */
 export const BIG_ENSEMBLE: EnsembleOptions = { heap: '1500m', lines: ['maxSessionTimeout=600000'] };
 
-/** The folder in which the providers of a service register. */
+/** The parent node under which a service's providers register. */
 export function providersOf(service: number): string {
   return `/dubbo/com.example.Service${service}/providers`;
 }
 
-/** The number of nodes at and below /dubbo in a registry of so many sessions. */
+/** The number of nodes at and below /dubbo in a registry with this many sessions. */
 export function nodesOf(sessions: number): number {
   return (sessions + 2) * SERVICES + 1;
 }
 
-/** Fills an ensemble as Dubbo does: each session provides 100 services. They end when the result is disposed of. */
+/**
+ * Fills an ensemble as Dubbo would, with 100 services per session. Disposing of the result ends the
+ * sessions.
+ */
 export async function fillRegistry(ensemble: Ensemble, sessions: number): Promise<Disposable> {
   await using shell = new Shell(ensemble);
   await shell.run('open a 30000');
@@ -29,7 +32,7 @@ export async function fillRegistry(ensemble: Ensemble, sessions: number): Promis
   return await ManySessions.open(ensemble, { sessions, nodesOfEach: SERVICES, pathOf: provider });
 }
 
-/** A provider's path as Dubbo makes it: some 650 bytes. */
+/** A provider path in Dubbo's format, about 650 bytes long. */
 function provider(session: number, service: number): string {
   const address = `dubbo%3A%2F%2F10.0.${session >> 8}.${session & 255}%3A20880%2F`;
   const parameters = `anyhost%3Dtrue%26application%3Ddemo-${session}%26interface%3Dcom.example.Service${service}`;

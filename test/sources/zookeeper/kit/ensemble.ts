@@ -24,17 +24,17 @@ export type Way = 'observer' | 'client';
 
 export interface EnsembleOptions {
   readonly version?: string;
-  /** One member leads, too. */
+  /** Number of servers. Even a single server runs as a leader, not standalone. */
   readonly size?: number;
-  /** Java's system properties, such as `zookeeper.digest.enabled=false`. */
+  /** Java system properties, such as `zookeeper.digest.enabled=false`. */
   readonly properties?: readonly string[];
-  /** Lines of zoo.cfg. */
+  /** Extra lines for zoo.cfg. */
   readonly lines?: readonly string[];
-  /** Java's, for each server. */
+  /** Maximum Java heap of each server. */
   readonly heap?: string;
-  /** Followers take observers as well, at a port of their own. */
+  /** Whether followers also accept observers, on a separate port. */
   readonly followersServe?: boolean;
-  /** Milliseconds; a leader pings every half one. */
+  /** In milliseconds. The leader pings every half tick. */
   readonly tickTime?: number;
 }
 
@@ -43,7 +43,7 @@ export class ZooKeeperServer {
   readonly clientPort: number;
   readonly quorumPort: number;
   readonly electionPort: number;
-  /** With `followersServe`. */
+  /** Open only with `followersServe`. */
   readonly observerPort: number;
   readonly #dir: string;
   readonly #args: readonly string[];
@@ -68,9 +68,9 @@ export class ZooKeeperServer {
     return child !== undefined && child.exitCode === null && child.signalCode === null;
   }
 
-  /** @param properties Java's system properties, for this start only */
+  /** @param properties Java system properties, for this start only */
   start(properties: readonly string[] = []): void {
-    // The server changes the file when its configuration changes.
+    // Restore the file, because the server rewrites it on reconfiguration.
     writeFileSync(join(this.#dir, 'zoo.cfg'), this.#configuration);
     const log = openSync(join(this.#dir, 'log'), 'a', 0o600);
     const defines = properties.map(property => `-D${property}`);
@@ -81,7 +81,7 @@ export class ZooKeeperServer {
     endWithUs(child);
     this.#child = child;
     this.#mayEnd = watchOver(() =>
-      this.isRunning ? undefined : `a ZooKeeper server has ended:\n${this.log().slice(-2_000)}`,
+      this.isRunning ? undefined : `a ZooKeeper server exited unexpectedly:\n${this.log().slice(-2_000)}`,
     );
   }
 
@@ -103,24 +103,24 @@ export class ZooKeeperServer {
     return readFileSync(join(this.#dir, 'log'), 'utf8');
   }
 
-  /** What it answers to a word of four letters; '' when it does not. */
+  /** Sends a four-letter command. Returns '' if the server does not respond. */
   async ask(word: string): Promise<string> {
     const socket = connect(this.clientPort, '127.0.0.1');
     socket.end(word);
     return await text(socket).catch(() => '');
   }
 
-  /** `leader`, `follower`, or '' while it serves nobody. */
+  /** `leader`, `follower`, or '' while the server is not serving clients. */
   async mode(): Promise<string> {
     return /Mode: (\w+)/.exec(await this.ask('srvr'))?.[1] ?? '';
   }
 
-  /** Copies its data, as a backup does; the server has stopped. */
+  /** Backs up the data. The server must be stopped. */
   backUp(to: string): void {
     cpSync(join(this.#dir, 'version-2'), to, { recursive: true });
   }
 
-  /** Deletes its data; the server has stopped. */
+  /** Deletes the data. The server must be stopped. */
   wipe(): void {
     rmSync(join(this.#dir, 'version-2'), { recursive: true });
   }
@@ -132,12 +132,12 @@ export class ZooKeeperServer {
   }
 }
 
-/** Real ZooKeeper servers in a temporary folder; gone when disposed. */
+/** Real ZooKeeper servers in a temporary directory, which is removed on disposal. */
 export class Ensemble {
   readonly servers: readonly ZooKeeperServer[];
   readonly dir: string;
   readonly jars: string;
-  /** The folder with our compiled client. */
+  /** The directory of the compiled Java test client. */
   readonly classes: string;
 
   private constructor(
@@ -189,17 +189,17 @@ export class Ensemble {
     return ensemble;
   }
 
-  /** host:port of every server, for clients. */
+  /** The client host:port of every server. */
   get clients(): string {
     return this.servers.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(',');
   }
 
-  /** host:port of every server, for us. */
+  /** The quorum host:port of every server, where observers connect. */
   get quorum(): string {
     return this.servers.map(({ quorumPort }) => `127.0.0.1:${quorumPort}`).join(',');
   }
 
-  /** The options with which we follow it. */
+  /** The etcd-syncer flags for following this ensemble. */
   flags(way: Way = 'observer'): string[] {
     const ports =
       way === 'client'
@@ -208,13 +208,13 @@ export class Ensemble {
     return ['--source=zookeeper', ports];
   }
 
-  /** Waits until all that run serve clients. */
+  /** Waits until every running server serves clients. */
   async ready(): Promise<void> {
     await until(async () => {
       const running = this.servers.filter(({ isRunning }) => isRunning);
       const modes = await Promise.all(running.map(server => server.mode()));
       return modes.includes('leader') && !modes.includes('');
-    }, 'a ZooKeeper ensemble that serves');
+    }, 'the ZooKeeper ensemble to serve clients');
   }
 
   async leader(): Promise<ZooKeeperServer> {

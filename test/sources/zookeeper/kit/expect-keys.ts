@@ -17,5 +17,5 @@ export async function holds(pair: RegistryPair, ...keys: readonly string[]): Pro
   await until(async () => {
     expect([...(await pair.keys()).keys()], pair.syncer.output).toEqual(keys);
     return true;
-  }, 'the keys');
+  }, 'the expected keys');
 }

@@ -3,21 +3,24 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 
-/** A packet that a learner has sent. */
+/** A packet that the observer sent. */
 export interface SentPacket {
   readonly type: number;
   readonly zxid: bigint;
-  /** undefined = null. */
+  /** Undefined if the buffer was null on the wire. */
   readonly data: Buffer | undefined;
 }
 
-/** What a leader of a release has sent to an observer under load: see record.ts. */
+/** The bytes that a real leader of this release sent to an observer under load. See record.ts. */
 export function recorded(release: string): Buffer {
   const path = new URL(`../../../../testdata/zookeeper/${release}.bin.gz`, import.meta.url);
   return gunzipSync(readFileSync(fileURLToPath(path)));
 }
 
-/** Sends the same to whoever connects, whatever it is told, and keeps that. For what a real leader can't be made to do. */
+/**
+ * Replays the same bytes on every connection and records what it receives. Covers cases that a real
+ * leader cannot be made to produce.
+ */
 export class FakeLeader {
   readonly #server: Server;
   readonly #sockets: Socket[] = [];
@@ -27,7 +30,9 @@ export class FakeLeader {
     this.#server = server;
   }
 
-  /** @param pieces in which the bytes are cut; the connection stays open behind them with `stays` */
+  /**
+   * Sends `bytes` in chunks of `pieces` bytes, then closes the connection unless `stays` is set.
+   */
   static async start(
     bytes: Buffer,
     options: { pieces?: number; stays?: boolean } = {},
@@ -58,7 +63,7 @@ export class FakeLeader {
     return this.#heard.length;
   }
 
-  /** What came on a connection, read by nothing that the product has. */
+  /** The packets received on a connection, decoded independently of the production code. */
   packets(connection = 0): readonly SentPacket[] {
     const bytes = Buffer.concat(this.#heard[connection] ?? []);
     const packets: SentPacket[] = [];
@@ -70,8 +75,8 @@ export class FakeLeader {
         zxid: bytes.readBigInt64BE(at + 4),
         data: length < 0 ? undefined : bytes.subarray(at + 16, end),
       });
-      // The list of identities behind it is null.
-      if (bytes.readInt32BE(end) !== -1) throw new Error('a learner shows no identity');
+      // The trailing authinfo list must be null.
+      if (bytes.readInt32BE(end) !== -1) throw new Error('the observer sent an authinfo list, but it must be null');
       at = end + 4;
     }
     return packets;

@@ -8,13 +8,13 @@ import { withBuildLock } from '../../../kit/build-lock.ts';
 import { findProgram } from '../../../kit/find-program.ts';
 import { runCommand } from '../../../kit/run-command.ts';
 
-/** The last release of each line. */
+/** The latest release of each minor version. */
 export const ZOOKEEPER_RELEASES = ['3.5.10', '3.6.4', '3.7.2', '3.8.6', '3.9.6'] as const;
 export const NEWEST_ZOOKEEPER = '3.9.6';
 
 export const JAVA = findProgram('JAVA_BIN', ['java']);
 
-/** What its server needs beside its own jar; without the first two it ends with NoClassDefFoundError. */
+/** The server's extra dependencies. Without the first two it exits with NoClassDefFoundError. */
 const BESIDE = [
   ['io.dropwizard.metrics', 'metrics-core', '4.1.12.1'],
   ['org.xerial.snappy', 'snappy-java', '1.1.10.5'],
@@ -22,10 +22,10 @@ const BESIDE = [
   ['org.slf4j', 'slf4j-simple', '2.0.13'],
 ];
 
-/** Tells the processes of the tests what findZooKeeper has found. */
+/** The environment variable that passes the result of `findZooKeeper` to the test processes. */
 const MISSING = 'TEST_WITHOUT_ZOOKEEPER';
 
-/** Gets the newest release, once for all tests. Returns why there is none; undefined = it is there. */
+/** Fetches the newest release, once for all tests. Returns the reason if it is unavailable. */
 export async function findZooKeeper(): Promise<string | undefined> {
   let reason = whyNoZooKeeper(NEWEST_ZOOKEEPER);
   if (reason === undefined) {
@@ -38,7 +38,9 @@ export async function findZooKeeper(): Promise<string | undefined> {
   return reason;
 }
 
-/** Why there are no servers to test with; undefined = there are, or can be had. */
+/**
+ * The reason why ZooKeeper tests cannot run, or undefined if the jars are cached or can be fetched.
+ */
 export function whyNoZooKeeper(version: string): string | undefined {
   if (process.env[MISSING] !== undefined) return process.env[MISSING];
   if (JAVA === undefined) return 'no java on the PATH or in JAVA_BIN';
@@ -47,7 +49,10 @@ export function whyNoZooKeeper(version: string): string | undefined {
   return `no mvn to get ZooKeeper ${version} with`;
 }
 
-/** A folder with the jars of a release, fetched from Maven Central when it is not there yet. */
+/**
+ * Returns the directory with a release's jars, fetching them from Maven Central if they are not
+ * cached.
+ */
 export async function zooKeeperJars(version: string): Promise<string> {
   return await jarsIn(folderOf(version), [
     ['org.apache.zookeeper', 'zookeeper', version],
@@ -55,10 +60,13 @@ export async function zooKeeperJars(version: string): Promise<string> {
   ]);
 }
 
-/** ZooKeeper's own client: our codecs must not prove our own output. */
+/** Uses ZooKeeper's own client, so that the project's codecs are not checked against themselves. */
 const CLIENT = fileURLToPath(new URL('Client.java', import.meta.url));
 
-/** A folder with the classes of Client.java for these jars. To compile it at each start would take longer than most tests do. */
+/**
+ * Returns the directory with Client.java compiled against these jars. It is cached because
+ * compiling takes longer than most tests.
+ */
 export async function clientClasses(jars: string): Promise<string> {
   const hash = createHash('sha256').update(`${JAVA}\n`).update(readFileSync(CLIENT)).digest('hex');
   const folder = `${jars}-client-${hash.slice(0, 16)}`;
@@ -75,7 +83,7 @@ export async function clientClasses(jars: string): Promise<string> {
 }
 
 const DUBBO = '2.7.23';
-/** What it was built with: later ones lack methods that it calls. */
+/** The versions that Dubbo was built with. Later ones lack methods that it calls. */
 const HELD = [
   ...['api', 'context', 'core', 'grpclb', 'netty', 'protobuf', 'protobuf-lite', 'stub'].map(
     name => ['io.grpc', `grpc-${name}`, '1.41.0'] as const,
@@ -86,7 +94,7 @@ const HELD = [
   ].map(name => ['io.netty', `netty-${name}`, '4.1.66.Final'] as const),
 ];
 
-/** Dubbo with its registries, as applications have it. */
+/** Returns the directory with Dubbo and its registry plugins, as an application would use them. */
 export async function dubboJars(): Promise<string> {
   const parts = ['registry-etcd3', 'registry-zookeeper', 'registry-default', 'rpc-dubbo'];
   const dependencies = parts.map(name => ['org.apache.dubbo', `dubbo-${name}`, DUBBO] as const);
@@ -125,7 +133,7 @@ function folderOf(version: string): string {
   return join(dirname(cacheFolder()), 'zookeeper', version);
 }
 
-/** It would write its log where our client prints what it has done. */
+/** Logback would log to stdout, where the test client prints its results. */
 const NO_LOGBACK =
   '<exclusions><exclusion><groupId>ch.qos.logback</groupId><artifactId>*</artifactId></exclusion></exclusions>';
 

@@ -24,11 +24,11 @@ function argsOf({ jars, classes }: Ensemble, args: readonly string[]): string[] 
 
 export interface ClientNode {
   readonly data: Buffer;
-  /** ephemeralOwner, hexadecimal; '0' = nobody's. */
+  /** The ephemeralOwner in hexadecimal, or '0' for none. */
   readonly owner: string;
 }
 
-/** All nodes as a client reads them one by one. */
+/** Reads all nodes one by one with the Java client. */
 export async function readNodes(ensemble: Ensemble): Promise<Map<string, ClientNode>> {
   const lines = await runCommand(JAVA ?? 'java', argsOf(ensemble, ['tree', ensemble.clients]));
   return new Map(
@@ -42,7 +42,10 @@ export async function readNodes(ensemble: Ensemble): Promise<Map<string, ClientN
   );
 }
 
-/** Gives a stopped server an ephemeral node whose session has ended, as ZOOKEEPER-2355 leaves one. */
+/**
+ * Adds an ephemeral node of an expired session to a stopped server, as ZOOKEEPER-2355 would leave
+ * it.
+ */
 export async function addStaleNode(
   ensemble: Ensemble,
   server: number,
@@ -52,7 +55,7 @@ export async function addStaleNode(
   await runCommand(JAVA ?? 'java', argsOf(ensemble, ['stale', dir, path]));
 }
 
-/** Sessions of ZooKeeper's own client that do what they are told, one after the other. */
+/** Runs commands one at a time in sessions of ZooKeeper's Java client. */
 export class Shell implements AsyncDisposable {
   readonly #child: ChildProcess;
   readonly #ended: Promise<unknown>;
@@ -68,10 +71,10 @@ export class Shell implements AsyncDisposable {
     this.#lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   }
 
-  /** See Client.java for the words; returns what they made. */
+  /** Runs a command and returns its result. Client.java lists the commands. */
   async run(line: string): Promise<string> {
     this.#child.stdin?.write(`${line}\n`);
-    const { value = 'failed: it has ended' } = await this.#lines.next();
+    const { value = 'failed: the client has exited' } = await this.#lines.next();
     if (!value.startsWith('ok')) throw new Error(`${line}: ${value}`);
     return value.slice(3);
   }
@@ -85,11 +88,11 @@ export class Shell implements AsyncDisposable {
 export interface ChurnOptions {
   readonly seed?: number;
   readonly prefix?: string;
-  /** Operations a second, at most; 0 = as many as it can. */
+  /** Maximum operations per second, or 0 for no limit. */
   readonly rate?: number;
 }
 
-/** Writes as wildly as it can until it is told to end. */
+/** Generates random writes until it is stopped. */
 export class Churn implements AsyncDisposable {
   readonly #child: ChildProcess;
   readonly #ended: Promise<unknown>;
@@ -110,20 +113,20 @@ export class Churn implements AsyncDisposable {
     this.#ended = once(this.#child, 'close');
   }
 
-  /** Waits until so many more writes were acknowledged. */
+  /** Waits until `count` more writes are acknowledged. */
   async wrote(count: number): Promise<void> {
     const enough = this.#writes + count;
     await until(() => {
-      if (this.#child.exitCode !== null) throw new Error('the load has ended');
+      if (this.#child.exitCode !== null) throw new Error('the load generator has exited');
       return this.#writes >= enough;
     }, `${count} writes`);
   }
 
-  /** Ends it, and returns what it says of each write that was acknowledged. */
+  /** Stops the load and returns one output line per acknowledged write. */
   async end(): Promise<readonly string[]> {
     this.#child.stdin?.end();
     const [code] = (await this.#ended) as [number | null];
-    if (code !== 0) throw new Error(`the load ended with ${code}:\n${this.#output.slice(-1_000)}`);
+    if (code !== 0) throw new Error(`the load generator exited with code ${code}:\n${this.#output.slice(-1_000)}`);
     return this.#output.split('\n').filter(line => line !== '');
   }
 
@@ -133,7 +136,7 @@ export class Churn implements AsyncDisposable {
   }
 }
 
-/** Writes so much and ends. */
+/** Makes at least `count` random writes. */
 export async function write(
   ensemble: Ensemble,
   count: number,

@@ -13,8 +13,8 @@ export interface ManySessionsOptions {
 }
 
 /**
- * Sessions with ephemeral nodes, more than Java's client has threads for. They live as long as this process, up to the
- * timeout: nothing is sent to keep them.
+ * More sessions with ephemeral nodes than the Java client has threads for. They send no pings, so
+ * they last only until their timeout.
  */
 export class ManySessions {
   readonly #sockets: readonly Socket[];
@@ -57,7 +57,7 @@ export class ManySessions {
       for (let node = 0; node < nodesOfEach; node += 1) {
         const { value } = await answers.next();
         const code = (value as Buffer).readInt32BE(12);
-        if (code !== 0) throw new Error(`ZooKeeper refuses a node: ${code}`);
+        if (code !== 0) throw new Error(`ZooKeeper rejected a create with error ${code}`);
       }
     }
     return new ManySessions(sockets);

@@ -15,16 +15,16 @@ export interface RegistryPairOptions extends EnsembleOptions {
 interface Row {
   /** Base64. */
   readonly value: string;
-  /** Hexadecimal; '0' = none. */
+  /** Hexadecimal, or '0' for no lease. */
   readonly lease: string;
 }
 
-/** A ZooKeeper ensemble, an etcd as its standby, and the compiled program between them. */
+/** A ZooKeeper ensemble, a destination etcd cluster, and the compiled etcd-syncer between them. */
 export class RegistryPair {
   readonly ensemble: Ensemble;
   readonly destination: EtcdCluster;
   readonly syncer: Syncer;
-  /** What it is started with, for other commands. */
+  /** The syncer's flags, for use with other commands. */
   readonly args: readonly string[];
 
   private constructor(
@@ -39,7 +39,7 @@ export class RegistryPair {
     this.args = args;
   }
 
-  /** The program is started by the test. */
+  /** Starts both clusters. The test starts the syncer itself. */
   static async start(options: RegistryPairOptions = {}): Promise<RegistryPair> {
     const ensemble = await Ensemble.start(options);
     const started: AsyncDisposable[] = [ensemble];
@@ -63,10 +63,10 @@ export class RegistryPair {
     }
   }
 
-  /** All keys of the destination but checkpoints. */
+  /** All destination keys except checkpoints. */
   async keys(): Promise<Map<string, Row>> {
     const text = await this.destination.etcdctl(['get', '', '--prefix', '--write-out=json']);
-    // Leases have more digits than JavaScript's numbers.
+    // Quote lease IDs, which exceed the precision of a JavaScript number.
     const { kvs = [] } = JSON.parse(text.replaceAll(/"lease":(\d+)/g, '"lease":"$1"')) as {
       kvs?: { key: string; value?: string; lease?: string }[];
     };
@@ -81,9 +81,10 @@ export class RegistryPair {
   }
 
   /**
-   * What an independent client reads in ZooKeeper and the destination has otherwise, both at rest.
+   * Compares the destination with what an independent client reads from ZooKeeper. Both must be
+   * idle.
    *
-   * @param target where a node lands; undefined = nowhere
+   * @param target maps a node's path to its key, or to undefined if the node is not replicated
    */
   async differences(
     target: (path: string) => string | undefined = path => path,
@@ -96,14 +97,17 @@ export class RegistryPair {
       if (key === undefined) continue;
       const [wanted, there] = [rowOf(node), found.get(key)];
       if (there?.value !== wanted.value || there.lease !== wanted.lease) {
-        differences.push(`${key}: ${JSON.stringify(wanted)}, not ${JSON.stringify(there)}`);
+        differences.push(`${key}: expected ${JSON.stringify(wanted)}, found ${JSON.stringify(there)}`);
       }
       found.delete(key);
     }
-    return [...differences, ...[...found.keys()].map(key => `${key} is too much`)];
+    return [...differences, ...[...found.keys()].map(key => `${key}: unexpected key`)];
   }
 
-  /** Waits until nothing differs: a server deletes empty containers by itself, also between the reads of both sides. */
+  /**
+   * Waits until there are no differences. One comparison is not enough, because the server may
+   * delete empty containers between the two reads.
+   */
   async equal(): Promise<void> {
     await until(async () => {
       const found = await this.differences();

@@ -3,7 +3,7 @@ import type { Owner, Registry } from '../../../mirror/source/registries.ts';
 import { Ensemble, type Way } from './ensemble.ts';
 import { Shell } from './java-client.ts';
 
-/** An ensemble as its own clients write to it. */
+/** A `Registry` backed by a ZooKeeper ensemble and written through the Java client. */
 export class ZooKeeperRegistry implements Registry {
   readonly flags: readonly string[];
   readonly #ensemble: Ensemble;
@@ -23,7 +23,7 @@ export class ZooKeeperRegistry implements Registry {
     return registry;
   }
 
-  /** Whoever speaks the protocol may observe. */
+  /** Nothing to prepare: any peer that speaks the protocol may join as an observer. */
   async prepare(): Promise<void> {}
 
   async set(key: string, value: string): Promise<void> {
